@@ -43,7 +43,7 @@ impl Outcome {
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let reasons = self.reasons.iter().map(|reason| format!("{}: {}", reason.law, reason.message));
         let subject = format!("the run with seed {}", self.seed);
-        ensure_verdict_passes(self.verdict, &subject, reasons.collect_vec(), &self.findings)
+        error_unless_verdict_holds(self.verdict, &subject, reasons.collect_vec(), &self.findings)
     }
 }
 
@@ -55,11 +55,11 @@ impl Proof {
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let open = self.open_questions().map(|(kind, why)| format!("{kind}: {why}"));
         let reasons = [self.finding.clone()].into_iter().chain(open).collect_vec();
-        ensure_verdict_passes(self.verdict, "the upgrade", reasons, &self.findings)
+        error_unless_verdict_holds(self.verdict, "the upgrade", reasons, &self.findings)
     }
 }
 
-fn ensure_verdict_passes(
+fn error_unless_verdict_holds(
     verdict: Verdict,
     subject: &str,
     reasons: Vec<String>,

@@ -81,7 +81,7 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
         any_has_readiness_probe(),
         prestop_and_grace_period_strategy(),
         sigterm_behaviors(),
-        pdb_choices(),
+        any_pdb_and_pod_placement(),
         traffic_and_latency_strategy(),
     )
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
@@ -91,11 +91,11 @@ pub fn apps(name: &str) -> BoxedStrategy<App> {
             let app = ending.0.map_or(app.clone(), |hook| app.pre_stop(hook));
             let app = ending.1.map_or(app.clone(), |grace| app.grace(grace));
             match budget {
-                PdbChoice::MaxUnavailableOne => app.max_unavailable(1),
-                PdbChoice::MaxUnavailableOneHostSpread => app.max_unavailable(1).spread("hosts"),
-                PdbChoice::NoPdb => app,
-                PdbChoice::NoPdbColocated => app.spread("together"),
-                PdbChoice::MinAvailableAll => app.min_available(replicas),
+                PdbAndPodPlacement::MaxUnavailableOne => app.max_unavailable(1),
+                PdbAndPodPlacement::MaxUnavailableOneHostSpread => app.max_unavailable(1).spread("hosts"),
+                PdbAndPodPlacement::NoPdb => app,
+                PdbAndPodPlacement::NoPdbColocated => app.spread("together"),
+                PdbAndPodPlacement::MinAvailableAll => app.min_available(replicas),
             }
         })
         .boxed()
@@ -121,7 +121,7 @@ fn sigterm_behaviors() -> BoxedStrategy<&'static str> {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum PdbChoice {
+enum PdbAndPodPlacement {
     MaxUnavailableOne,
     MaxUnavailableOneHostSpread,
     NoPdb,
@@ -129,13 +129,13 @@ enum PdbChoice {
     MinAvailableAll,
 }
 
-fn pdb_choices() -> BoxedStrategy<PdbChoice> {
+fn any_pdb_and_pod_placement() -> BoxedStrategy<PdbAndPodPlacement> {
     prop_oneof![
-        4 => Just(PdbChoice::MaxUnavailableOne),
-        1 => Just(PdbChoice::MaxUnavailableOneHostSpread),
-        1 => Just(PdbChoice::NoPdb),
-        1 => Just(PdbChoice::NoPdbColocated),
-        1 => Just(PdbChoice::MinAvailableAll),
+        4 => Just(PdbAndPodPlacement::MaxUnavailableOne),
+        1 => Just(PdbAndPodPlacement::MaxUnavailableOneHostSpread),
+        1 => Just(PdbAndPodPlacement::NoPdb),
+        1 => Just(PdbAndPodPlacement::NoPdbColocated),
+        1 => Just(PdbAndPodPlacement::MinAvailableAll),
     ]
     .boxed()
 }
@@ -171,11 +171,11 @@ pub fn faults() -> BoxedStrategy<Fault> {
         1 => Just(("node-link-cut", "host-of:web-0")),
         1 => Just(("node-power-off", "master-3")),
     ];
-    const FAULT_TRIGGER_PHASES: [&str; 4] =
+    const UPGRADE_STEPS_TO_INJECT_FAULTS_AT: [&str; 4] =
         ["master-1:transition", "master-2:transition", "workers-1:draining", "workers-1:transition"];
     let moments = prop_oneof![
         2 => (1..=15_u32).prop_map(|minutes| format!("{minutes}m")),
-        1 => proptest::sample::select(&FAULT_TRIGGER_PHASES[..]).prop_map(str::to_owned),
+        1 => proptest::sample::select(&UPGRADE_STEPS_TO_INJECT_FAULTS_AT[..]).prop_map(str::to_owned),
     ];
     (kinds, moments).prop_map(|((kind, target), at)| Fault::new(kind).target(target).at(&at)).boxed()
 }

@@ -1,7 +1,7 @@
 //! Builders for the parts of a scenario: node pools, workloads, traffic and faults. The scenario parser validates them
 //! later.
 
-use super::toml_values::{empty_table, set_key, table_of_tables, toml_string_value};
+use super::toml_values::{empty_table, set_key, toml_string_value, toml_table_from_named_subtables};
 use crate::config::{Table, ValueKind};
 
 /// A pool of identical nodes: `[[node_pool]]` in TOML.
@@ -179,7 +179,7 @@ impl App {
     }
     pub(super) fn into_table(mut self) -> Table {
         if !self.traffic.is_empty() {
-            set_key(&mut self.table, "traffic", table_of_tables(self.traffic));
+            set_key(&mut self.table, "traffic", toml_table_from_named_subtables(self.traffic));
         }
         self.table
     }

@@ -18,7 +18,7 @@ pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n
 const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
 /// `rollproof shell` adds a timeout flag to a command that would otherwise wait forever. This limits how many commands
 /// in one shell statement, such as a loop, get that flag.
-const MAX_AUTO_TIMEOUTS_PER_STATEMENT: usize = 16;
+const MAX_TIMEOUT_FLAGS_ADDED_PER_STATEMENT: usize = 16;
 
 /// Commands that are typed against a simulated cluster. They are never executed.
 ///
@@ -135,7 +135,7 @@ impl Session {
         for statement in statements {
             let mut longer = format!("{text}{}", &input[statement]);
             let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
-            for _ in 0..MAX_AUTO_TIMEOUTS_PER_STATEMENT {
+            for _ in 0..MAX_TIMEOUT_FLAGS_ADDED_PER_STATEMENT {
                 let Some((at, flag)) = trial.where_to_insert_timeout_flag() else { break };
                 longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
                 (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);

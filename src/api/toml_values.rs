@@ -19,9 +19,9 @@ pub(super) fn toml_string_value(text: &str) -> ValueKind {
 }
 
 /// Creates a table of sub-tables, keyed by name.
-pub(super) fn table_of_tables(parts: Vec<(String, Table)>) -> ValueKind {
+pub(super) fn toml_table_from_named_subtables(subtables: Vec<(String, Table)>) -> ValueKind {
     let mut table = empty_table();
-    for (name, part) in parts {
+    for (name, part) in subtables {
         set_key(&mut table, &name, ValueKind::Table(part));
     }
     ValueKind::Table(table)

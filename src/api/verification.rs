@@ -67,14 +67,14 @@ impl CertificateFile {
     /// Fails if this release cannot check the certificate, or if a run could not be completed.
     pub fn verify_with(&self, own: &Extensions) -> Result<Verification, SearchError> {
         let (scenario, options) =
-            self.recorded_scenario_and_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
+            self.recorded_scenario_and_prove_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
         Ok(run_without_progress_or_cancel(|exec_options| {
             self.verify_with_progress_and_cancel(&scenario, &options, 1, exec_options)
         })?)
     }
 
     /// The scenario and the `rollproof prove` options that the certificate records.
-    pub(crate) fn recorded_scenario_and_options(
+    pub(crate) fn recorded_scenario_and_prove_options(
         &self,
         extensions: &Extensions,
     ) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
@@ -89,7 +89,7 @@ impl CertificateFile {
     /// Verifies this saved `rollproof prove` result by simulating its runs again. The runs are grouped in batches, and
     /// one in every `batch_stride` batches is repeated.
     ///
-    /// `scenario` and `options` come from [`Self::recorded_scenario_and_options`]. The saved runs and the time budget
+    /// `scenario` and `options` come from [`Self::recorded_scenario_and_prove_options`]. The saved runs and the time budget
     /// in `exec_options` are ignored.
     pub(crate) fn verify_with_progress_and_cancel(
         &self,

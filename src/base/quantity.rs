@@ -87,19 +87,19 @@ impl IntOrPercent {
     pub fn of_rounding_up(self, total: u32) -> u32 {
         match self {
             IntOrPercent::Int(n) => n,
-            IntOrPercent::Percent(p) => percent_of_total_in_hundredths(total, p).div_ceil(100) as u32,
+            IntOrPercent::Percent(p) => total_times_percent_capped(total, p).div_ceil(100) as u32,
         }
     }
     /// Resolves the value to a count out of `total`, rounding a percentage down.
     pub fn of_rounding_down(self, total: u32) -> u32 {
         match self {
             IntOrPercent::Int(n) => n,
-            IntOrPercent::Percent(p) => (percent_of_total_in_hundredths(total, p) / 100) as u32,
+            IntOrPercent::Percent(p) => (total_times_percent_capped(total, p) / 100) as u32,
         }
     }
 }
 
-fn percent_of_total_in_hundredths(total: u32, percent: u32) -> u64 {
+fn total_times_percent_capped(total: u32, percent: u32) -> u64 {
     (u64::from(total) * u64::from(percent)).min(100 * u64::from(u32::MAX))
 }
 

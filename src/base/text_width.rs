@@ -63,7 +63,7 @@ pub fn columns(text: &str) -> usize {
 
 /// What to do with a word that is longer than a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LongWordPolicy {
+pub(crate) enum OverlongWordWrapping {
     Split,
     /// Keeps the word whole and lets the line overflow, so that a path or a key can be copied.
     Keep,
@@ -73,7 +73,7 @@ pub(crate) enum LongWordPolicy {
 pub(crate) fn wrap_words<'a>(
     words: impl Iterator<Item = &'a str>,
     max_columns: usize,
-    long_words: LongWordPolicy,
+    long_words: OverlongWordWrapping,
 ) -> Vec<String> {
     let (mut lines, mut line, mut used) = (Vec::new(), String::new(), 0);
     for word in words {
@@ -85,7 +85,7 @@ pub(crate) fn wrap_words<'a>(
             used += 1;
         }
         for c in word.chars() {
-            if long_words == LongWordPolicy::Split && used + width(c) > max_columns {
+            if long_words == OverlongWordWrapping::Split && used + width(c) > max_columns {
                 lines.push(std::mem::take(&mut line));
                 used = 0;
             }

@@ -7,7 +7,7 @@ use std::ops::Range;
 /// A full vector whose length is in this range grows by a factor of [`FAST_VEC_GROWTH_FACTOR`], up to the end of the
 /// range. Capacity that is never written uses no physical memory, but each reallocation leaves behind a freed block
 /// that does.
-const FAST_GROWTH_VEC_LEN_RANGE: Range<usize> = 1 << 10..1 << 20;
+const VEC_LENGTHS_USING_LARGE_GROWTH_FACTOR: Range<usize> = 1 << 10..1 << 20;
 const FAST_VEC_GROWTH_FACTOR: usize = 32;
 const SHORT_VEC_CAPACITY_INCREMENT: usize = 8;
 
@@ -39,8 +39,8 @@ pub(crate) fn push_growing_in_small_steps<T>(items: &mut Vec<T>, item: T) {
 
 #[cold]
 fn additional_capacity_for_full_vec(len: usize) -> usize {
-    if FAST_GROWTH_VEC_LEN_RANGE.contains(&len) {
-        FAST_GROWTH_VEC_LEN_RANGE.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
+    if VEC_LENGTHS_USING_LARGE_GROWTH_FACTOR.contains(&len) {
+        VEC_LENGTHS_USING_LARGE_GROWTH_FACTOR.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
     } else {
         2 * SHORT_VEC_CAPACITY_INCREMENT
     }

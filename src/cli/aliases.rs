@@ -2,11 +2,11 @@
 //!
 //! An alias is resolved as soon as it is read, so results, certificates and baselines contain only the real names.
 
-use AliasedArgument::{Guide, List, Show};
+use SubcommandAcceptingAliases::{Guide, List, Show};
 
 /// The command-line argument in which an alias is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AliasedArgument {
+pub(super) enum SubcommandAcceptingAliases {
     List,
     /// The NAME in `rollproof show NAME`, such as `pdb`. Its aliases also apply to the values of `--invariants`.
     Show,
@@ -15,7 +15,7 @@ pub(super) enum AliasedArgument {
 
 /// For each name that the command line accepts: the argument it belongs to, the canonical name and its aliases.
 /// `tests/command/options.rs` reads the rows from this file, so each row must stay on one line.
-const CLI_NAME_ALIASES: &[(AliasedArgument, &str, &[&str])] = &[
+const CLI_NAME_ALIASES: &[(SubcommandAcceptingAliases, &str, &[&str])] = &[
     (List, "invariants", &["laws", "law", "invariant", "properties"]),
     (List, "strategies", &["strategy", "tools", "providers"]),
     (List, "scenarios", &["scenario", "examples"]),
@@ -61,7 +61,11 @@ pub(super) fn list_category_aliases(name: &str) -> impl Iterator<Item = &'static
 
 /// Finds the entry of `names` that `term` spells or is an alias of, ignoring case, hyphens, underscores and spaces. A
 /// real name wins over an alias, so an alias never hides a user's own scenario.
-pub(super) fn resolve_name_or_alias<'n>(scope: AliasedArgument, term: &str, names: &[&'n str]) -> Option<&'n str> {
+pub(super) fn resolve_name_or_alias<'n>(
+    scope: SubcommandAcceptingAliases,
+    term: &str,
+    names: &[&'n str],
+) -> Option<&'n str> {
     let wanted = normalize_cli_name(term);
     let matches = |name: &&str| normalize_cli_name(name) == wanted;
     let exact = |real: &str| names.iter().copied().find(|name| *name == real);

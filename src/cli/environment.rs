@@ -13,13 +13,13 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
-use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, ScenarioArgs, on_off_flag_parser};
+use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SCENARIO_OVERRIDES_ENV_VAR, ScenarioArgs, on_off_flag_parser};
 use crate::base::Collect;
 use crate::cli::input::source::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
-const ENV_VARS_OVERRIDDEN_BY_FLAGS: [(&str, &str); 7] = [
+const ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS: [(&str, &str); 7] = [
     ("quiet", "verbose"),
     ("verbose", "quiet"),
     ("write", "no_out"),
@@ -33,10 +33,10 @@ const ENV_VARS_OVERRIDDEN_BY_FLAGS: [(&str, &str); 7] = [
 const SCENARIO_OPTION_IDS: [&str; 8] =
     ["to", "overrides", "strategy", "runbook", "load", "accept", "facts", "profiles"];
 
-pub(crate) struct ParsedArgs {
+pub(crate) struct ParsedCliArgs {
     pub(crate) args: Args,
     /// The environment variables in use that change the scenario. They are easy to leave set by accident.
-    pub(crate) scenario_variables: Vec<String>,
+    pub(crate) env_vars_affecting_scenario: Vec<String>,
 }
 
 /// Invalid arguments, or a request for help or the version.
@@ -47,7 +47,7 @@ pub(crate) struct UsageError {
 }
 
 /// Parses the arguments and environment of this process.
-pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
+pub(crate) fn parse_cli_args() -> Result<ParsedCliArgs, UsageError> {
     // The command line is first parsed without environment variables. `ROLLPROOF_CONTEXT` is the exception, because
     // setting it makes the scenario argument optional.
     let has_context = std::env::var_os(KUBE_CONTEXT_ENV_VAR).is_some_and(|name| !name.is_empty());
@@ -64,17 +64,22 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
         UsageError { error, env_vars_in_use: Vec::new() }
     })?;
     let command_line_ids = ids_given_on_command_line(&typed);
-    let used = env_vars_in_use(typed.subcommand_name(), &command_line_ids);
+    let used = effective_env_var_names_by_arg_id(typed.subcommand_name(), &command_line_ids);
     let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect_vec() };
-    let is_for_clap =
-        |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET_OPTION_ENV_VAR.as_ref());
+    let is_for_clap = |arg: &Arg| {
+        used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SCENARIO_OVERRIDES_ENV_VAR.as_ref())
+    };
     let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_args_with_clap_command(command, std::env::args_os().collect_vec()).map_err(failed)?;
     if let (Some(scenario_args), Some(text)) =
-        (scenario_args_mut(&mut args.command), std::env::var_os(SET_OPTION_ENV_VAR))
+        (scenario_args_mut(&mut args.command), std::env::var_os(SCENARIO_OVERRIDES_ENV_VAR))
     {
-        let invalid =
-            || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET_OPTION_ENV_VAR} is not valid UTF-8\n")));
+        let invalid = || {
+            failed(clap::Error::raw(
+                ErrorKind::InvalidUtf8,
+                format!("{SCENARIO_OVERRIDES_ENV_VAR} is not valid UTF-8\n"),
+            ))
+        };
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
         // If `--to` is given, drop the `ROLLPROOF_SET` overrides of the target version, so that the flag takes
         // precedence.
@@ -92,7 +97,7 @@ pub(crate) fn parse_cli_args() -> Result<ParsedArgs, UsageError> {
         scenario_args.sources.render &= command_line_ids.contains("render");
     }
     let scenario_variables = SCENARIO_OPTION_IDS.iter().filter_map(|id| used.get(*id).cloned()).collect_vec();
-    Ok(ParsedArgs { args, scenario_variables })
+    Ok(ParsedCliArgs { args, env_vars_affecting_scenario: scenario_variables })
 }
 
 /// Returns the clap command, named as the user invoked it: `kubectl rollproof` if the executable is
@@ -125,7 +130,10 @@ fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
 }
 
 /// Returns the names of the environment variables that supply a value to this subcommand, keyed by clap argument id.
-fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) -> BTreeMap<String, String> {
+fn effective_env_var_names_by_arg_id(
+    subcommand: Option<&str>,
+    arg_ids_on_command_line: &BTreeSet<&str>,
+) -> BTreeMap<String, String> {
     let root = Args::command();
     let own = subcommand.and_then(|name| root.find_subcommand(name)).into_iter().flat_map(clap::Command::get_arguments);
     let in_use = |arg: &Arg| {
@@ -133,8 +141,10 @@ fn env_vars_in_use(subcommand: Option<&str>, command_line_ids: &BTreeSet<&str>) 
         let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
         let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
         let is_off = is_switch && matches!(on_off_flag_parser().parse_ref(&root, None, &value), Ok(false));
-        let is_overridden = command_line_ids.contains(id) && name != SET_OPTION_ENV_VAR
-            || ENV_VARS_OVERRIDDEN_BY_FLAGS.iter().any(|(option, by)| *option == id && command_line_ids.contains(by));
+        let is_overridden = arg_ids_on_command_line.contains(id) && name != SCENARIO_OVERRIDES_ENV_VAR
+            || ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS
+                .iter()
+                .any(|(option, by)| *option == id && arg_ids_on_command_line.contains(by));
         (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))
     };
     root.get_arguments().chain(own).filter_map(in_use).collect_map()

@@ -87,7 +87,7 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    pub(crate) fn write_failed(path: impl Into<PathBuf>, reason: &dyn fmt::Display) -> Failure {
+    pub(crate) fn from_output_write_error(path: impl Into<PathBuf>, reason: &dyn fmt::Display) -> Failure {
         Failure::Output { path: path.into(), reason: reason.to_string(), unsaved_result: Map::new() }
     }
 
@@ -102,7 +102,7 @@ impl Failure {
     }
 
     /// The input error for a cluster whose pods cannot be scheduled even before the upgrade.
-    fn never_healthy(why: &str) -> Failure {
+    fn pods_unschedulable_before_upgrade(why: &str) -> Failure {
         Failure::with_help(&escaped(why), UnschedulableAtStart::fix_for(why))
     }
 
@@ -165,7 +165,7 @@ impl fmt::Display for Failure {
 
 pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
     match failed {
-        SearchFailure::Broken { why, never_healthy: true, .. } => Failure::never_healthy(&why),
+        SearchFailure::Broken { why, never_healthy: true, .. } => Failure::pods_unschedulable_before_upgrade(&why),
         SearchFailure::Broken { why, seed, faults, .. } => {
             let fault = |keys: &Vec<(String, String)>| {
                 keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
@@ -180,7 +180,7 @@ pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
         }
         SearchFailure::Limit { .. } => Failure::Inconclusive(failed.to_string()),
         SearchFailure::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
-        SearchFailure::Journal(why) => Failure::write_failed(JOURNAL_FILE, &why),
+        SearchFailure::Journal(why) => Failure::from_output_write_error(JOURNAL_FILE, &why),
         _ => Failure::Internal { message: failed.to_string(), seed: None },
     }
 }
@@ -188,7 +188,7 @@ pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
 /// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
 pub(crate) fn single_run_error_to_failure(error: &RunError, seed: u64) -> Failure {
     match error {
-        RunError::NeverHealthy(_) => Failure::never_healthy(&error.to_string()),
+        RunError::NeverHealthy(_) => Failure::pods_unschedulable_before_upgrade(&error.to_string()),
         RunError::Stopped { at } => Failure::Interrupted(format!(
             "the run with seed {seed} stopped at simulated time {}; no files were written",
             clock(at.secs_f64())
@@ -252,14 +252,14 @@ mod tests {
             [0, 1, 3]
         );
         assert_eq!(number(Failure::Input(String::new()).exit_code()), 2);
-        assert_eq!(number(Failure::write_failed("x", &"full").exit_code()), 5);
+        assert_eq!(number(Failure::from_output_write_error("x", &"full").exit_code()), 5);
         assert_eq!(number(Failure::Internal { message: String::new(), seed: None }.exit_code()), 70);
         assert_eq!(number(Failure::Interrupted(String::new()).exit_code()), 130);
     }
 
     #[test]
     fn failure_message_has_path_and_seed_and_escapes_control_characters() {
-        let text = Failure::write_failed("out\u{1b}[2J/result.json", &"disk full").to_string();
+        let text = Failure::from_output_write_error("out\u{1b}[2J/result.json", &"disk full").to_string();
         let first = text.lines().next();
         assert_eq!(first, Some("error: cannot write `out\\u{1b}[2J/result.json`: disk full"));
         let text = Failure::Internal { message: "conservation broke".to_owned(), seed: Some(8123) }.to_string();

@@ -22,13 +22,13 @@ use commands::{
     advise, catalogue, check, compare, explain, fidelity, import, init, lab, manual, merge, prove, rare, run, shell,
     verify,
 };
-use environment::{ParsedArgs, UsageError};
+use environment::{ParsedCliArgs, UsageError};
 use exit::{Exit, Failure};
 use output::terminal::Terminal;
 
 /// Parses the arguments, runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    let ParsedArgs { args, scenario_variables } = match environment::parse_cli_args() {
+    let ParsedCliArgs { args, env_vars_affecting_scenario: scenario_variables } = match environment::parse_cli_args() {
         Ok(parsed) => parsed,
         Err(error) => return print_usage(&error).into(),
     };
@@ -61,7 +61,7 @@ pub fn main() -> ExitCode {
     let result = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
     let exit = match result {
         // The command finished and saved its results although Ctrl-C was pressed. Still exit as interrupted.
-        Ok(_) if terminal.interrupt().is_set() => Exit::Interrupted,
+        Ok(_) if terminal.ctrl_c_flag().is_set() => Exit::Interrupted,
         Ok(exit) => exit,
         Err(failure) => {
             terminal.print_stderr(&failure.to_string());
@@ -83,7 +83,7 @@ fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure>
         Command::Prove(prove) => prove::run_prove_command(args, prove, None, terminal),
         Command::Advise(asked) => advise::run_advise_command(args, asked, terminal),
         Command::Compare(compare) => compare::run_compare_command(args, compare, None, terminal),
-        Command::Shell(flags) => shell::run_shell_command(args, flags, terminal),
+        Command::Shell(flags) => shell::run_interactive_shell_subcommand(args, flags, terminal),
         Command::Rare(rare) => rare::estimate_rare_failure(args, rare, terminal),
         Command::Merge(asked) => merge::run_merge_command(args, asked, terminal),
         Command::Verify(verify) => verify::run_verify_command(args, verify, terminal),

@@ -11,17 +11,17 @@ use rollproof::prove::ask::RATE_MAX;
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
 
-use super::aliases::{self, AliasedArgument};
+use super::aliases::{self, SubcommandAcceptingAliases};
 
 /// Maximum N in `--shard K/N`. `rollproof prove` never has enough batches of runs to keep this many processes busy.
 const MAX_SHARD_COUNT: u32 = 10_000;
 
 pub(super) fn parse_run_format(name: &str) -> Result<&'static Format, String> {
-    parse_format_matching(name, |_| true)
+    parse_supported_report_format(name, |_| true)
 }
 
 pub(super) fn parse_proof_format(name: &str) -> Result<&'static Format, String> {
-    parse_format_matching(name, |format| format.of_proofs)
+    parse_supported_report_format(name, |format| format.of_proofs)
 }
 
 pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonFormat, String> {
@@ -29,7 +29,10 @@ pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonF
     compare_formats::find(name).ok_or_else(|| format!("valid formats for this command: {}", names.join(", ")))
 }
 
-fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> Result<&'static Format, String> {
+fn parse_supported_report_format(
+    name: &str,
+    is_supported: impl Fn(&Format) -> bool,
+) -> Result<&'static Format, String> {
     let names = formats::CATALOG.iter().filter(|format| is_supported(format)).map(|format| format.name);
     let names = names.collect_vec().join(", ");
     formats::find(name)
@@ -41,7 +44,7 @@ fn parse_format_matching(name: &str, is_supported: impl Fn(&Format) -> bool) -> 
 /// can suggest the nearest one.
 pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
     let names = laws::CATALOG.iter().map(BuiltinInvariant::name).collect_vec();
-    Ok(aliases::resolve_name_or_alias(AliasedArgument::Show, term, &names).unwrap_or(term).to_owned())
+    Ok(aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Show, term, &names).unwrap_or(term).to_owned())
 }
 
 pub(super) fn job_count_parser() -> RangedI64ValueParser<u32> {

@@ -12,7 +12,7 @@ use crate::base::Collect;
 
 /// A section of a TOML file: the index of a top-level key and, optionally, of a table under that key, such as one
 /// workload under `app`.
-type TomlSectionIndexes = (usize, Option<usize>);
+type TopLevelKeyAndSubtableIndexes = (usize, Option<usize>);
 
 impl Diagnostics {
     /// Removes duplicate diagnostics, and cascading errors that may only be caused by another reported error.
@@ -47,7 +47,7 @@ impl Diagnostics {
 }
 
 /// Maps the location of each TOML key and value to the section of the file that contains it.
-fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TomlSectionIndexes> {
+fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes> {
     let mut parts = BTreeMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
         parts.insert(key.place, (top, None));
@@ -59,8 +59,8 @@ fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TomlSectio
 /// Maps the locations of a TOML value and of everything nested in it to their section of the file.
 fn map_locations_to_toml_section(
     value: &Value,
-    section: TomlSectionIndexes,
-    section_by_location: &mut BTreeMap<InputLocation, TomlSectionIndexes>,
+    section: TopLevelKeyAndSubtableIndexes,
+    section_by_location: &mut BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes>,
 ) {
     section_by_location.insert(value.place, section);
     // A nested table or array starts its own section of the file. A scalar stays in that of the enclosing table.
@@ -87,11 +87,11 @@ fn map_locations_to_toml_section(
 mod tests {
     use crate::config::{Diagnostic, Diagnostics, Reader, Sources, code, parse};
 
-    /// Reports a consistency error for every `pool` table in the TOML `text`. Returns the messages that remain after
+    /// Reports a consistency error for every `pool` table in the TOML `toml_text`. Returns the messages that remain after
     /// errors caused by other errors are suppressed.
-    fn unsuppressed_error_messages(text: &str) -> Vec<String> {
+    fn messages_without_cascading_errors(toml_text: &str) -> Vec<String> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-        let id = sources.add("plan.toml", text);
+        let id = sources.add("plan.toml", toml_text);
         let root = parse(&sources, id, &problems);
         let mut reader = Reader::new(&root, &problems);
         for mut pool in reader.optional("pool").tables() {
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn only_errors_that_may_follow_from_a_malformed_value_are_suppressed() {
-        let told = unsuppressed_error_messages("[[pool]]\ncount = \"x\"\n[[pool]]\ncount = 2\n");
+        let told = messages_without_cascading_errors("[[pool]]\ncount = \"x\"\n[[pool]]\ncount = 2\n");
         let misread = "`pool[0].count` must be a whole number from 0 to 9, found the string \"x\"";
         assert_eq!(told, ["doubtful", misread, "pool[1] does not go together"]);
     }

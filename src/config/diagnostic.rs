@@ -120,7 +120,7 @@ const MAX_STORED_DIAGNOSTICS: usize = 10_000;
 
 /// The stored diagnostics, in the order in which they were reported.
 #[derive(Clone, Debug, Default)]
-pub(super) struct StoredProblems {
+pub(super) struct ReportedDiagnostics {
     pub(super) problems: Vec<Diagnostic>,
     /// Indexes into `problems` of the errors about a single malformed value, as opposed to a conflict between values.
     pub(super) malformed_value_indexes: Vec<usize>,
@@ -129,7 +129,7 @@ pub(super) struct StoredProblems {
 /// Collects the diagnostics for one input. All readers of the input share it, so it uses interior mutability.
 #[derive(Clone, Debug, Default)]
 pub struct Diagnostics {
-    pub(super) reported: RefCell<StoredProblems>,
+    pub(super) reported: RefCell<ReportedDiagnostics>,
     omitted_count: Cell<usize>,
     broken_syntax_offsets: RefCell<Vec<(SourceId, usize)>>,
 }
@@ -138,7 +138,7 @@ impl Diagnostics {
     /// Creates an empty collection of diagnostics.
     pub const fn new() -> Diagnostics {
         Diagnostics {
-            reported: RefCell::new(StoredProblems { problems: Vec::new(), malformed_value_indexes: Vec::new() }),
+            reported: RefCell::new(ReportedDiagnostics { problems: Vec::new(), malformed_value_indexes: Vec::new() }),
             omitted_count: Cell::new(0),
             broken_syntax_offsets: RefCell::new(Vec::new()),
         }

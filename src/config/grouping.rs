@@ -15,8 +15,8 @@ pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<Diagnosti
     for problem in problems {
         let words = format!(
             "{}\n{}",
-            mask_toml_keys_in_diagnostic(&problem.message),
-            mask_toml_keys_in_diagnostic(problem.help.as_deref().unwrap_or_default())
+            diagnostic_message_to_grouping_key(&problem.message),
+            diagnostic_message_to_grouping_key(problem.help.as_deref().unwrap_or_default())
         );
         let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
         match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
@@ -29,7 +29,7 @@ pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<Diagnosti
 
 /// Reduces a message to a pattern that is equal for the same mistake in different tables. `app.web.grace` becomes
 /// `app.*.grace`, and quoted values and digits are removed.
-fn mask_toml_keys_in_diagnostic(message: &str) -> String {
+fn diagnostic_message_to_grouping_key(message: &str) -> String {
     let mut pattern = String::new();
     for (index, piece) in message.split('`').enumerate() {
         match (index % 2, piece.split_once(['.', '['])) {

@@ -158,7 +158,7 @@ impl<'a> Item<'a> {
         let kind = &self.value?.kind;
         if let ValueKind::Integer(number @ 0..) = kind {
             let message = format!("`{}` has no unit", self.path);
-            return self.report_with_help(
+            return self.report_malformed_value_with_help(
                 Diagnostic::error(code::TYPE, message, self.place()),
                 format!("write \"{number}s\""),
             );
@@ -235,7 +235,7 @@ impl<'a> Item<'a> {
         if quantity::is_label(text) {
             return Some(text);
         }
-        self.report_with_help(
+        self.report_malformed_value_with_help(
             Diagnostic::error(code::VALUE, format!("`{}` is not a valid name: \"{text}\"", self.path), self.place()),
             "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit",
         )
@@ -255,7 +255,7 @@ impl<'a> Item<'a> {
             Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", backticked_list(&names)),
             None => format!("valid values: {}", backticked_list(&names)),
         };
-        self.report_with_help(Diagnostic::error(code::UNKNOWN_CHOICE, message, self.place()), help)
+        self.report_malformed_value_with_help(Diagnostic::error(code::UNKNOWN_CHOICE, message, self.place()), help)
     }
 
     /// Reads a distribution of durations: `"40s"`, or a table with one of `fixed = "40s"`, `uniform = ["1s", "2s"]`,
@@ -400,7 +400,7 @@ impl<'a> Item<'a> {
         None
     }
 
-    fn report_with_help<T>(&self, problem: Diagnostic, help: impl Into<String>) -> Option<T> {
+    fn report_malformed_value_with_help<T>(&self, problem: Diagnostic, help: impl Into<String>) -> Option<T> {
         self.problems.report_malformed_value(problem.help(help));
         None
     }

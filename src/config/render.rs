@@ -7,7 +7,7 @@ use super::escape::{escaped, push_escaped_char};
 use super::grouping::{DiagnosticGroup, group_similar_problems};
 use super::source::{Source, Sources, TextSpan, floor_char_boundary};
 use crate::base::Collect;
-use crate::base::text_width::{LongWordPolicy, wrap_words};
+use crate::base::text_width::{OverlongWordWrapping, wrap_words};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{MAX_SHOWN as SHOWN, count_distinct_errors as mistakes};
@@ -248,7 +248,7 @@ fn push_wrapped(text: &mut String, indent: &str, paragraph: &str, width: usize) 
 
 /// Wraps the text at spaces into lines of at most `width` columns. Longer words are not split.
 pub(super) fn wrap_into_lines(text: &str, width: usize) -> Vec<String> {
-    wrap_words(text.split(' '), width, LongWordPolicy::Keep)
+    wrap_words(text.split(' '), width, OverlongWordWrapping::Keep)
 }
 
 #[cfg(test)]

@@ -133,7 +133,7 @@ impl SettingKind {
     }
 
     /// Returns the value to use if a setting's declared default is invalid. Tests ensure that this never happens.
-    fn fallback_value(self) -> ParsedValue {
+    fn value_if_default_is_invalid(self) -> ParsedValue {
         match self {
             SettingKind::Duration { min, .. } => ParsedValue::Duration(min),
             SettingKind::Count { min, .. } | SettingKind::Resource { min, .. } => ParsedValue::Count(min),
@@ -230,7 +230,7 @@ impl Setting {
         });
         debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
         SettingValue {
-            parsed: read.unwrap_or_else(|| self.kind.fallback_value()),
+            parsed: read.unwrap_or_else(|| self.kind.value_if_default_is_invalid()),
             text: self.default.to_owned(),
             location: None,
         }
@@ -322,7 +322,7 @@ impl SettingValues {
     }
 
     /// Reads only the settings in `keys` from a TOML table, unlike [`read`]. The other settings get their defaults.
-    pub(crate) fn read_listed_keys_else_defaults(
+    pub(crate) fn read_given_keys_and_default_the_rest(
         entry: &'static CatalogEntry,
         keys: &[&str],
         reader: &mut Reader<'_>,

@@ -162,7 +162,7 @@ mod tests {
     use super::*;
     use crate::config::render;
 
-    fn read_error_for_file_contents(bytes: &[u8]) -> String {
+    fn error_text_from_loading_bytes(bytes: &[u8]) -> String {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         assert!(sources.add_bytes("plan.toml".to_owned(), bytes, &problems).is_none());
         render(&sources, &problems)
@@ -170,12 +170,12 @@ mod tests {
 
     #[test]
     fn invalid_utf8_is_reported_with_its_location() {
-        let said = read_error_for_file_contents(b"a = 1\nb = \"x\xffy\"\n");
+        let said = error_text_from_loading_bytes(b"a = 1\nb = \"x\xffy\"\n");
         assert!(
             said.starts_with("plan.toml:2:7: error[E0102]: byte 12 of the file (0xff) is not valid UTF-8\n"),
             "{said}"
         );
-        let marked = read_error_for_file_contents(b"\xef\xbb\xbfb = \"x\xffy\"\n");
+        let marked = error_text_from_loading_bytes(b"\xef\xbb\xbfb = \"x\xffy\"\n");
         assert!(marked.starts_with("plan.toml:1:7: error[E0102]: byte 9 "), "{marked}");
     }
 
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn a_binary_file_is_reported_as_such_not_as_syntax_errors() {
-        let said = read_error_for_file_contents(b"PK\x03\x04\x14\0\0\0\0\0plan.toml");
+        let said = error_text_from_loading_bytes(b"PK\x03\x04\x14\0\0\0\0\0plan.toml");
         assert!(said.starts_with("plan.toml:1:1: error[E0102]: the file is a zip archive, not a text file"), "{said}");
     }
 

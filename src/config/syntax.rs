@@ -16,13 +16,13 @@ use crate::base::{Collect, DynSort};
 const MAX_DUPLICATE_TOML_KEYS_TO_LOCATE: usize = 16;
 
 /// In TOML texts over this many bytes, only one duplicate-key error also points at the key's first definition.
-const MAX_TOML_BYTES_TO_LOCATE_ALL_DUP_KEYS: usize = 64 << 10;
+const MAX_TOML_LEN_FOR_FULL_DUPLICATE_KEY_INFO: usize = 64 << 10;
 
 /// Maximum number of TOML lines with a key but no value that syntax error recovery skips.
-const MAX_VALUELESS_TOML_KEYS: usize = 64;
+const MAX_VALUELESS_TOML_KEYS_TO_SKIP: usize = 64;
 
 /// Maximum number of bytes to scan backwards for the start of a line. Bounds the cost of many errors on one huge line.
-const MAX_LINE_START_SEARCH_BYTES: usize = 512;
+const MAX_BYTES_SCANNED_BACK_FOR_LINE_START: usize = 512;
 
 /// Maximum number of syntax errors examined within one TOML array.
 const MAX_ERRORS_PER_TOML_ARRAY: usize = 64;
@@ -65,7 +65,7 @@ impl SyntaxErrors {
             error.line = line;
         }
         let mut traces =
-            if text.len() > MAX_TOML_BYTES_TO_LOCATE_ALL_DUP_KEYS { 1 } else { MAX_DUPLICATE_TOML_KEYS_TO_LOCATE };
+            if text.len() > MAX_TOML_LEN_FOR_FULL_DUPLICATE_KEY_INFO { 1 } else { MAX_DUPLICATE_TOML_KEYS_TO_LOCATE };
         for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE) {
             if traces == 0 {
                 break;
@@ -279,7 +279,7 @@ pub(super) fn blank_out_valueless_toml_keys(text: &str, errors: &mut Vec<Error>)
     places.dyn_sort();
     let open = nesting::enclosing_bracket_offsets(text, places.iter().copied());
     let outside = places.into_iter().zip(open).filter(|(at, open)| open.is_none() && text.is_char_boundary(*at));
-    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_TOML_KEYS).collect_vec();
+    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_TOML_KEYS_TO_SKIP).collect_vec();
     if lone.is_empty() {
         return None;
     }
@@ -334,9 +334,9 @@ fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name:
     None
 }
 
-/// Returns the last line of the text, limited to its final [`MAX_LINE_START_SEARCH_BYTES`] bytes.
+/// Returns the last line of the text, limited to its final [`MAX_BYTES_SCANNED_BACK_FOR_LINE_START`] bytes.
 fn last_line(text: &str) -> &str {
-    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LINE_START_SEARCH_BYTES))..];
+    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_BYTES_SCANNED_BACK_FOR_LINE_START))..];
     near.rsplit('\n').next().unwrap_or(near)
 }
 

@@ -410,8 +410,8 @@ mod independence {
     #[test]
     fn flipping_an_rng_key_bit_flips_each_output_bit_half_the_time() {
         const TRIALS_PER_RNG_KEY_BIT: u64 = 1024;
-        type RngOutputWithFlippedKey = fn(u64, u64) -> u64;
-        let change: [(&str, RngOutputWithFlippedKey); 4] = [
+        type RngOutputFromIndexAndXorMask = fn(u64, u64) -> u64;
+        let change: [(&str, RngOutputFromIndexAndXorMask); 4] = [
             ("ordinal", |i, flip| Draws::new(1, 1).at(0, Name(3), i ^ flip).bits()),
             ("name", |i, flip| Draws::new(1, 1).at(0, Name(i ^ flip), 3).bits()),
             ("seed", |i, flip| Draws::new(i ^ flip, 1).at(0, Name(3), 3).bits()),

@@ -4,7 +4,7 @@ use super::{Dist, Draw, Draws, philox};
 use crate::base::{Name, Span};
 
 /// Number of values from each random sampler that are hashed into the sampler fingerprint.
-const FINGERPRINT_SAMPLE_COUNT: u64 = 64;
+const SAMPLES_HASHED_PER_RANDOM_SAMPLER: u64 = 64;
 
 /// Returns a hash of the output of every random sampler.
 ///
@@ -14,7 +14,7 @@ pub fn fingerprint() -> [u8; 16] {
     let draws = Draws::new(0, RANDOM_SAMPLERS.len());
     let mut state = [0, 0];
     for (purpose, kind) in (0..).zip(RANDOM_SAMPLERS) {
-        for ordinal in 0..FINGERPRINT_SAMPLE_COUNT {
+        for ordinal in 0..SAMPLES_HASHED_PER_RANDOM_SAMPLER {
             let value = kind(&mut draws.at(purpose, Name(ordinal), ordinal));
             state = philox::philox_random_block(value, state);
         }

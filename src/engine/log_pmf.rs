@@ -6,7 +6,7 @@
 
 const HALF_LN_TAU: f64 = 0.918_938_533_204_672_8;
 /// Smallest argument for which five terms of Stirling's series are accurate to 1e-15.
-const STIRLING_MIN_ARGUMENT: f64 = 16.0;
+const MIN_ARGUMENT_FOR_STIRLING_SERIES: f64 = 16.0;
 /// `poisson_deviance_term` uses a series expansion when `|k - mean|` is less than this fraction of `k + mean`.
 const DEVIANCE_SERIES_THRESHOLD: f64 = 0.1;
 
@@ -51,7 +51,7 @@ fn stirling_approximation_error(k: f64) -> f64 {
     if k <= 0.0 {
         return 0.0;
     }
-    if k < STIRLING_MIN_ARGUMENT {
+    if k < MIN_ARGUMENT_FOR_STIRLING_SERIES {
         return libm::lgamma(k + 1.0) - (k + 0.5) * libm::log(k) + k - HALF_LN_TAU;
     }
     let square = k * k;

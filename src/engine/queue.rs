@@ -28,10 +28,10 @@ use crate::base::Time;
 pub use self::PoppedEvent as Popped;
 
 /// Timestamp bits that each level of the ladder queue covers. A level has one bucket for each value of these bits.
-const TIME_BITS_PER_LADDER_LEVEL: u32 = 6;
-const BUCKETS_PER_LADDER_LEVEL: usize = 1 << TIME_BITS_PER_LADDER_LEVEL;
+const TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL: u32 = 6;
+const BUCKETS_PER_LADDER_QUEUE_LEVEL: usize = 1 << TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL;
 /// Number of levels that the ladder queue of events needs to cover a 64-bit timestamp.
-const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(TIME_BITS_PER_LADDER_LEVEL as usize);
+const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL as usize);
 /// Largest event queue bucket that is sorted directly. A larger one is first spread over the lower ladder levels.
 const MAX_QUEUE_BUCKET_LEN_TO_SORT: usize = 32;
 /// Above this length, the event queue's sorted list is split before an entry is inserted into its middle.
@@ -62,24 +62,24 @@ pub struct Queue<E> {
     ladder_min_time: Option<u64>,
     /// Bit `i` is set if level `i` of the ladder queue holds events.
     occupied_levels: u32,
-    levels: [LadderLevel<E>; LADDER_QUEUE_LEVEL_COUNT],
+    levels: [LadderQueueLevel<E>; LADDER_QUEUE_LEVEL_COUNT],
     len: usize,
     next_seq: u64,
 }
 
 /// One level of the ladder queue, with a bucket for each value of a 6-bit timestamp digit. Allocated on first use.
 #[derive(Debug)]
-struct LadderLevel<E> {
+struct LadderQueueLevel<E> {
     /// Bit `i` is set if bucket `i` has entries.
-    occupied_buckets: u64,
+    non_empty_bucket_bitmask: u64,
     buckets: Vec<Vec<QueuedEvent<E>>>,
 }
 
-impl<E: Clone> Clone for LadderLevel<E> {
+impl<E: Clone> Clone for LadderQueueLevel<E> {
     fn clone(&self) -> Self {
-        LadderLevel {
-            occupied_buckets: self.occupied_buckets,
-            buckets: if self.occupied_buckets == 0 { Vec::new() } else { self.buckets.clone() },
+        LadderQueueLevel {
+            non_empty_bucket_bitmask: self.non_empty_bucket_bitmask,
+            buckets: if self.non_empty_bucket_bitmask == 0 { Vec::new() } else { self.buckets.clone() },
         }
     }
 }
@@ -113,7 +113,7 @@ impl<E: Copy> Queue<E> {
             now: 0,
             ladder_min_time: None,
             occupied_levels: 0,
-            levels: std::array::from_fn(|_| LadderLevel { occupied_buckets: 0, buckets: Vec::new() }),
+            levels: std::array::from_fn(|_| LadderQueueLevel { non_empty_bucket_bitmask: 0, buckets: Vec::new() }),
             len: 0,
             next_seq: 0,
         }
@@ -145,7 +145,7 @@ impl<E: Copy> Queue<E> {
     /// Schedules an event as if it had been pushed when the [`pushed`](Queue::pushed) count was `earlier_push_count`,
     /// so that it fires before events with the same time that were pushed later. No event earlier than `at` may be
     /// pending or be pushed afterwards.
-    pub(crate) fn push_with_earlier_sequence_number(&mut self, earlier_push_count: u64, at: Time, event: E) {
+    pub(crate) fn push_ahead_of_newer_same_time_events(&mut self, earlier_push_count: u64, at: Time, event: E) {
         debug_assert!(
             self.next_time().is_none_or(|next| next >= at),
             "cannot advance to {at:?} while an earlier event is pending"
@@ -216,7 +216,7 @@ impl<E: Copy> Queue<E> {
             self.earliest_head = 0;
         }
         match self.earliest.last() {
-            Some(last) if last.time > entry.time => self.insert_near_front_of_sorted_list(entry),
+            Some(last) if last.time > entry.time => self.insert_by_shifting_earlier_events(entry),
             _ => {
                 self.discard_popped_entries();
                 self.earliest.push(entry);
@@ -225,7 +225,7 @@ impl<E: Copy> Queue<E> {
     }
 
     #[inline]
-    fn insert_near_front_of_sorted_list(&mut self, entry: QueuedEvent<E>) {
+    fn insert_by_shifting_earlier_events(&mut self, entry: QueuedEvent<E>) {
         let near = (self.earliest_head + MAX_ENTRIES_SHIFTED_ON_FAST_INSERT).min(self.earliest.len() - 1);
         if self.earliest_head == 0 || self.earliest[near].time <= entry.time {
             return self.insert_after_shortening_sorted_list(entry);
@@ -309,13 +309,13 @@ impl<E: Copy> Queue<E> {
             *first = entry.time.min(*first);
         }
         let highest_bit = 63 - ((entry.time ^ self.ladder_base_time) | 1).leading_zeros();
-        let level = highest_bit / TIME_BITS_PER_LADDER_LEVEL;
+        let level = highest_bit / TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL;
         let digit = ladder_bucket_index(entry.time, level);
         self.occupied_levels |= 1 << level;
         let level = &mut self.levels[level as usize];
-        level.occupied_buckets |= 1 << digit;
+        level.non_empty_bucket_bitmask |= 1 << digit;
         if level.buckets.is_empty() {
-            level.buckets.resize_with(BUCKETS_PER_LADDER_LEVEL, Vec::new);
+            level.buckets.resize_with(BUCKETS_PER_LADDER_QUEUE_LEVEL, Vec::new);
         }
         level.buckets[digit].push(entry);
     }
@@ -323,7 +323,7 @@ impl<E: Copy> Queue<E> {
     /// Returns the level and index of the bucket with the earliest events. Some bucket must hold events.
     fn earliest_bucket_position(&self) -> (u32, usize) {
         let level = self.occupied_levels.trailing_zeros();
-        (level, self.levels[level as usize].occupied_buckets.trailing_zeros() as usize)
+        (level, self.levels[level as usize].non_empty_bucket_bitmask.trailing_zeros() as usize)
     }
 
     /// Returns the time of the earliest event in the queue's buckets. At least one bucket must hold events.
@@ -336,8 +336,8 @@ impl<E: Copy> Queue<E> {
     /// Removes and returns the events of one queue bucket, and marks the bucket as empty in the occupancy bit masks.
     fn take_bucket(&mut self, level: u32, bucket_digit: usize) -> Vec<QueuedEvent<E>> {
         let rung = &mut self.levels[level as usize];
-        rung.occupied_buckets &= !(1 << bucket_digit);
-        if rung.occupied_buckets == 0 {
+        rung.non_empty_bucket_bitmask &= !(1 << bucket_digit);
+        if rung.non_empty_bucket_bitmask == 0 {
             self.occupied_levels &= !(1 << level);
         }
         mem::take(&mut rung.buckets[bucket_digit])
@@ -370,7 +370,7 @@ impl<E: Copy> Queue<E> {
             }
             self.earliest_max_time = match self.occupied_levels {
                 0 => u64::MAX,
-                _ => bucket[0].time | ((1 << (level * TIME_BITS_PER_LADDER_LEVEL)) - 1),
+                _ => bucket[0].time | ((1 << (level * TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL)) - 1),
             };
             if bucket.len() <= MAX_QUEUE_BUCKET_LEN_TO_SORT {
                 self.earliest.extend_from_slice(&bucket);
@@ -404,7 +404,7 @@ impl<E> QueuedEvent<E> {
 
 /// Returns the 6-bit digit of `time` that selects its bucket at `level` of the ladder queue.
 fn ladder_bucket_index(time: u64, level: u32) -> usize {
-    (time >> (level * TIME_BITS_PER_LADDER_LEVEL)) as usize % BUCKETS_PER_LADDER_LEVEL
+    (time >> (level * TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL)) as usize % BUCKETS_PER_LADDER_QUEUE_LEVEL
 }
 
 fn earliest_time<E>(bucket: &[QueuedEvent<E>]) -> u64 {
@@ -472,16 +472,21 @@ mod tests {
         ]
     }
 
-    struct QueueAndReference {
+    struct QueueDifferentialTestHarness {
         queue: Queue<u32>,
         reference: ReferenceQueue,
         now: u64,
         rng_state: u64,
     }
 
-    impl QueueAndReference {
-        fn new() -> QueueAndReference {
-            QueueAndReference { queue: Queue::new(), reference: ReferenceQueue::default(), now: 0, rng_state: 1 }
+    impl QueueDifferentialTestHarness {
+        fn new() -> QueueDifferentialTestHarness {
+            QueueDifferentialTestHarness {
+                queue: Queue::new(),
+                reference: ReferenceQueue::default(),
+                now: 0,
+                rng_state: 1,
+            }
         }
         fn push_to_both(&mut self, delay_nanos: u64) {
             let (at, event) = (self.now.saturating_add(delay_nanos), self.reference.push_count as u32);
@@ -521,7 +526,7 @@ mod tests {
     proptest! {
         #[test]
         fn events_pop_by_time_then_insertion_order(steps in prop::collection::vec(any_queue_operation(), 1..120)) {
-            let mut pair = QueueAndReference::new();
+            let mut pair = QueueDifferentialTestHarness::new();
             steps.iter().for_each(|step| pair.apply_to_both(step));
             pair.pop_all_and_compare();
         }
@@ -532,9 +537,9 @@ mod tests {
             one in prop::collection::vec(any_queue_operation(), 1..30),
             other in prop::collection::vec(any_queue_operation(), 1..30),
         ) {
-            let mut pair = QueueAndReference::new();
+            let mut pair = QueueDifferentialTestHarness::new();
             before.iter().for_each(|step| pair.apply_to_both(step));
-            let mut fork = QueueAndReference { queue: pair.queue.clone(), reference: pair.reference.clone(), ..pair };
+            let mut fork = QueueDifferentialTestHarness { queue: pair.queue.clone(), reference: pair.reference.clone(), ..pair };
             one.iter().for_each(|step| pair.apply_to_both(step));
             other.iter().for_each(|step| fork.apply_to_both(step));
             pair.pop_all_and_compare();
@@ -544,7 +549,7 @@ mod tests {
 
     #[test]
     fn thousands_of_simultaneous_events_pop_in_insertion_order() {
-        let mut pair = QueueAndReference::new();
+        let mut pair = QueueDifferentialTestHarness::new();
         for group in [7_u64, 3, 7, 1_000_000_007, 3, 0] {
             (0..3_000).for_each(|_| pair.push_to_both(group));
         }
@@ -555,7 +560,7 @@ mod tests {
 
     #[test]
     fn an_event_can_be_inserted_before_simultaneous_events_already_peeked() {
-        let mut pair = QueueAndReference::new();
+        let mut pair = QueueDifferentialTestHarness::new();
         (0..500).for_each(|_| pair.push_to_both(1_000_000));
         for earlier in (0..500).rev() {
             pair.apply_to_both(&QueueOperation::Peek);
@@ -568,7 +573,7 @@ mod tests {
 
     #[test]
     fn the_queues_sorted_list_stays_short_when_many_events_are_due_soon() {
-        let mut pair = QueueAndReference::new();
+        let mut pair = QueueDifferentialTestHarness::new();
         pair.push_to_both(0);
         pair.pop_both_and_compare();
         for i in 0..20_000_u64 {
@@ -581,7 +586,7 @@ mod tests {
 
     #[test]
     fn a_small_queue_uses_only_its_sorted_list_and_no_buckets() {
-        let mut pair = QueueAndReference::new();
+        let mut pair = QueueDifferentialTestHarness::new();
         for i in 0..50_u64 {
             pair.push_to_both(i.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 30);
         }
@@ -616,7 +621,7 @@ mod tests {
         let pushed = queue.pushed();
         queue.push(Time::from_nanos(6), 'd');
         queue.push(at, 'c');
-        queue.push_with_earlier_sequence_number(pushed, at, 'b');
+        queue.push_ahead_of_newer_same_time_events(pushed, at, 'b');
         assert_eq!(std::iter::from_fn(|| queue.pop()).map(|popped| popped.event).collect::<String>(), "abcd");
     }
 }

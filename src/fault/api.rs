@@ -1,7 +1,7 @@
 //! Faults of the API servers, their load balancer and their network paths.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
-use super::process::{STATIC_POD_RESTART_TIME, STOP_SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, control_plane_process_stop_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
@@ -14,7 +14,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
         about: "A kube-apiserver process crashes and is restarted.",
         details: "When kube-apiserver crashes, its connections close, and clients reconnect through the load balancer. \
              The fault ends when the process starts again, as when the kubelet restarts a static pod.",
-        settings: &STOP_SIGNAL_SETTINGS,
+        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
     set: FaultSet::Core,
@@ -24,7 +24,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
 };
 
 fn api_server_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    process_stop_fault(values, victim, ControlPlaneProcess::ApiServer)
+    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::ApiServer)
 }
 
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {

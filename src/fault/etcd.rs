@@ -1,7 +1,7 @@
 //! Faults of etcd members, their data and the network between them.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
-use super::process::{STOP_SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, control_plane_process_stop_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
@@ -16,7 +16,7 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
         details: "An etcd member is stopped with a signal. On SIGTERM, a leader transfers leadership after its client \
              streams have closed, up to 7 s later. On SIGKILL, the other members elect a new leader after the \
              election timeout. The fault ends when the process starts again.",
-        settings: &STOP_SIGNAL_SETTINGS,
+        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
     set: FaultSet::Core,
@@ -30,7 +30,7 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
 };
 
 fn etcd_member_stop_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    process_stop_fault(values, victim, ControlPlaneProcess::Etcd)
+    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::Etcd)
 }
 
 pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {

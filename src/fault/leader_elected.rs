@@ -1,7 +1,7 @@
 //! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
-use super::process::{STATIC_POD_RESTART_TIME, STOP_SIGNAL_SETTINGS, process_stop_fault};
+use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, control_plane_process_stop_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
@@ -14,7 +14,7 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
         details: "If the crashed kube-controller-manager was the leader, endpoints, PodDisruptionBudgets and replicas \
                   are not reconciled until its lease has expired (15 s) and a new leader has synced its caches. The \
                   restarted process has a new identity and waits for the lease like any other candidate.",
-        settings: &STOP_SIGNAL_SETTINGS,
+        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &[
             "client-go tools/leaderelection/leaderelection.go",
             "kubernetes component-base/config/v1alpha1/defaults.go",
@@ -27,7 +27,7 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
 };
 
 fn controller_manager_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    process_stop_fault(values, victim, ControlPlaneProcess::ControllerManager)
+    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::ControllerManager)
 }
 
 pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
@@ -37,7 +37,7 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
         details: "If the crashed kube-scheduler was the leader, no pods are scheduled until its lease has expired (15 \
                   s) and a new leader takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases \
                   its lease before it exits.",
-        settings: &STOP_SIGNAL_SETTINGS,
+        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
     },
     set: FaultSet::Independent,
@@ -47,7 +47,7 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
 };
 
 fn scheduler_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    process_stop_fault(values, victim, ControlPlaneProcess::Scheduler)
+    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::Scheduler)
 }
 
 pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {

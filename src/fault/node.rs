@@ -87,7 +87,7 @@ static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
     Setting {
         key: "down",
         about: "How long the node's flapping network link stays down in each cycle.",
-        kind: NODE_FLAP_DURATION_SETTING_KIND,
+        kind: NODE_FLAP_ALLOWED_DURATION_RANGE,
         default: "\"60s\"",
         unit: "",
         source: "rollproof's estimate of how long a flapping link stays down: longer than the node monitor grace \
@@ -96,14 +96,14 @@ static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
     Setting {
         key: "up",
         about: "How long the node's flapping network link stays up in each cycle.",
-        kind: NODE_FLAP_DURATION_SETTING_KIND,
+        kind: NODE_FLAP_ALLOWED_DURATION_RANGE,
         default: "\"60s\"",
         unit: "",
         source: "rollproof's estimate of how long a flapping link stays up: long enough for the node to become Ready \
                  again",
     },
 ];
-const NODE_FLAP_DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) };
+const NODE_FLAP_ALLOWED_DURATION_RANGE: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) };
 
 fn node_flapping_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };

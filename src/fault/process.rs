@@ -7,7 +7,7 @@ use crate::config::{Setting, SettingKind, SettingValues};
 use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
 
 /// The `signal` setting, which selects SIGKILL or SIGTERM.
-pub(super) static STOP_SIGNAL_SETTINGS: [Setting; 1] = [Setting {
+pub(super) static PROCESS_KILL_SIGNAL_SETTINGS: [Setting; 1] = [Setting {
     key: "signal",
     about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
     kind: SettingKind::Choice(&["kill", "term"]),
@@ -24,7 +24,7 @@ pub(super) const STATIC_POD_RESTART_TIME: FaultDuration = FaultDuration {
 };
 
 /// Builds a fault that stops `process` on the victim node with the configured signal, and restarts it on recovery.
-pub(super) fn process_stop_fault(
+pub(super) fn control_plane_process_stop_fault(
     values: &SettingValues,
     victim: ResolvedTarget,
     process: ControlPlaneProcess,

@@ -120,14 +120,14 @@ pub enum ResolvedTarget {
 }
 
 /// Target labels that select a control-plane node by its leader role.
-const LEADER_ROLES: [(&str, FaultTarget); 3] = [
+const LEADER_FAULT_TARGETS_BY_NAME: [(&str, FaultTarget); 3] = [
     ("etcd-leader", FaultTarget::EtcdLeader),
     ("kcm-leader", FaultTarget::ControllerManagerLeader),
     ("scheduler-leader", FaultTarget::SchedulerLeader),
 ];
 
 /// Label prefix that selects the node running a pod, as in `host-of:web-0`.
-const HOST_OF_POD_TARGET_PREFIX: &str = "host-of:";
+const FAULT_TARGET_PREFIX_FOR_NODE_OF_POD: &str = "host-of:";
 
 /// The name that selects the control plane's node group as a fault target.
 const CONTROL_PLANE_TARGET_NAME: &str = "masters";
@@ -156,7 +156,8 @@ impl FaultTarget {
                 .or_else(|| parse_leader_role(label))
                 .or_else(|| parse_node_target(label, spec))
                 .or_else(|| {
-                    parse_pod_target(label.strip_prefix(HOST_OF_POD_TARGET_PREFIX)?, spec).and_then(host_node_target_of)
+                    parse_pod_target(label.strip_prefix(FAULT_TARGET_PREFIX_FOR_NODE_OF_POD)?, spec)
+                        .and_then(host_node_target_of)
                 }),
             FaultTargetKind::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
             FaultTargetKind::Pod => parse_pod_target(label, spec),
@@ -211,14 +212,14 @@ impl FaultTarget {
             FaultTarget::Master(master) => format!("master-{}", master.0 + 1),
             FaultTarget::Machine { pool, slot } => format!("{}-{}", spec.pools[*pool].name, slot + 1),
             FaultTarget::Pod { app, ordinal } => format!("{}-{ordinal}", spec.apps[*app].name),
-            FaultTarget::EtcdLeader => LEADER_ROLES[0].0.to_owned(),
-            FaultTarget::ControllerManagerLeader => LEADER_ROLES[1].0.to_owned(),
-            FaultTarget::SchedulerLeader => LEADER_ROLES[2].0.to_owned(),
+            FaultTarget::EtcdLeader => LEADER_FAULT_TARGETS_BY_NAME[0].0.to_owned(),
+            FaultTarget::ControllerManagerLeader => LEADER_FAULT_TARGETS_BY_NAME[1].0.to_owned(),
+            FaultTarget::SchedulerLeader => LEADER_FAULT_TARGETS_BY_NAME[2].0.to_owned(),
             FaultTarget::Api | FaultTarget::Plan | FaultTarget::Account | FaultTarget::Cluster => String::new(),
             FaultTarget::App(app) => spec.apps[*app].name.clone(),
             FaultTarget::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
             FaultTarget::HostOf { app, ordinal } => {
-                format!("{HOST_OF_POD_TARGET_PREFIX}{}-{ordinal}", spec.apps[*app].name)
+                format!("{FAULT_TARGET_PREFIX_FOR_NODE_OF_POD}{}-{ordinal}", spec.apps[*app].name)
             }
             FaultTarget::Zone(zone) => format!("zone-{}", zone.0 + 1),
             FaultTarget::Group(pool) => {
@@ -253,24 +254,24 @@ pub(super) fn split_number_suffix(label: &str) -> Option<(&str, u32)> {
 }
 
 /// Converts a one-based number to a zero-based index, or returns `None` if it is not in `1..=count`.
-pub(super) fn zero_based_index(number: u32, count: u32) -> Option<u32> {
+pub(super) fn checked_one_based_to_zero_based(number: u32, count: u32) -> Option<u32> {
     number.checked_sub(1).filter(|&slot| slot < count)
 }
 
 fn parse_leader_role(label: &str) -> Option<FaultTarget> {
-    LEADER_ROLES.iter().find(|(name, _)| *name == label).map(|(_, target)| *target)
+    LEADER_FAULT_TARGETS_BY_NAME.iter().find(|(name, _)| *name == label).map(|(_, target)| *target)
 }
 
 fn parse_control_plane_node(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
-    let slot = zero_based_index(number, spec.control_plane.replicas)?;
+    let slot = checked_one_based_to_zero_based(number, spec.control_plane.replicas)?;
     (stem == "master").then_some(FaultTarget::Master(MasterId(slot)))
 }
 
 fn parse_node_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
     let (pool, found) = spec.pools.entries().find(|(_, pool)| pool.name == stem)?;
-    Some(FaultTarget::Machine { pool, slot: zero_based_index(number, found.count)? })
+    Some(FaultTarget::Machine { pool, slot: checked_one_based_to_zero_based(number, found.count)? })
 }
 
 fn parse_pod_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
@@ -287,7 +288,7 @@ fn zone_count(spec: &Spec) -> u32 {
 
 fn parse_zone_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
-    let place = zero_based_index(number, zone_count(spec))?;
+    let place = checked_one_based_to_zero_based(number, zone_count(spec))?;
     (stem == "zone").then_some(FaultTarget::Zone(ZoneId(place)))
 }
 
@@ -327,7 +328,7 @@ fn host_node_target_of(pod: FaultTarget) -> Option<FaultTarget> {
 }
 
 /// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
-fn unnumbered_fault_target_names(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
+fn fault_target_names_without_number_suffix(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
     match target_type {
         FaultTargetKind::Group => {
             spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_TARGET_NAME.to_owned()]).collect_vec()
@@ -374,12 +375,12 @@ fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> Unkno
         };
         return UnknownTarget { what, help };
     }
-    let roles = LEADER_ROLES
+    let roles = LEADER_FAULT_TARGETS_BY_NAME
         .iter()
         .map(|(name, _)| (*name).to_owned())
         .filter(|_| matches!(aim, FaultTargetKind::Node | FaultTargetKind::VolumeHost | FaultTargetKind::Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
-    let known = samples.chain(roles).chain(unnumbered_fault_target_names(aim, spec)).collect_vec();
+    let known = samples.chain(roles).chain(fault_target_names_without_number_suffix(aim, spec)).collect_vec();
     let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
     let near = nearest(label, known.iter().map(String::as_str)).map(str::to_owned).or_else(|| {
         let (_, number) = split_number_suffix(label)?;

@@ -88,7 +88,7 @@ impl MetricSamples {
 
     /// Returns the largest difference between measured and simulated values that is ignored: milliseconds for times,
     /// and zero for counts.
-    fn largest_ignored_difference(&self) -> i64 {
+    fn measurement_tolerance_in_thousandths(&self) -> i64 {
         match self.unit {
             Unit::Count => 0,
             Unit::Seconds if self.aspect == MetricCategory::Pods => RESOLUTION_OF_WATCHES,
@@ -124,7 +124,7 @@ fn mann_whitney_p_value(sample: &MetricSamples) -> Option<f64> {
     if few.is_empty() || sample.simulated.is_empty() {
         return None;
     }
-    let resolution = sample.largest_ignored_difference();
+    let resolution = sample.measurement_tolerance_in_thousandths();
     let moved = |by: i64| -> Vec<i64> {
         let move_one = |value: &Option<f64>| match value {
             Some(_) => to_sortable_thousandths(*value) + by,
@@ -181,11 +181,11 @@ fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     let mut found = Vec::new();
     for percent in CENTRAL_INTERVAL_PERCENTS_TO_TEST {
         let share = Ratio::from_ppm(percent * 10_000);
-        found.extend(compute_interval_coverage(samples, None, percent, share));
+        found.extend(measure_prediction_interval_coverage(samples, None, percent, share));
         found.extend(
             MetricCategory::ALL
                 .into_iter()
-                .filter_map(|aspect| compute_interval_coverage(samples, Some(aspect), percent, share)),
+                .filter_map(|aspect| measure_prediction_interval_coverage(samples, Some(aspect), percent, share)),
         );
     }
     let p_values = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect_vec();
@@ -196,7 +196,7 @@ fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     found
 }
 
-fn compute_interval_coverage(
+fn measure_prediction_interval_coverage(
     samples: &[MetricSamples],
     aspect: Option<MetricCategory>,
     percent: u32,
@@ -210,7 +210,7 @@ fn compute_interval_coverage(
         let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();
         simulated.sort_unstable();
         let Some(central) = PredictionInterval::of(&simulated, share) else { continue };
-        let (resolution, chance) = (sample.largest_ignored_difference(), central.chance);
+        let (resolution, chance) = (sample.measurement_tolerance_in_thousandths(), central.chance);
         for value in sample.measurements_to_compare() {
             let at = to_sortable_thousandths(value.value);
             let near = [0, resolution, -resolution].into_iter().any(|by| central.contains(at + by));

@@ -105,7 +105,7 @@ pub fn known_cases(
 fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>, Vec<UnusableMeasurement>) {
     let (mut found, mut refused) = (BTreeMap::<(usize, ExperimentScenario), ExperimentConfig>::new(), Vec::new());
     for line in lines {
-        match experiment_setup_and_metrics(&line) {
+        match resolve_experiment_for_measurement(&line) {
             Ok((place, experiment, plan, rows)) => {
                 let params = params::format_params(&line.params);
                 let key = (place, plan.clone());
@@ -147,7 +147,7 @@ impl UnusableMeasurement {
     }
 }
 
-fn experiment_setup_and_metrics(
+fn resolve_experiment_for_measurement(
     measurement: &Measurement,
 ) -> Result<(usize, &'static Experiment, ExperimentScenario, Metrics), UnusableMeasurement> {
     let Some(place) = CATALOG.iter().position(|experiment| experiment.name == measurement.experiment) else {
@@ -170,7 +170,7 @@ fn experiment_setup_and_metrics(
     plan.overrides.extend(experiments::k8s_and_etcd_version_overrides(&params));
     let unknown = params.unknown_key_errors();
     let rows = (experiment.measured_metrics)(measurement).map(|mut rows| {
-        requests::drop_conntrack_tainted_metrics(measurement, &mut rows);
+        requests::drop_metrics_skewed_by_stale_conntrack(measurement, &mut rows);
         rows
     });
     if let Some(problem) = experiments::check_result_keys(experiment, measurement) {
@@ -198,7 +198,7 @@ pub fn compare(
     let samples = simulate::simulate_experiments(cases, work)?;
     let flat = samples.iter().flatten().cloned().collect_vec();
     let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::test_metrics(&flat));
-    let public_cases = if public { simulate::simulate_all_published_reports(work)? } else { Vec::new() };
+    let public_cases = if public { simulate::simulate_all_published_test_cases(work)? } else { Vec::new() };
     Ok(build_fidelity_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
@@ -216,7 +216,7 @@ fn pair_measured_and_simulated(
             names.push(row);
         }
     }
-    let act = longest_measured_operation_secs(case);
+    let act = longest_measured_experiment_step_secs(case);
     let names_version = case.measurements.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
     let fitted = case.experiment.fitted.iter().chain(own).collect_vec();
@@ -248,7 +248,7 @@ fn pair_measured_and_simulated(
 
 /// Returns the longest measured duration of the experiment's action (such as a drain) or of any of its steps. Ignores
 /// measurements from an overloaded host.
-fn longest_measured_operation_secs(case: &ExperimentConfig) -> Option<f64> {
+fn longest_measured_experiment_step_secs(case: &ExperimentConfig) -> Option<f64> {
     let judged = case.measurements.iter().zip(&case.measured_metrics).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Metric| row.aspect == row::MetricCategory::Course && row.unit == row::Unit::Seconds;
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
@@ -268,7 +268,7 @@ fn build_fidelity_report(
         let rows = figures.by_ref().take(samples.len()).collect_vec();
         for row in &rows {
             totals.add(row.verdict);
-            worst = pick_worse_metric_mismatch(worst, case, row);
+            worst = keep_worst_sim_vs_measured_mismatch(worst, case, row);
         }
         let experiment = case.experiment;
         if families.last().is_none_or(|family| family.name != experiment.name) {
@@ -334,7 +334,7 @@ fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
 
 /// Returns the rank and description of whichever metric matches the real cluster worse: `worst` (so far) or `row`. A
 /// significant difference ranks worst, smallest p-value first. Next comes a simulated spread above the allowed limit.
-fn pick_worse_metric_mismatch(
+fn keep_worst_sim_vs_measured_mismatch(
     worst: Option<(f64, String)>,
     case: &ExperimentConfig,
     row: &MetricResult,

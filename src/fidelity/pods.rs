@@ -14,7 +14,7 @@ use crate::world::store::Endpoint;
 /// One pod's lifecycle times, in seconds after the drain or rollout began. `None` if the event was not observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
-pub(super) struct PodLifecycleTimes {
+pub(super) struct PodLifecycleEventSecs {
     pub(super) scheduled: Option<f64>,
     /// When the pod first became Ready.
     pub(super) ready: Option<f64>,
@@ -30,11 +30,11 @@ pub(super) struct PodLifecycleTimes {
 }
 
 /// Returns the lifecycle times of every pod that has an event at or after `action_time` in the trace.
-pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLifecycleTimes> {
-    let mut pods = BTreeMap::<PodId, PodLifecycleTimes>::new();
+pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLifecycleEventSecs> {
+    let mut pods = BTreeMap::<PodId, PodLifecycleEventSecs>::new();
     for record in trace.records.iter().filter(|record| record.at >= action_time) {
         let at = Some(record.at.since(action_time).as_secs_f64());
-        let mut first = |pod: PodId, place: fn(&mut PodLifecycleTimes) -> &mut Option<f64>| {
+        let mut first = |pod: PodId, place: fn(&mut PodLifecycleEventSecs) -> &mut Option<f64>| {
             let held = place(pods.entry(pod).or_default());
             *held = held.or(at);
         };
@@ -54,10 +54,10 @@ pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLi
     pods.into_values().collect_vec()
 }
 
-impl PodLifecycleTimes {
+impl PodLifecycleEventSecs {
     /// Clears spurious startup times. A pod seen as bound and Ready at the same instant already existed, and the watch
     /// only reported it because of some other update.
-    pub(super) fn clear_startup_times_of_existing_pod(mut self) -> PodLifecycleTimes {
+    pub(super) fn clear_startup_times_if_already_running(mut self) -> PodLifecycleEventSecs {
         if self.scheduled.is_some() && self.scheduled == self.ready {
             (self.scheduled, self.ready, self.ep_added) = (None, None, None);
         }
@@ -67,8 +67,8 @@ impl PodLifecycleTimes {
 
 /// Appends the pod lifecycle metrics. `surge_pods` is the number of new pods created before the first old one is
 /// deleted: a rollout's surge, or zero for a drain.
-pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pods: usize, rows: &mut Metrics) {
-    let times = |of: fn(&PodLifecycleTimes) -> Option<f64>| pods.iter().filter_map(of);
+pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleEventSecs], surge_pods: usize, rows: &mut Metrics) {
+    let times = |of: fn(&PodLifecycleEventSecs) -> Option<f64>| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(MetricCategory::Pods, "first deletion", least(deletions()));
     // With only one pod deletion, the metric "last deletion" would repeat "first deletion".
@@ -78,8 +78,8 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pod
     if surge_pods > 0 {
         rows.seconds(MetricCategory::Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
     }
-    let between = |from: fn(&PodLifecycleTimes) -> Option<f64>,
-                   to: fn(&PodLifecycleTimes) -> Option<f64>|
+    let between = |from: fn(&PodLifecycleEventSecs) -> Option<f64>,
+                   to: fn(&PodLifecycleEventSecs) -> Option<f64>|
      -> Vec<f64> { pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec() };
     rows.middle_and_most(
         MetricCategory::Pods,
@@ -99,8 +99,8 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleTimes], surge_pod
 
 /// Returns the seconds from each pod's deletion until its replacement is bound to a node. Deletions and new pods are
 /// paired in time order, after skipping the first `surge_pods` new pods.
-fn pod_deletion_to_replacement_secs(pods: &[PodLifecycleTimes], surge_pods: usize) -> Vec<f64> {
-    let sorted = |of: fn(&PodLifecycleTimes) -> Option<f64>| {
+fn pod_deletion_to_replacement_secs(pods: &[PodLifecycleEventSecs], surge_pods: usize) -> Vec<f64> {
+    let sorted = |of: fn(&PodLifecycleEventSecs) -> Option<f64>| {
         let mut times = pods.iter().filter_map(of).collect_vec();
         times.sort_by(f64::total_cmp);
         times
@@ -115,8 +115,8 @@ mod tests {
 
     #[test]
     fn replacements_are_paired_with_the_deletions_that_they_follow() {
-        let new = |scheduled| PodLifecycleTimes { scheduled: Some(scheduled), ..PodLifecycleTimes::default() };
-        let old = |deleting| PodLifecycleTimes { deleting: Some(deleting), ..PodLifecycleTimes::default() };
+        let new = |scheduled| PodLifecycleEventSecs { scheduled: Some(scheduled), ..PodLifecycleEventSecs::default() };
+        let old = |deleting| PodLifecycleEventSecs { deleting: Some(deleting), ..PodLifecycleEventSecs::default() };
         let drained = [old(0.1), old(5.3), new(0.3), new(5.4)];
         let rounded = |found: Vec<f64>| found.into_iter().map(|x| (x * 1000.0).round()).collect::<Vec<_>>();
         assert_eq!(rounded(pod_deletion_to_replacement_secs(&drained, 0)), [200.0, 100.0]);
@@ -127,7 +127,11 @@ mod tests {
     #[test]
     fn endpoint_removal_before_pod_deletion_gives_a_negative_interval() {
         let mut rows_ = Metrics::default();
-        let pod = PodLifecycleTimes { deleting: Some(72.651), ep_removed: Some(72.4), ..PodLifecycleTimes::default() };
+        let pod = PodLifecycleEventSecs {
+            deleting: Some(72.651),
+            ep_removed: Some(72.4),
+            ..PodLifecycleEventSecs::default()
+        };
         append_pod_lifecycle_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));
         assert!(rows_.find("deleted to gone (mid)").is_none(), "an unobserved event has no row");

@@ -90,7 +90,7 @@ pub struct ConfigResult {
 impl ConfigResult {
     /// Returns the Kubernetes version of the measured cluster. Measurements that name none are from 1.20.2.
     pub fn version(&self) -> &str {
-        super::params::param_value_in_formatted_line(&self.params, "version").unwrap_or("1.20.2")
+        super::params::find_value_in_comma_separated_params(&self.params, "version").unwrap_or("1.20.2")
     }
 }
 

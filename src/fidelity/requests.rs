@@ -107,25 +107,26 @@ pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats,
     }
     append_request_outcome_metrics(client_stats.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
     rows.0.retain(|row| {
-        row.aspect != MetricCategory::Losses || row.value.is_none_or(|at| at >= -REQUEST_LOSS_TIME_TOLERANCE_SECS)
+        row.aspect != MetricCategory::Losses || row.value.is_none_or(|at| at >= -IN_FLIGHT_REQUEST_TOLERANCE_SECS)
     });
 }
 
 /// Removes the metrics on successful and black-holed requests from 1.36.2 measurements that open a connection per
 /// request and do not flush conntrack (`ctflush`). Stale conntrack entries from the previous run make these
 /// measurements lose requests even with an effective preStop hook.
-pub(super) fn drop_conntrack_tainted_metrics(measurement: &Measurement, rows: &mut Metrics) {
+pub(super) fn drop_metrics_skewed_by_stale_conntrack(measurement: &Measurement, metrics: &mut Metrics) {
     let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {
-        rows.0
+        metrics
+            .0
             .retain(|row| row.name != SUCCESSFUL_REQUESTS_METRIC && !row.name.ends_with(FailureKind::BlackHole.name()));
     }
 }
 
 /// A request sent up to this many seconds before a drain, restart or signal may still be lost because of it, since the
 /// request was in flight or the clocks differ.
-const REQUEST_LOSS_TIME_TOLERANCE_SECS: f64 = 0.1;
+const IN_FLIGHT_REQUEST_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `action_time`.
 pub(super) fn append_simulated_request_metrics(
@@ -195,16 +196,16 @@ pub(super) struct ClientRequestLoad {
 pub(super) const CLIENT_WARM_UP_DURATION: Span = Span::secs(3);
 
 impl ClientRequestLoad {
-    /// Returns the scenario overrides that make the simulated clients at `group_path` send this load.
-    pub(super) fn client_group_overrides(&self, group_path: &str, action_time: Span) -> Vec<String> {
-        let from = action_time.saturating_sub(CLIENT_WARM_UP_DURATION);
+    /// Returns the scenario overrides that make the simulated clients at `client_key_path` send this load.
+    pub(super) fn overrides_to_simulate_this_load(&self, client_key_path: &str, disruption_time: Span) -> Vec<String> {
+        let from = disruption_time.saturating_sub(CLIENT_WARM_UP_DURATION);
         let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.duration).as_nanos() / 1_000_000);
         let connections = self.uses_keep_alive.map(|kept| if kept { "kept-alive" } else { "new" });
         let mut overrides = vec![
-            format!("{group_path}.rps=0"),
-            format!("{group_path}.steps=[{{at=\"{begin}ms\",rps={}}},{{at=\"{end}ms\",rps=0}}]", self.rps),
+            format!("{client_key_path}.rps=0"),
+            format!("{client_key_path}.steps=[{{at=\"{begin}ms\",rps={}}},{{at=\"{end}ms\",rps=0}}]", self.rps),
         ];
-        overrides.extend(connections.map(|connections| format!("{group_path}.connections=\"{connections}\"")));
+        overrides.extend(connections.map(|connections| format!("{client_key_path}.connections=\"{connections}\"")));
         overrides
     }
 }

@@ -100,14 +100,14 @@ pub(super) fn simulate_experiments(
     Ok(samples)
 }
 
-fn first_measurement_location(case: &ExperimentConfig) -> String {
-    case.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
+fn first_measurement_file_and_line(experiment: &ExperimentConfig) -> String {
+    experiment.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
 fn experiment_scenario(case: &ExperimentConfig) -> Result<Scenario, FidelityError> {
     let ExperimentScenario { name, text, overrides, .. } = &case.plan;
     scenario::parse(name, text, overrides, None).map_err(|refused| FidelityError::NoScenario {
-        place: first_measurement_location(case),
+        place: first_measurement_file_and_line(case),
         why: refused.to_string(),
     })
 }
@@ -121,10 +121,10 @@ fn simulate_experiment_with_seed(
     match sim::run(scenario, seed, RunOptions { trace: true, stop, ..RunOptions::default() }) {
         Ok(finished) => Ok((case.experiment.simulated_metrics)(&finished, &case.plan)),
         Err(error @ sim::RunError::NeverHealthy(_)) => {
-            Err(FidelityError::NoScenario { place: first_measurement_location(case), why: error.to_string() })
+            Err(FidelityError::NoScenario { place: first_measurement_file_and_line(case), why: error.to_string() })
         }
         Err(error @ sim::RunError::Broken { .. }) => {
-            Err(FidelityError::Broken { place: first_measurement_location(case), why: error.to_string(), seed })
+            Err(FidelityError::Broken { place: first_measurement_file_and_line(case), why: error.to_string(), seed })
         }
         Err(sim::RunError::Stopped { .. }) => Err(FidelityError::Stopped),
     }
@@ -132,13 +132,17 @@ fn simulate_experiment_with_seed(
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
 /// that report.
-pub(super) fn simulate_all_published_reports(work: FidelityOptions<'_>) -> Result<Vec<PublishedResult>, FidelityError> {
-    let pool = thread_pool(work.jobs)?;
+pub(super) fn simulate_all_published_test_cases(
+    options: FidelityOptions<'_>,
+) -> Result<Vec<PublishedResult>, FidelityError> {
+    let pool = thread_pool(options.jobs)?;
     let runs = |case: &PublishedCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));
     PUBLIC
         .iter()
-        .map(|case| simulate_published_report(case, &pool, work, &|| done.fetch_add(1, Ordering::Relaxed) + 1, total))
+        .map(|case| {
+            simulate_published_report(case, &pool, options, &|| done.fetch_add(1, Ordering::Relaxed) + 1, total)
+        })
         .collect()
 }
 

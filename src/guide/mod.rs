@@ -13,7 +13,7 @@ pub struct Page {
     pub text: &'static str,
 }
 
-/// Defines [`PAGES`], `PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples doctests.
+/// Defines [`PAGES`], `GUIDE_PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples doctests.
 macro_rules! pages {
     ($($(#[$attribute:meta])* $name:ident, $file:literal, $about:literal;)*) => {
         /// All pages of the user manual, in reading order.
@@ -22,7 +22,7 @@ macro_rules! pages {
         ),*];
 
         /// The name of each guide page's Markdown file in `docs/`, without `.md`, in the order of [`PAGES`].
-        static PAGE_FILE_STEMS: &[&str] = &[$($file),*];
+        static GUIDE_PAGE_FILE_STEMS: &[&str] = &[$($file),*];
 
         $(
             $(#[$attribute])*
@@ -72,7 +72,11 @@ pages! {
 pub fn find(name: &str) -> Option<&'static Page> {
     let file = name.strip_prefix("docs/").unwrap_or(name);
     let stem = file.strip_suffix(".md").unwrap_or(file);
-    PAGES.iter().zip(PAGE_FILE_STEMS).find(|(page, file)| page.name == name || **file == stem).map(|(page, _)| page)
+    PAGES
+        .iter()
+        .zip(GUIDE_PAGE_FILE_STEMS)
+        .find(|(page, file)| page.name == name || **file == stem)
+        .map(|(page, _)| page)
 }
 
 #[cfg(test)]
@@ -90,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_guide_page_is_found_by_its_name_or_file_name() {
-        for (page, file) in PAGES.iter().zip(PAGE_FILE_STEMS) {
+        for (page, file) in PAGES.iter().zip(GUIDE_PAGE_FILE_STEMS) {
             for name in [page.name, file, &format!("{file}.md"), &format!("docs/{file}.md")] {
                 assert_eq!(find(name).map(|found| found.name), Some(page.name), "{name}");
             }

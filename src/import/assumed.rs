@@ -20,7 +20,7 @@ const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2
 const DEFAULT_CONNECTION_SETTINGS_TOML: &str = "connections = \"new\", idempotent = true";
 /// Each key of the scenario's `[assumed]` table (its list of guessed values), paired with the workload setting that it
 /// covers, such as `("load-balancer", "load_balancer.preset")`.
-const ASSUMPTION_CATEGORY_AND_KEY_PAIRS: [(&str, &str); 10] = [
+const SETTING_KEY_BY_ASSUMPTION_TOPIC: [(&str, &str); 10] = [
     ("catch-up", "replication.catch_up"),
     ("client-retry", "replication.client_retry"),
     ("copies", "replication.copies"),
@@ -47,9 +47,9 @@ impl AssumedValuesByTopic {
     /// that follow from an instance type or from an upgrade tool's defaults are not recorded.
     fn add_pool_assumptions(&mut self, pool: &ScenarioTable) {
         let estimated = |key, reason| {
-            pool.line(key).filter(|row| row.origin == Origin::assumed(reason)).map(format_toml_assignment)
+            pool.find_line_by_key(key).filter(|row| row.origin == Origin::assumed(reason)).map(format_toml_assignment)
         };
-        let name = pool.line("name").map(|row| row.value.clone());
+        let name = pool.find_line_by_key("name").map(|row| row.value.clone());
         if let Some(count) = estimated("count", ESTIMATED_NODE_COUNT_REASON) {
             self.add_assumption("node-count", count, name.clone());
         }
@@ -59,8 +59,8 @@ impl AssumedValuesByTopic {
     }
 
     fn add_workload_assumptions(&mut self, name: &str, app: &ScenarioTable) {
-        for (topic, key) in ASSUMPTION_CATEGORY_AND_KEY_PAIRS {
-            if let Some(row) = find_assumed_line(app, key) {
+        for (topic, key) in SETTING_KEY_BY_ASSUMPTION_TOPIC {
+            if let Some(row) = find_line_if_value_is_assumed(app, key) {
                 self.add_assumption(topic, format_toml_assignment(row), Some(toml_string(name)));
             }
         }
@@ -100,7 +100,8 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
             entries.add_workload_assumptions(name, table);
         } else if table.header == "[[node_pool]]" {
             entries.add_pool_assumptions(table);
-        } else if let Some(name) = find_assumed_line(table, "name").filter(|_| table.header == "[strategy]") {
+        } else if let Some(name) = find_line_if_value_is_assumed(table, "name").filter(|_| table.header == "[strategy]")
+        {
             entries.add_assumption("strategy", format_toml_assignment(name), None);
         }
     }
@@ -115,8 +116,8 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
     text
 }
 
-fn find_assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
-    table.line(key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
+fn find_line_if_value_is_assumed<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
+    table.find_line_by_key(key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 
 /// Formats a scenario line as `key = value`, with only the last part of a dotted key.

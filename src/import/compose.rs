@@ -1,6 +1,6 @@
 //! Converts Kubernetes objects into the tables of a scenario: cluster, node pools, workloads and upgrade strategy.
 
-use super::apps::lifecycle::termination::TerminationContext;
+use super::apps::lifecycle::termination::PreStopHookCheckContext;
 use super::apps::lifecycle::{mesh, probes, termination};
 use super::apps::network::clients::ClientImportContext;
 use super::apps::network::{addons, clients, clouds, services};
@@ -17,7 +17,7 @@ use super::message::{Message, code};
 use super::objects::Object;
 use super::objects::lookup::ObjectIndex;
 use super::output::naming::UniqueNameAllocator;
-use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
+use super::output::tables::{Origin, ScenarioTable, ValueWithOrigin, toml_string};
 use super::patch::{ImportedObjects, ImportedObjectsCallback};
 use super::profiles::ProductProfiles;
 use super::profiles::products::DetectedInstallations;
@@ -41,17 +41,17 @@ pub(super) struct ScenarioDraft {
 }
 
 /// The imported workloads with their Services, PDBs and webhooks, before node placement is imported.
-struct ConvertedWorkloads<'p, 'a> {
+struct ImportedWorkloadsAndServices<'p, 'a> {
     apps: Vec<App<'a>>,
     services: Vec<services::Service<'a>>,
     products: DetectedInstallations<'p, 'a>,
     /// The unsupported fields and other unsimulated input that belong to no workload.
-    general: ScenarioTable,
-    budgets: Vec<ScenarioTable>,
+    cluster_wide_table: ScenarioTable,
+    pdb_tables: Vec<ScenarioTable>,
     webhooks: Vec<ScenarioTable>,
     messages: Vec<Message>,
     /// Whether the scenario needs a node pool for its simulated clients.
-    needs_pool: bool,
+    needs_client_node_pool: bool,
 }
 
 pub(super) fn build_scenario(
@@ -63,8 +63,16 @@ pub(super) fn build_scenario(
 ) -> ScenarioDraft {
     let mut cluster = cluster::read_cluster(objects);
     let lookup = ObjectIndex::new(objects);
-    let ConvertedWorkloads { mut apps, services, products, mut general, budgets, webhooks, mut messages, needs_pool } =
-        convert_workloads(objects, &lookup, &mut cluster, request, profiles, format_location);
+    let ImportedWorkloadsAndServices {
+        mut apps,
+        services,
+        products,
+        cluster_wide_table: mut general,
+        pdb_tables: budgets,
+        webhooks,
+        mut messages,
+        needs_client_node_pool: needs_pool,
+    } = convert_workloads(objects, &lookup, &mut cluster, request, profiles, format_location);
     let is_schedulable =
         cluster.control_plane.as_ref().is_some_and(|control_plane| control_plane.allocatable.is_some());
     node_sizing::estimate_node_pools(&mut cluster.pools, &apps, is_schedulable);
@@ -81,7 +89,7 @@ pub(super) fn build_scenario(
         live::add_initial_pods(app, &inventory, has_quota);
         insert_replicas_key(app);
     }
-    messages.extend(no_traffic_warning(&apps));
+    messages.extend(warn_if_no_workload_receives_traffic(&apps));
     let node_count = node_count(&cluster);
     let cluster_table = build_cluster_table(&cluster, request, &inventory, general);
     let mut tables = vec![upgrade_plan::top_level_scenario_table(&cluster), cluster_table];
@@ -124,7 +132,7 @@ fn convert_workloads<'p, 'a>(
     request: &UpgradeRequest<'_>,
     profiles: &'p ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
-) -> ConvertedWorkloads<'p, 'a> {
+) -> ImportedWorkloadsAndServices<'p, 'a> {
     let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
     let mut general = ScenarioTable::new("[cluster]");
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
@@ -150,13 +158,22 @@ fn convert_workloads<'p, 'a>(
     apps.iter_mut().for_each(probes::import_probe_settings);
     role_evidence::add_inferred_workload_roles(&mut apps, &services, lookup);
     let version = start_version(cluster, request).value;
-    let context = TerminationContext { object_index: lookup, profiles, version, format_location };
+    let context = PreStopHookCheckContext { object_index: lookup, profiles, version, format_location };
     messages.extend(termination::import_pod_termination(&mut apps, &services, &context));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
     let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general.unsupported_fields);
     products.add_eviction_webhook_settings(&mut webhooks, &mut apps, &mut general);
-    ConvertedWorkloads { apps, services, products, general, budgets, webhooks, messages, needs_pool }
+    ImportedWorkloadsAndServices {
+        apps,
+        services,
+        products,
+        cluster_wide_table: general,
+        pdb_tables: budgets,
+        webhooks,
+        messages,
+        needs_client_node_pool: needs_pool,
+    }
 }
 
 fn node_count(cluster: &Cluster) -> u32 {
@@ -177,7 +194,7 @@ fn add_per_workload_settings<'a>(apps: &mut [App<'a>], lookup: &ObjectIndex<'a>,
     }
 }
 
-fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
+fn warn_if_no_workload_receives_traffic(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.lines.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
         cannot detect dropped requests";
@@ -224,7 +241,7 @@ fn build_cluster_table(
         Some(control_plane) => {
             let counts = [("replicas", Some(&control_plane.count)), ("zones", control_plane.zone_count.as_ref())];
             for (key, number) in counts {
-                if let Some(Sourced { value, origin }) = number {
+                if let Some(ValueWithOrigin { value, origin }) = number {
                     table.add_line(&format!("control_plane.{key}"), (*value).clamp(1, 9), origin.clone());
                 }
             }
@@ -236,11 +253,15 @@ fn build_cluster_table(
         }
         None => {
             let reason = "managed control plane (no control-plane nodes found in the input)";
-            table.add_assumed("control_plane.replicas", 3, reason);
+            table.add_line_with_assumed_value("control_plane.replicas", 3, reason);
         }
     }
-    inventory.write_control_plane_node_info(cluster, &mut table);
-    table.add_assumed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
+    inventory.write_control_plane_names_and_taints(cluster, &mut table);
+    table.add_line_with_assumed_value(
+        "allow_pending_pods",
+        true,
+        "a pod that fits on no node stays Pending, as in Kubernetes",
+    );
     table.lines.extend(cluster.settings.iter().cloned());
     table
 }
@@ -285,7 +306,7 @@ fn client_node_pool_table() -> ScenarioTable {
         ("runs_apps", "false", "the nodes that host simulated clients run no workloads"),
         ("in_load_balancer", "false", "the nodes that host simulated clients are not load balancer targets"),
     ] {
-        table.add_assumed(key, value, reason);
+        table.add_line_with_assumed_value(key, value, reason);
     }
     table
 }

@@ -82,7 +82,7 @@ impl fmt::Display for Message {
 
 /// Merges messages with the same text, except warnings about unrendered Helm or kustomize templates, each of which must
 /// be reported on its own.
-pub(super) fn merge_messages_except_unrendered_input(messages: Vec<Message>) -> Vec<Message> {
+pub(super) fn dedup_except_unrendered_templates(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
     unrendered.extend(merge_messages_with_same_text(others));

@@ -109,7 +109,7 @@ fn import_with_objects_callback(
     messages.extend(checks::values::check_field_value_types(&mut objects, files));
     messages.extend(checks::values::check_field_value_types(&mut generated, files));
     messages.extend(checks::sleep_action::check_sleep_within_grace_period(&objects, files));
-    messages.extend(checks::single_cluster::ensure_single_cluster(&mut objects, files));
+    messages.extend(checks::single_cluster::reject_or_drop_extra_cluster_definitions(&mut objects, files));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });
     }
@@ -121,7 +121,7 @@ fn import_with_objects_callback(
         return Err(UnusableInput { messages });
     }
     let place = |at: YamlRef<'_>| at.location().format(&files.file_names);
-    let all_objects = objects::merge_with_generated_objects(&objects, generated);
+    let all_objects = objects::add_controller_generated_objects(&objects, generated);
     let mut draft = compose::build_scenario(&all_objects, &request, &files.profiles, &place, inspect);
     messages.extend(checks::lints::lint_objects(given, &files.file_names, draft.version));
     checks::lints::warn_if_no_workloads(&objects, &mut messages);
@@ -131,16 +131,16 @@ fn import_with_objects_callback(
     messages.extend(draft.messages.iter().cloned());
     let gaps = output::gaps::collect_unsimulated_inputs(&messages, &draft.tables, &files.file_names, &options.wanted);
     if let Some(head) = draft.tables.first_mut() {
-        messages.extend(files.facts.add_accepted_problem_ids(head, &gaps, &draft.workload_names));
+        messages.extend(files.facts.write_user_accepted_finding_ids(head, &gaps, &draft.workload_names));
     }
-    draft.tables.extend(files.facts.upgrade_limits_table());
+    draft.tables.extend(files.facts.upgrade_pass_criteria_table());
     // Only the first few warnings are shown to the user, so put those about unused `--facts` and `--profile` files
     // first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });
     }
-    let messages = message::merge_messages_except_unrendered_input(messages);
+    let messages = message::dedup_except_unrendered_templates(messages);
     Ok(summary::build_import_result(files, given, draft, messages, gaps))
 }
 

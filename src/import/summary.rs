@@ -9,7 +9,7 @@ use super::compose::ScenarioDraft;
 use super::message::Message;
 use super::objects::Object;
 use super::objects::kinds::Kind;
-use super::output::gaps::{self, GapWithFormattedLocation};
+use super::output::gaps::{self, UnsimulatedInputWithFileAndLine};
 use super::output::tables::{Origin, ScenarioTable};
 use super::output::toml_output::render_scenario;
 use super::sources::files::{InputFiles, SkippedFile};
@@ -51,7 +51,7 @@ pub struct Imported {
     tables: Vec<ScenarioTable>,
     file_names: Vec<String>,
     skipped: Vec<SkippedFile>,
-    unsimulated_inputs: Vec<GapWithFormattedLocation>,
+    unsimulated_inputs: Vec<UnsimulatedInputWithFileAndLine>,
     /// The path of the facts file (user-supplied values that manifests lack); empty without one.
     facts_file: String,
 }
@@ -61,7 +61,7 @@ pub(super) fn build_import_result(
     objects: &[Object<'_>],
     draft: ScenarioDraft,
     messages: Vec<Message>,
-    gaps: Vec<GapWithFormattedLocation>,
+    gaps: Vec<UnsimulatedInputWithFileAndLine>,
 ) -> Imported {
     let mut kinds: BTreeMap<(Kind, &str), usize> = BTreeMap::new();
     for object in objects {
@@ -102,7 +102,7 @@ pub(super) fn build_import_result(
 impl Imported {
     /// The warnings, except those that the scenario file already lists as unsimulated input (`[[gap]]` tables).
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
-        self.messages.iter().filter(|message| gaps::gap_id_prefix_of_warning(message).is_none())
+        self.messages.iter().filter(|message| gaps::unsimulated_input_id_prefix(message).is_none())
     }
 
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.

@@ -1,10 +1,10 @@
 //! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
-use super::cluster::pool_tools::{self, DetectedAndChosenStrategy};
-use super::cluster::{Cluster, UpgradeTool, strategies_share_tool_or_provider};
+use super::cluster::pool_tools::{self, DetectedAndChosenUpgradeStrategy};
+use super::cluster::{Cluster, UpgradeTool, are_same_upgrade_tool_family};
 use super::facts::FactsFile;
 use super::message::{Message, code};
-use super::output::tables::{Origin, ScenarioTable, Sourced, toml_string};
+use super::output::tables::{Origin, ScenarioTable, ValueWithOrigin, toml_string};
 use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_with_optional_patch};
 use crate::base::Version;
@@ -46,37 +46,38 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
         Some(name) => {
             table.add_line("name", toml_string(&super::output::naming::to_dns_label(&name.value)), name.origin.clone())
         }
-        None => table.add_assumed("name", "\"imported\"", "no cluster name found in the input"),
+        None => table.add_line_with_assumed_value("name", "\"imported\"", "no cluster name found in the input"),
     }
     table
 }
 
-pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
+pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> ValueWithOrigin<Version> {
     // Start from the API server's version. If the API server is already at the target version, only the nodes remain to
     // be upgraded, so start from their version.
     let is_start_version = |server: &ServerVersion| {
         cluster.version.is_none() || request.target_version.is_none_or(|to| server.version < to)
     };
     if let Some(server) = request.server_version.filter(is_start_version) {
-        return Sourced::from_input(server.version, server.location);
+        return ValueWithOrigin::from_input(server.version, server.location);
     }
     match (&cluster.version, request.target_version) {
         (Some(known), _) => known.clone(),
-        (None, Some(to)) if to.minor > 0 => Sourced::assumed(
+        (None, Some(to)) if to.minor > 0 => ValueWithOrigin::assumed(
             Version::new(to.major, to.minor - 1, 0),
             "no version found in the input; using the minor version before --to",
         ),
-        (None, _) => {
-            Sourced::assumed(DEFAULT_START_VERSION, "no version found in the input; using a recent minor version")
-        }
+        (None, _) => ValueWithOrigin::assumed(
+            DEFAULT_START_VERSION,
+            "no version found in the input; using a recent minor version",
+        ),
     }
 }
 
-fn target_version(from: Version, cluster: &Cluster, request: &UpgradeRequest<'_>) -> Sourced<Version> {
+fn target_version(from: Version, cluster: &Cluster, request: &UpgradeRequest<'_>) -> ValueWithOrigin<Version> {
     match (request.target_version, cluster.target_version.as_ref().filter(|planned| planned.value > from)) {
-        (Some(to), _) => Sourced { value: to, origin: Origin::Asked("--to") },
+        (Some(to), _) => ValueWithOrigin { value: to, origin: Origin::Asked("--to") },
         (None, Some(planned)) => planned.clone(),
-        (None, None) => Sourced::assumed(next_minor(from), "next minor version; change with --to"),
+        (None, None) => ValueWithOrigin::assumed(next_minor(from), "next minor version; change with --to"),
     }
 }
 
@@ -95,17 +96,19 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
     let mut table = ScenarioTable::new("[strategy]");
     let found = cluster.strategy.clone().unwrap_or_else(|| {
         let reason = "the input names no provider or upgrade tool; change with --strategy";
-        UpgradeTool { name: Sourced::assumed(FALLBACK_UPGRADE_STRATEGY, reason), setting_lines: Vec::new() }
+        UpgradeTool { name: ValueWithOrigin::assumed(FALLBACK_UPGRADE_STRATEGY, reason), setting_lines: Vec::new() }
     });
-    let tools =
-        DetectedAndChosenStrategy { detected: found.name.value, chosen: request.strategy.unwrap_or(found.name.value) };
+    let tools = DetectedAndChosenUpgradeStrategy {
+        detected: found.name.value,
+        chosen: request.strategy.unwrap_or(found.name.value),
+    };
     let origin = match found.name.origin {
         _ if request.strategy.is_some() => Origin::Asked("--strategy"),
         Origin::Guessed(evidence) => Origin::assumed(format!("this upgrade tool, because {evidence}")),
         origin @ (Origin::Taken(_) | Origin::Asked(_)) => origin,
     };
     table.add_line("name", toml_string(tools.chosen), origin);
-    if strategies_share_tool_or_provider(tools.detected, tools.chosen) {
+    if are_same_upgrade_tool_family(tools.detected, tools.chosen) {
         let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
         table.lines.extend(
             found.setting_lines.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)),
@@ -115,7 +118,7 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
     let from = start_version(cluster, request).value;
     let to = target_version(from, cluster, request).value;
     if to.major == from.major && to.minor > from.minor + 1 {
-        table.add_assumed("hops", "\"each-minor\"", "the control plane cannot skip minor versions");
+        table.add_line_with_assumed_value("hops", "\"each-minor\"", "the control plane cannot skip minor versions");
     }
     table
 }

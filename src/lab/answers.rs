@@ -1,6 +1,6 @@
 //! The answers file, in which a student answers a lab's questions.
 
-use super::definition::Question;
+use super::definition::LabQuestion;
 use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Diagnostics, InputLocation, Sources, Table, Value, ValueKind, parse, render};
@@ -17,25 +17,25 @@ pub fn answer_syntax_errors(name: &str, answers: &str) -> Option<String> {
     problems.has_errors().then(|| render(&sources, &problems))
 }
 
-pub(crate) fn blank_answers_file(questions: &[Question]) -> String {
-    let blank = |question: &Question| {
+pub(crate) fn blank_answers_file(questions: &[LabQuestion]) -> String {
+    let blank = |question: &LabQuestion| {
         let comment: String = question.text.lines().map(|line| format!("# {line}\n")).collect();
         format!("{comment}{} = \"\"\n", printed_key(&question.key))
     };
     questions.iter().map(blank).collect_vec().join("\n")
 }
 
-pub(crate) fn reference_answers_file(questions: &[Question]) -> String {
-    let line = |question: &Question| {
-        let kind = ValueKind::String(question.answers.first().cloned().unwrap_or_default());
+pub(crate) fn reference_answers_file(questions: &[LabQuestion]) -> String {
+    let line = |question: &LabQuestion| {
+        let kind = ValueKind::String(question.accepted_answers.first().cloned().unwrap_or_default());
         format!("{} = {}\n", printed_key(&question.key), printed_value(&Value { kind, place: InputLocation::Nowhere }))
     };
     questions.iter().map(line).collect()
 }
 
-pub(super) fn is_answered_correctly(question: &Question, answers: &Table) -> bool {
+pub(super) fn is_answered_correctly(question: &LabQuestion, answers: &Table) -> bool {
     let given = answers.get(&question.key).map(|value| normalize_answer(&unquoted_toml_value(value)));
-    given.is_some_and(|given| question.answers.iter().any(|accepted| normalize_answer(accepted) == given))
+    given.is_some_and(|given| question.accepted_answers.iter().any(|accepted| normalize_answer(accepted) == given))
 }
 
 pub(super) fn unquoted_toml_value(value: &Value) -> String {
@@ -60,7 +60,8 @@ mod tests {
     use crate::lab::fields::parse_toml;
 
     fn student_value_matches_expected_answer(accepted: &str, value: &str) -> bool {
-        let question = Question { key: "a".to_owned(), text: String::new(), answers: vec![accepted.to_owned()] };
+        let question =
+            LabQuestion { key: "a".to_owned(), text: String::new(), accepted_answers: vec![accepted.to_owned()] };
         is_answered_correctly(&question, &parse_toml("answers.toml", &format!("a = {value}")).expect("valid TOML"))
     }
 

@@ -27,7 +27,7 @@ struct ClusterEventOrRunbookCommand<'a> {
 /// Checks that the actions that the lab requires, such as an etcd snapshot, occur in the simulated run. Returns the
 /// message of the first check that fails.
 pub(super) fn first_missing_required_event_message(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
-    let occurrences = events_and_commands(run);
+    let occurrences = cluster_events_and_successful_commands(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
         let is_wanted = |it: &&ClusterEventOrRunbookCommand<'_>| {
             it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()))
@@ -70,7 +70,7 @@ pub(super) fn first_wrong_file_value_message(
 
 /// Lists a run's successful runbook commands, then its evictions, etcd snapshots and node upgrades. Entries with the
 /// same name are in time order.
-fn events_and_commands(run: &FinishedRun) -> Vec<ClusterEventOrRunbookCommand<'_>> {
+fn cluster_events_and_successful_commands(run: &FinishedRun) -> Vec<ClusterEventOrRunbookCommand<'_>> {
     let succeeded = run.outcome.upgrade.commands.iter().filter(|command| command.exit_code == Some(0));
     let commands = succeeded.map(|command| ClusterEventOrRunbookCommand {
         name: &command.name,

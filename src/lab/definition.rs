@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use crate::base::{Collect, Span};
 
 /// The name of the scenario file in a lab that does not use Kubernetes manifests.
-pub(crate) const SCENARIO_FILE: &str = "plan.toml";
+pub(crate) const LAB_SCENARIO_FILE_NAME: &str = "plan.toml";
 /// The commands that replace the scenario's upgrade strategy, if the lab has this file.
 pub(crate) const RUNBOOK_FILE: &str = "runbook.sh";
 /// The file in which a student answers the lab's questions.
@@ -57,15 +57,15 @@ pub(crate) struct LabDefinition {
     /// The starting files that the reference solution changes, with their new contents.
     pub(crate) solution_files: FileSet,
     /// What a student may change in each starting file. Other files are locked.
-    pub(crate) editable: BTreeMap<String, EditablePart>,
+    pub(crate) editable: BTreeMap<String, StudentEditableKeys>,
     pub(crate) limits: Vec<SettingLimit>,
     pub(crate) checks: Vec<SolutionCheck>,
     pub(crate) hints: Vec<LabHint>,
-    pub(crate) questions: Vec<Question>,
+    pub(crate) questions: Vec<LabQuestion>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum EditablePart {
+pub(crate) enum StudentEditableKeys {
     Everything,
     /// The dotted key paths that a student may edit, with everything under them. `*` matches any one name.
     Keys(Vec<String>),
@@ -141,11 +141,11 @@ pub(crate) struct StartingFileEdit {
 
 /// A question that a student answers in [`LAB_ANSWERS_FILE`].
 #[derive(Clone, Debug)]
-pub(crate) struct Question {
+pub(crate) struct LabQuestion {
     pub(crate) key: String,
     pub(crate) text: String,
     /// The reference answer, followed by its synonyms.
-    pub(crate) answers: Vec<String>,
+    pub(crate) accepted_answers: Vec<String>,
 }
 
 impl LabDefinition {
@@ -163,9 +163,9 @@ impl LabDefinition {
 
     /// Each key or whole file that a student may change, named as by [`key_with_file_prefix`].
     pub(crate) fn editable_keys_and_files(&self) -> Vec<String> {
-        let of_file = |(file, editable): (&String, &EditablePart)| match editable {
-            EditablePart::Everything => vec![file.clone()],
-            EditablePart::Keys(keys) => keys.iter().map(|key| key_with_file_prefix(file, key)).collect_vec(),
+        let of_file = |(file, editable): (&String, &StudentEditableKeys)| match editable {
+            StudentEditableKeys::Everything => vec![file.clone()],
+            StudentEditableKeys::Keys(keys) => keys.iter().map(|key| key_with_file_prefix(file, key)).collect_vec(),
         };
         self.editable.iter().flat_map(of_file).collect_vec()
     }
@@ -173,5 +173,5 @@ impl LabDefinition {
 
 /// Names a key of a file as `FILE: KEY`. Keys of the scenario have no prefix.
 pub(super) fn key_with_file_prefix(file: &str, key: &str) -> String {
-    if file == SCENARIO_FILE { key.to_owned() } else { format!("{file}: {key}") }
+    if file == LAB_SCENARIO_FILE_NAME { key.to_owned() } else { format!("{file}: {key}") }
 }

@@ -5,7 +5,8 @@ use std::sync::atomic::AtomicBool;
 use super::answers::{blank_answers_file, is_answered_correctly, reference_answers_file};
 use super::checks::{CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
 use super::definition::{
-    self, EditablePart, FileSet, LabCheckCondition, LabDefinition, LabHint, SCENARIO_FILE, SolutionCheck,
+    self, FileSet, LAB_SCENARIO_FILE_NAME, LabCheckCondition, LabDefinition, LabHint, SolutionCheck,
+    StudentEditableKeys,
 };
 use super::fields::parse_toml;
 use super::grade::{LabGrade, LabGrader, MissedLabGoal};
@@ -50,13 +51,13 @@ impl Lab {
     /// copied from the current built-in lab with the same name.
     fn to_definition(&self) -> LabDefinition {
         let current = builtin::find_lab_by_name(self.slug).cloned().unwrap_or_default();
-        let scenario = |text: &str| FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]);
-        let open = EditablePart::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
+        let scenario = |text: &str| FileSet::from([(LAB_SCENARIO_FILE_NAME.to_owned(), text.to_owned())]);
+        let open = StudentEditableKeys::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
         let with_synonyms = |question: &Question| {
             let mut converted = question.to_lab_definition_question();
             let same = current.questions.iter().filter(|other| other.key == question.key);
-            let same = same.filter(|other| other.answers.iter().any(|answer| answer == question.answer));
-            converted.answers.extend(same.flat_map(|other| other.answers.clone()));
+            let same = same.filter(|other| other.accepted_answers.iter().any(|answer| answer == question.answer));
+            converted.accepted_answers.extend(same.flat_map(|other| other.accepted_answers.clone()));
             converted
         };
         LabDefinition {
@@ -74,7 +75,10 @@ impl Lab {
             violated_invariant: self.law.map(str::to_owned),
             starting_files: scenario(self.start),
             solution_files: scenario(self.solution),
-            editable: (!self.open.is_empty()).then(|| (SCENARIO_FILE.to_owned(), open)).into_iter().collect_map(),
+            editable: (!self.open.is_empty())
+                .then(|| (LAB_SCENARIO_FILE_NAME.to_owned(), open))
+                .into_iter()
+                .collect_map(),
             checks: self.solution_checks(),
             hints: self.hints.iter().map(|text| LabHint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
             questions: self.questions.iter().map(with_synonyms).collect_vec(),
@@ -109,9 +113,9 @@ impl Lab {
 }
 
 impl Question {
-    fn to_lab_definition_question(&self) -> definition::Question {
+    fn to_lab_definition_question(&self) -> definition::LabQuestion {
         let answers = vec![self.answer.to_owned()];
-        definition::Question { key: self.key.to_owned(), text: self.asks.to_owned(), answers }
+        definition::LabQuestion { key: self.key.to_owned(), text: self.asks.to_owned(), accepted_answers: answers }
     }
 }
 
@@ -143,8 +147,10 @@ pub fn check(
     stop: &AtomicBool,
 ) -> Result<LabCheck, SearchFailure> {
     let definition = lab.to_definition();
-    let work =
-        LabSubmission { files: FileSet::from([(SCENARIO_FILE.to_owned(), text.to_owned())]), ..Default::default() };
+    let work = LabSubmission {
+        files: FileSet::from([(LAB_SCENARIO_FILE_NAME.to_owned(), text.to_owned())]),
+        ..Default::default()
+    };
     match work.forbidden_changes(&definition) {
         Ok(changed) if changed.is_empty() => {}
         Ok(changed) => return Ok(LabCheck::Changed(changed)),
@@ -170,5 +176,5 @@ pub fn check_solution(lab: &Lab, stop: &AtomicBool) -> Result<LabCheck, SearchFa
 }
 
 fn builtin_scenario(text: &str) -> Scenario {
-    scenario::parse(SCENARIO_FILE, text, &[], None).expect("a built-in lab scenario is invalid")
+    scenario::parse(LAB_SCENARIO_FILE_NAME, text, &[], None).expect("a built-in lab scenario is invalid")
 }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::definition::{
-    CountOrDuration, EditablePart, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LabCheckCondition, LabDefinition, LabHint,
-    Question, README_FILE, RUNBOOK_FILE, SCENARIO_FILE, SettingLimit, SolutionCheck, StartingFileEdit,
-    is_yaml_file_name,
+    CountOrDuration, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabCheckCondition, LabDefinition,
+    LabHint, LabQuestion, README_FILE, RUNBOOK_FILE, SettingLimit, SolutionCheck, StartingFileEdit,
+    StudentEditableKeys, is_yaml_file_name,
 };
 use super::fields;
 use crate::base::Collect;
@@ -19,7 +19,7 @@ pub(crate) const LAB_SETTINGS_FILE: &str = "lab.toml";
 /// The name of the file in a lab's folder that holds the instructions for the student.
 pub(crate) const LAB_TASK_FILE: &str = "task.md";
 /// The name of the subfolder of a lab's folder that holds the files that a student starts with.
-pub(crate) const LAB_START_FOLDER: &str = "start";
+pub(crate) const LAB_STARTER_FILES_FOLDER: &str = "start";
 /// The subfolder with the files that the reference solution changes.
 pub(crate) const LAB_SOLUTION_FOLDER: &str = "solution";
 
@@ -39,7 +39,7 @@ pub(crate) fn parse_lab_folder(folder: &str, files: &FileSet) -> Result<LabDefin
     let root = parse(&sources, id, &problems);
     let mut lab = LabDefinition {
         instructions: file(LAB_TASK_FILE).to_owned(),
-        starting_files: files_in_subfolder(files, LAB_START_FOLDER),
+        starting_files: files_in_subfolder(files, LAB_STARTER_FILES_FOLDER),
         solution_files: files_in_subfolder(files, LAB_SOLUTION_FOLDER),
         ..LabDefinition::default()
     };
@@ -70,24 +70,26 @@ fn lab_file_layout_errors(lab: &LabDefinition) -> Vec<String> {
         errors.push(format!("`{LAB_TASK_FILE}` is missing or empty; write the instructions in it"));
     }
     let has_manifests = lab.starting_files.keys().any(|name| is_yaml_file_name(name));
-    match (lab.starting_files.contains_key(SCENARIO_FILE), has_manifests) {
-        (true, true) => errors.push(format!("`{LAB_START_FOLDER}` has both `{SCENARIO_FILE}` and manifests; keep one")),
-        (false, false) => {
-            errors.push(format!("`{LAB_START_FOLDER}` needs either `{SCENARIO_FILE}` or `.yaml` manifests"))
-        }
+    match (lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME), has_manifests) {
+        (true, true) => errors
+            .push(format!("`{LAB_STARTER_FILES_FOLDER}` has both `{LAB_SCENARIO_FILE_NAME}` and manifests; keep one")),
+        (false, false) => errors
+            .push(format!("`{LAB_STARTER_FILES_FOLDER}` needs either `{LAB_SCENARIO_FILE_NAME}` or `.yaml` manifests")),
         (true, false) if lab.target_version.is_some() => {
-            errors.push(format!("`to` applies only to manifests; set the version in `{SCENARIO_FILE}`"));
+            errors.push(format!("`to` applies only to manifests; set the version in `{LAB_SCENARIO_FILE_NAME}`"));
         }
         (true, false) | (false, true) => {}
     }
     for name in
         [README_FILE, LAB_ANSWERS_FILE, LAB_ID_FILE].into_iter().filter(|name| lab.starting_files.contains_key(*name))
     {
-        errors.push(format!("`{LAB_START_FOLDER}/{name}` is a file that `rollproof lab start` writes; remove it"));
+        errors.push(format!(
+            "`{LAB_STARTER_FILES_FOLDER}/{name}` is a file that `rollproof lab start` writes; remove it"
+        ));
     }
     for name in lab.solution_files.keys().filter(|name| !lab.starting_files.contains_key(*name)) {
         errors.push(format!(
-            "`{LAB_SOLUTION_FOLDER}/{name}` replaces no file in `{LAB_START_FOLDER}`; rename or remove it"
+            "`{LAB_SOLUTION_FOLDER}/{name}` replaces no file in `{LAB_STARTER_FILES_FOLDER}`; rename or remove it"
         ));
     }
     errors
@@ -132,12 +134,12 @@ fn find_starting_file_or_record_error<'f>(name: &str, item: &Item<'_>, start: &'
             || "write a file name in quotes, as in \"plan.toml\"".to_owned(),
             |suggestion| format!("did you mean \"{suggestion}\"?"),
         );
-        item.error(code::VALUE, format!("`{name}` is not a file in `{LAB_START_FOLDER}`; {help}"));
+        item.error(code::VALUE, format!("`{name}` is not a file in `{LAB_STARTER_FILES_FOLDER}`; {help}"));
     }
     start.get(name)
 }
 
-fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, EditablePart> {
+fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, StudentEditableKeys> {
     let mut editable = BTreeMap::new();
     for (file, item) in table.entries() {
         if find_starting_file_or_record_error(&file.name, &item, start).is_none() {
@@ -145,8 +147,8 @@ fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, Ed
         }
         let part = match item.value().map(|value| &value.kind) {
             Some(ValueKind::Bool(false)) => continue,
-            Some(ValueKind::Bool(true)) => EditablePart::Everything,
-            Some(_) | None if fields::is_toml_or_yaml(&file.name) => EditablePart::Keys(string_list(&item)),
+            Some(ValueKind::Bool(true)) => StudentEditableKeys::Everything,
+            Some(_) | None if fields::is_toml_or_yaml(&file.name) => StudentEditableKeys::Keys(string_list(&item)),
             Some(_) | None => {
                 let message = format!("only TOML and YAML files have keys; use `true` for a file like {RUNBOOK_FILE}");
                 item.error(code::VALUE, message);
@@ -224,7 +226,7 @@ pub(crate) fn unix_newlines(text: &str) -> String {
 }
 
 /// Reads one question of a lab, and reports an error if its key is among `keys`, those of the earlier questions.
-fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> Question {
+fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> LabQuestion {
     let item = table.required("key");
     let key = trimmed_string(&item);
     if !keys.insert(key.clone()) && item.is_string() {
@@ -232,5 +234,5 @@ fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> Question
     }
     let (text, answers) = (trimmed_string(&table.required("text")), string_list(&table.required("answers")));
     table.finish();
-    Question { key, text, answers }
+    LabQuestion { key, text, accepted_answers: answers }
 }

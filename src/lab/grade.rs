@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 
 use super::answers::is_answered_correctly;
-use super::definition::{LAB_ANSWERS_FILE, LabDefinition, Question};
+use super::definition::{LAB_ANSWERS_FILE, LabDefinition, LabQuestion};
 use super::fields::parse_toml;
 use super::submission::{LabSubmission, ScenarioWithWarnings};
 use super::{checks, limits, requirements};
@@ -35,7 +35,7 @@ pub(crate) enum LabGrade {
     Passed,
     /// The student changed these keys or files, which the lab does not allow editing.
     LockedItemsChanged(Vec<String>),
-    Unanswered(Vec<Question>),
+    Unanswered(Vec<LabQuestion>),
     GoalMissed(MissedLabGoal),
 }
 
@@ -147,12 +147,12 @@ impl<'a> LabGrader<'a> {
         }
         let proof = match self.explains_failures {
             true => grade_by_simulation(scenario, self.cancel_flag)?,
-            false => with_lab_proof_options(self.cancel_flag, |options, exec_options| {
+            false => with_lab_grading_options(self.cancel_flag, |options, exec_options| {
                 search::prove_without_counterexample(scenario, options, exec_options)
             })?,
         };
         if proof.verdict != Verdict::Holds {
-            return Ok(Some(missed_goal_from_proof(proof)));
+            return Ok(Some(missed_lab_goal_from_verification(proof)));
         }
         let run_options = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
         let run = catch_run_failure(LAB_GRADING_RUN_SEED, Vec::new, || {
@@ -166,12 +166,12 @@ impl<'a> LabGrader<'a> {
 }
 
 /// Returns the questions that lack a correct answer, or the syntax errors of the answers file.
-fn wrong_answers(lab: &LabDefinition, submission: &LabSubmission) -> Result<Vec<Question>, String> {
+fn wrong_answers(lab: &LabDefinition, submission: &LabSubmission) -> Result<Vec<LabQuestion>, String> {
     let answers = parse_toml(&submission.file_path(LAB_ANSWERS_FILE), submission.file_text(LAB_ANSWERS_FILE))?;
     Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect_vec())
 }
 
-fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
+fn missed_lab_goal_from_verification(proof: Proof) -> MissedLabGoal {
     let blamed =
         |finding: &Finding| finding.runbook.as_ref().map(|line| format!("{}: {}", line.location, line.command));
     MissedLabGoal {
@@ -192,10 +192,10 @@ fn missed_goal_from_proof(proof: Proof) -> MissedLabGoal {
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].
 pub fn grade_by_simulation(scenario: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
-    with_lab_proof_options(stop, |options, exec_options| prove::prove(scenario, options, exec_options))
+    with_lab_grading_options(stop, |options, exec_options| prove::prove(scenario, options, exec_options))
 }
 
-fn with_lab_proof_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions, &mut ExecOptions<'_>) -> R) -> R {
+fn with_lab_grading_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions, &mut ExecOptions<'_>) -> R) -> R {
     let options = ProveOptions {
         faults: 0,
         kinds: Vec::new(),

@@ -29,13 +29,13 @@ use crate::config::{Diagnostics, Sources, ValueKind, parse};
 pub use answers::{answer_syntax_errors, answer_syntax_errors as misread};
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
 pub(crate) use definition::{
-    EditablePart, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LabDefinition, LabHint, Question as AskedQuestion,
-    README_FILE, RUNBOOK_FILE, SCENARIO_FILE, is_yaml_file_name,
+    FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabHint,
+    LabQuestion as AskedQuestion, README_FILE, RUNBOOK_FILE, StudentEditableKeys, is_yaml_file_name,
 };
 pub use diff::changes;
 pub use first_edition::{LabCheck, LabCheck as Checked, check, check_solution, check_solution as own_answer};
 pub(crate) use format::{
-    LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_START_FOLDER, LAB_TASK_FILE, parse_lab_folder, unix_newlines,
+    LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER, LAB_TASK_FILE, parse_lab_folder, unix_newlines,
 };
 pub(crate) use grade::{LabGrade, LabGrader, LabGradingError};
 pub use grade::{grade_by_simulation, grade_by_simulation as proof};

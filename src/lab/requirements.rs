@@ -24,7 +24,7 @@ pub(super) fn first_unmet_requirement(
     let trace = run.trace.as_ref()?;
     check_nodes_upgraded(scenario, trace)
         .or_else(|| check_scheduled_faults_were_injected(&run.outcome))
-        .or_else(|| check_etcd_observable(lab, &run.outcome))
+        .or_else(|| reject_managed_control_plane_in_etcd_lab(lab, &run.outcome))
         .or_else(|| check_pdbs_still_protect_workloads(start, scenario))
         .or_else(|| check_prestop_fits_grace(scenario))
         .or_else(|| check_no_workload_or_client_removed(start, scenario))
@@ -59,7 +59,7 @@ fn check_scheduled_faults_were_injected(outcome: &Outcome) -> Option<String> {
 }
 
 /// Rejects a managed control plane in a lab about etcd quorum, because its etcd cannot be observed.
-fn check_etcd_observable(lab: &LabDefinition, outcome: &Outcome) -> Option<String> {
+fn reject_managed_control_plane_in_etcd_lab(lab: &LabDefinition, outcome: &Outcome) -> Option<String> {
     let is_hidden = lab.violated_invariant.as_deref() == Some("etcd-quorum") && outcome.etcd.is_none();
     is_hidden.then(|| {
         format!(

@@ -33,7 +33,7 @@ impl LabWithDefects {
 /// Returns the errors that keep the lab's starting files from being simulated, formatted for a terminal. `folder` is
 /// the lab's folder in messages.
 pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option<String> {
-    LabSubmission { dir: folder.join(super::LAB_START_FOLDER), ..LabSubmission::from_starting_files(lab) }
+    LabSubmission { dir: folder.join(super::LAB_STARTER_FILES_FOLDER), ..LabSubmission::from_starting_files(lab) }
         .load_scenario(lab)
         .err()
 }

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::definition::{
-    EditablePart, FileSet, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE, is_yaml_file_name, key_with_file_prefix,
+    FileSet, LAB_SCENARIO_FILE_NAME, LabDefinition, RUNBOOK_FILE, StudentEditableKeys, is_yaml_file_name,
+    key_with_file_prefix,
 };
 use super::fields::{self, FileValuesByKeyPath};
 use crate::base::Collect;
@@ -49,8 +50,8 @@ impl LabSubmission {
         let (mut changed, mut errors) = (Vec::new(), Vec::new());
         for (name, start) in lab.starting_files.iter().filter(|(name, start)| self.file_text(name) != start.as_str()) {
             let editable: &[String] = match lab.editable.get(name) {
-                Some(EditablePart::Everything) => continue,
-                Some(EditablePart::Keys(keys)) => keys,
+                Some(StudentEditableKeys::Everything) => continue,
+                Some(StudentEditableKeys::Keys(keys)) => keys,
                 None => &[],
             };
             if !fields::is_toml_or_yaml(name) {
@@ -72,8 +73,13 @@ impl LabSubmission {
     /// # Errors
     /// Returns the formatted errors of the scenario, manifests or runbook.
     pub(super) fn load_scenario(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        let mut loaded = if lab.starting_files.contains_key(SCENARIO_FILE) {
-            let scenario = scenario::parse(&self.file_path(SCENARIO_FILE), self.file_text(SCENARIO_FILE), &[], None);
+        let mut loaded = if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
+            let scenario = scenario::parse(
+                &self.file_path(LAB_SCENARIO_FILE_NAME),
+                self.file_text(LAB_SCENARIO_FILE_NAME),
+                &[],
+                None,
+            );
             ScenarioWithWarnings { scenario: scenario.map_err(|refused| format!("{refused:#}"))?, warnings: Vec::new() }
         } else {
             self.scenario_from_manifests(lab)?

@@ -95,15 +95,15 @@ fn event_subject(fact: &Fact) -> EventSubject {
 
 /// Whether the trace event can be the root cause of later events: the start of an upgrade phase that changes the
 /// cluster, a workload rollout or an injected fault.
-fn is_root_cause(fact: &Fact) -> bool {
+fn can_be_root_cause_event(fact: &Fact) -> bool {
     match fact {
-        Fact::StepBegan { phase, .. } => phase_changes_cluster(*phase),
+        Fact::StepBegan { phase, .. } => upgrade_phase_modifies_cluster(*phase),
         fact => matches!(fact, Fact::FaultStruck { .. } | Fact::RolloutIs { .. }),
     }
 }
 
 /// Whether the upgrade changes the cluster in this phase. The other phases only wait and cannot cause harm.
-fn phase_changes_cluster(phase: StepPhase) -> bool {
+fn upgrade_phase_modifies_cluster(phase: StepPhase) -> bool {
     match phase {
         StepPhase::Premarked
         | StepPhase::Cordoned
@@ -146,11 +146,11 @@ impl ObjectsInCausalChain {
                 | LossCause::StreamDropped
                 | LossCause::Dns,
             )) => {
-                subjects.follow_cause_subject(EventSubject::Pod(pod), trace);
+                subjects.add_event_subject_to_chain(EventSubject::Pod(pod), trace);
             }
             // For the other causes of loss, such as missing endpoints, the pod named in the event is not at fault.
             Some((_, _)) => {}
-            None => subjects.follow_cause_subject(event_subject(fact), trace),
+            None => subjects.add_event_subject_to_chain(event_subject(fact), trace),
         }
         subjects.is_about_control_plane = matches!(fact, Fact::QuorumIs { .. } | Fact::ApiServes { .. });
         subjects
@@ -212,13 +212,13 @@ impl ObjectsInCausalChain {
     }
 
     /// Makes the causal chain follow the pod, node or workload that a newly found cause is about.
-    fn follow_cause_subject(&mut self, subject: EventSubject, trace: &Trace) {
+    fn add_event_subject_to_chain(&mut self, subject: EventSubject, trace: &Trace) {
         match subject {
             EventSubject::Pod(pod) => {
                 self.pod = Some(pod);
                 self.app = trace.names.app_of.get(pod).copied();
                 if let Some(node) = trace.hosts.get(pod).copied().flatten() {
-                    self.follow_cause_subject(EventSubject::Node(node), trace);
+                    self.add_event_subject_to_chain(EventSubject::Node(node), trace);
                 }
             }
             EventSubject::Node(node) => {
@@ -359,7 +359,7 @@ fn collect_cause_indices(mut subjects: ObjectsInCausalChain, trace: &Trace, effe
         event = trace.parent(at);
         for index in emitted.into_iter().rev() {
             let fact = &trace.records[index].fact;
-            let waits = matches!(fact, Fact::StepBegan { phase, .. } if !phase_changes_cluster(*phase));
+            let waits = matches!(fact, Fact::StepBegan { phase, .. } if !upgrade_phase_modifies_cluster(*phase));
             if waits || !subjects.is_relevant(event_subject(fact), trace) {
                 continue;
             }
@@ -371,10 +371,10 @@ fn collect_cause_indices(mut subjects: ObjectsInCausalChain, trace: &Trace, effe
                 break;
             }
             indices.insert(index);
-            if is_root_cause(fact) {
+            if can_be_root_cause_event(fact) {
                 return indices;
             }
-            subjects.follow_cause_subject(event_subject(fact), trace);
+            subjects.add_event_subject_to_chain(event_subject(fact), trace);
             match *fact {
                 // A pod is created to replace another or to scale up, so look for earlier causes among all its
                 // workload's pods.
@@ -404,7 +404,7 @@ fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
 fn last_upgrade_step_index(subjects: &ObjectsInCausalChain, trace: &Trace, before_index: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
         Fact::StepBegan { unit: UpgradeUnit::Node(node), phase, .. } => {
-            phase_changes_cluster(phase) && subjects.involves_node(node, &trace.names)
+            upgrade_phase_modifies_cluster(phase) && subjects.involves_node(node, &trace.names)
         }
         _ => false,
     };

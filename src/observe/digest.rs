@@ -44,7 +44,7 @@ impl Default for Digest {
 }
 
 impl Digest {
-    fn mix_word(&mut self, word: u64) {
+    fn absorb_u64_into_hash(&mut self, word: u64) {
         self.word_count += 1;
         self.lanes[0] = mix(self.lanes[0] ^ word);
         self.lanes[1] = mix(self.lanes[1].rotate_left(23).wrapping_add(word ^ self.lanes[0]));
@@ -54,9 +54,9 @@ impl Digest {
     pub fn hear(&mut self, heard: &ObservedEvent, names: &impl StableNames) {
         let mut fact = [0_u64; 6];
         let used = encode_event(&heard.fact, names, &mut fact);
-        self.mix_word(heard.at.nanos());
+        self.absorb_u64_into_hash(heard.at.nanos());
         for word in &fact[..used] {
-            self.mix_word(*word);
+            self.absorb_u64_into_hash(*word);
         }
     }
 
@@ -156,7 +156,7 @@ fn encode_node_readiness(ready: NodeReady) -> u64 {
 /// Returns the number that stands for this kind of trace event in the run's hash. Never reuse or change a number. Kinds
 /// that share a number differ in how many fields they have.
 #[inline]
-fn event_digest_tag(fact: &Fact) -> u64 {
+fn event_type_id_for_trace_hash(fact: &Fact) -> u64 {
     match fact {
         Fact::PodCreated { .. } => 1,
         Fact::PodBound { .. } => 2,
@@ -227,14 +227,14 @@ fn event_digest_tag(fact: &Fact) -> u64 {
 }
 
 /// Writes `fields` into `words` after the event's type tag. Returns the number of words used, including the tag.
-fn append_words_after_tag(words: &mut [u64; 6], fields: &[u64]) -> usize {
+fn write_fields_after_event_type_id(words: &mut [u64; 6], fields: &[u64]) -> usize {
     words[1..=fields.len()].copy_from_slice(fields);
     fields.len() + 1
 }
 
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     match *fact {
         Fact::MemberIs { member, standing } => put(&[encode_etcd_member(member), standing as u64]),
         Fact::MemberCorrupt { member } => put(&[encode_etcd_member(member)]),
@@ -251,7 +251,7 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
             put(&[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
@@ -282,7 +282,7 @@ fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
 
 /// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
 fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     match *fact {
         Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
@@ -301,7 +301,7 @@ fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]
 
 /// Encodes the fields of an upgrade or rollout event. Returns the number of words used, including the tag.
 fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
             put(&[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
@@ -316,7 +316,7 @@ fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words:
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     let (group_name, pod_name) = (|group| names.group(group).0, |pod| encode_optional_pod(pod, names));
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
@@ -335,7 +335,7 @@ fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut 
 /// Encodes the fields of an event about a replicated application or its operator. Returns the number of words used,
 /// including the tag.
 fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
             put(&[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
@@ -348,8 +348,8 @@ fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mu
 
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    words[0] = event_digest_tag(fact);
-    let mut put = |fields: &[u64]| append_words_after_tag(words, fields);
+    words[0] = event_type_id_for_trace_hash(fact);
+    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
     match *fact {
         Fact::PodCreated { pod }
         | Fact::PodStarted { pod }

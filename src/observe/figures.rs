@@ -398,7 +398,7 @@ impl RunStatistics {
         }
         let healthy = |apps: &[AppId]| {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>()
-                + self.pod_removals.count_failures_just_before_eviction(apps, occurrence)
+                + self.pod_removals.count_pod_failures_just_before_eviction(apps, occurrence)
         };
         let all = self
             .pdb_requirements_by_app

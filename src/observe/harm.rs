@@ -109,7 +109,7 @@ impl WorkloadImpact {
 }
 
 /// Identifies one way in which requests fail: the sending client group, the pod responsible (if any) and the cause.
-type RequestFailureKey = (GroupId, Option<PodId>, LossCause);
+type ClientPodAndFailureCause = (GroupId, Option<PodId>, LossCause);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadImpactTracker {
@@ -118,7 +118,7 @@ pub(crate) struct WorkloadImpactTracker {
     pub(crate) refused_evictions: BTreeMap<PodId, ObservedEvent>,
     /// The workload and symptom blamed for each kind of request failure, recorded when the failure began. The lost
     /// requests are reported later, when the pod's state may have changed.
-    attributed_failures: BTreeMap<RequestFailureKey, (AppId, RequestFailureSymptom)>,
+    attributed_failures: BTreeMap<ClientPodAndFailureCause, (AppId, RequestFailureSymptom)>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
     pdb_violations: u64,
@@ -174,7 +174,7 @@ impl WorkloadImpactTracker {
 
     fn affected_requests_mut(
         &mut self,
-        failure_path: RequestFailureKey,
+        failure_path: ClientPodAndFailureCause,
         trace_event: &ObservedEvent,
         state: RunState<'_>,
     ) -> &mut AffectedRequests {
@@ -192,7 +192,7 @@ impl WorkloadImpactTracker {
 
     fn blame_workload_for_failure(
         &self,
-        failure_path: RequestFailureKey,
+        failure_path: ClientPodAndFailureCause,
         state: RunState<'_>,
     ) -> (AppId, RequestFailureSymptom) {
         let (group, pod, loss) = failure_path;
@@ -200,7 +200,7 @@ impl WorkloadImpactTracker {
         let entry = clients.via.unwrap_or(clients.app);
         let owner = pod.map(|pod| state.store.pods().app(pod));
         let network = &state.store.layout().network;
-        let is_cached = network.address_cache(group).is_some() && state.statistics.apps[entry].healthy > 0;
+        let is_cached = network.dns_cache_settings(group).is_some() && state.statistics.apps[entry].healthy > 0;
         let symptom = match (loss, pod) {
             (LossCause::NoEndpoint, _) if is_cached => RequestFailureSymptom::StaleDnsCache,
             (LossCause::Refused | LossCause::BlackHole, Some(pod))

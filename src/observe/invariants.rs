@@ -194,7 +194,7 @@ impl SelfChecks {
             Fact::PodGone { pod } => {
                 self.check_not_deleted(pod, "removed")?;
                 self.pod_history_mut(pod).add(PodLifecycleFlags::OBJECT_REMOVED);
-                self.prune_sigterm_time(pod);
+                self.forget_sigterm_time_if_pod_gone(pod);
             }
             Fact::PodTerminating { pod } => {
                 self.sigterms.insert(pod, heard.at);
@@ -271,11 +271,11 @@ impl SelfChecks {
 
     fn on_container_exit(&mut self, pod: PodId) {
         self.pod_history_mut(pod).add(PodLifecycleFlags::EXITED);
-        self.prune_sigterm_time(pod);
+        self.forget_sigterm_time_if_pod_gone(pod);
     }
 
     /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
-    fn prune_sigterm_time(&mut self, pod: PodId) {
+    fn forget_sigterm_time_if_pod_gone(&mut self, pod: PodId) {
         let past = *self.pod_history_mut(pod);
         if past.has(PodLifecycleFlags::OBJECT_REMOVED) && past.has(PodLifecycleFlags::EXITED) {
             self.sigterms.remove(&pod);
@@ -328,17 +328,20 @@ mod tests {
 
     /// Returns a store with one ready `web` pod, which has a readiness probe and a PodDisruptionBudget, and its
     /// self-checks.
-    fn store_and_invariants() -> (Store, SelfChecks) {
+    fn test_store_and_self_checks() -> (Store, SelfChecks) {
         let spec = small_spec();
         let mut store = Store::new(&spec);
         let node = store.add_machine(NodeObject::unregistered());
-        apply_change(&mut store, Change::CreatePod { set: SetId(0) });
-        apply_change(&mut store, Change::Bind { pod: TEST_POD_ID, node });
-        apply_change(&mut store, Change::PodStatus { pod: TEST_POD_ID, phase: Phase::Running, ready: true });
+        apply_store_change_or_panic(&mut store, Change::CreatePod { set: SetId(0) });
+        apply_store_change_or_panic(&mut store, Change::Bind { pod: TEST_POD_ID, node });
+        apply_store_change_or_panic(
+            &mut store,
+            Change::PodStatus { pod: TEST_POD_ID, phase: Phase::Running, ready: true },
+        );
         (store, SelfChecks::new(&spec))
     }
 
-    fn apply_change(store: &mut Store, change: Change) {
+    fn apply_store_change_or_panic(store: &mut Store, change: Change) {
         assert!(store.apply(&change, Time::ZERO).is_ok(), "{change:?}");
     }
 
@@ -355,7 +358,7 @@ mod tests {
 
     #[test]
     fn a_pod_is_bound_once() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let bind = |node| Fact::PodBound { pod: TEST_POD_ID, node: NodeId(node) };
         assert!(matches!(
             check_events(&store, &mut invariants, &[bind(0), bind(1)]),
@@ -365,14 +368,14 @@ mod tests {
 
     #[test]
     fn an_event_for_a_deleted_pod_fails_the_self_check() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let facts = [Fact::PodGone { pod: TEST_POD_ID }, Fact::PodReady { pod: TEST_POD_ID, ready: true }];
         assert!(matches!(check_events(&store, &mut invariants, &facts), Err(SelfCheckFailure::Revenant { .. })));
     }
 
     #[test]
     fn time_never_goes_backwards() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let heard =
             |at| ObservedEvent { at: Time::from_nanos(at), event: 0, fact: Fact::PodExited { pod: TEST_POD_ID } };
         assert_eq!(invariants.hear(&heard(5), &store), Ok(()));
@@ -389,10 +392,10 @@ mod tests {
             Fact::PodReady { pod: TEST_POD_ID, ready: true },
             Fact::EndpointSet { pod: TEST_POD_ID, endpoint: Endpoint::Ready },
         ];
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         assert_eq!(check_events(&store, &mut invariants, &life), Ok(()));
         for left_out in 1..life.len() - 1 {
-            let (store, mut invariants) = store_and_invariants();
+            let (store, mut invariants) = test_store_and_self_checks();
             let mut part = life[..left_out].to_vec();
             part.push(life[left_out + 1]);
             let broken = check_events(&store, &mut invariants, &part);
@@ -402,7 +405,7 @@ mod tests {
 
     #[test]
     fn initial_pods_skip_the_lifecycle_order_checks() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let facts = [
             Fact::PodReady { pod: TEST_POD_ID, ready: true },
             Fact::EndpointSet { pod: TEST_POD_ID, endpoint: Endpoint::Ready },
@@ -412,7 +415,7 @@ mod tests {
 
     #[test]
     fn sigkill_must_be_preceded_by_sigterm() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let killed =
             ObservedEvent { at: Time::ZERO + Span::secs(100), event: 0, fact: Fact::PodKilled { pod: TEST_POD_ID } };
         assert_eq!(
@@ -423,7 +426,7 @@ mod tests {
 
     #[test]
     fn sigkill_must_come_at_least_two_seconds_after_sigterm() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let mut hear = |at, fact| invariants.hear(&ObservedEvent { at: Time::ZERO + at, event: 0, fact }, &store);
         assert_eq!(hear(Span::secs(1), Fact::PodTerminating { pod: TEST_POD_ID }), Ok(()));
         assert_eq!(hear(Span::secs(3), Fact::PodKilled { pod: TEST_POD_ID }), Ok(()));
@@ -448,10 +451,10 @@ mod tests {
         let evict = Change::Evict { pod: TEST_POD_ID, grace: None };
         let delete = Change::DeletePod { pod: TEST_POD_ID, grace: None };
         for (allowed, change, right) in [(1, &evict, true), (1, &delete, false), (0, &delete, false)] {
-            let (mut store, mut invariants) = store_and_invariants();
+            let (mut store, mut invariants) = test_store_and_self_checks();
             let said = status(&store, allowed);
-            apply_change(&mut store, said);
-            apply_change(&mut store, change.clone());
+            apply_store_change_or_panic(&mut store, said);
+            apply_store_change_or_panic(&mut store, change.clone());
             let result = check_events(&store, &mut invariants, &[evicted]);
             assert_eq!(result.is_ok(), right, "{allowed} allowed, {change:?}: {result:?}");
         }
@@ -460,10 +463,10 @@ mod tests {
     #[test]
     fn a_new_node_registers_before_it_is_ready() {
         for ready in [NodeReady::False, NodeReady::True] {
-            let (mut store, mut invariants) = store_and_invariants();
+            let (mut store, mut invariants) = test_store_and_self_checks();
             let (node, version) = (NodeId(0), Version::new(1, 15, 7));
-            apply_change(&mut store, Change::RegisterNode { node, version });
-            apply_change(&mut store, Change::NodeStatus { node, ready });
+            apply_store_change_or_panic(&mut store, Change::RegisterNode { node, version });
+            apply_store_change_or_panic(&mut store, Change::NodeStatus { node, ready });
             let facts = [Fact::MachineLaunched { node }, Fact::NodeRegistered { node, version }];
             let result = check_events(&store, &mut invariants, &facts);
             assert_eq!(result.is_ok(), ready == NodeReady::False, "{result:?}");
@@ -472,7 +475,7 @@ mod tests {
 
     #[test]
     fn lost_requests_are_summed_per_client_group() {
-        let (store, mut invariants) = store_and_invariants();
+        let (store, mut invariants) = test_store_and_self_checks();
         let lost = |count| Fact::RequestsLost {
             group: GroupId(2),
             pod: None,

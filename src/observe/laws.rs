@@ -295,7 +295,7 @@ pub fn can_violate(name: &str, fact: &Fact) -> bool {
 }
 
 /// The time reported for an invariant violation whose first occurrence was not recorded: the start of the run.
-const OCCURRENCE_AT_RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
+const FALLBACK_VIOLATION_TIME_AT_RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
 
 fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let quorum = &evidence.figures.quorum;
@@ -338,7 +338,7 @@ pub(crate) fn check_app_quorum(
 
 fn check_time_at_risk_of_request_loss(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
-    let first = evidence.figures.first_exposed.unwrap_or(OCCURRENCE_AT_RUN_START);
+    let first = evidence.figures.first_exposed.unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
     let duration = match evidence.exposed < Span::millis(1) {
         true => "less than 1 ms".to_owned(),
         false => format!("{:.3} s", evidence.exposed.as_secs_f64()),
@@ -350,7 +350,7 @@ fn check_time_at_risk_of_request_loss(evidence: &RunEvidence<'_>, objective: &Ob
 fn check_lost_requests(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
     let earliest = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at);
-    let first = earliest.copied().unwrap_or(OCCURRENCE_AT_RUN_START);
+    let first = earliest.copied().unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
     Some(InvariantViolation { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
@@ -370,7 +370,7 @@ fn check_api_outage(evidence: &RunEvidence<'_>, objective: &Objective) -> Option
 fn check_api_degraded(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
-    let first = evidence.figures.first_degraded.unwrap_or(OCCURRENCE_AT_RUN_START);
+    let first = evidence.figures.first_degraded.unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
     let message = format!(
         "some Kubernetes API requests could fail for {:.1} s in total; max_api_degraded allows {most}",
         degraded.as_secs_f64()

@@ -74,7 +74,7 @@ impl<'a> ClusterState<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum InvariantCheckTiming {
+enum InvariantTemporalOperator {
     Always,
     Eventually,
     Sometimes,
@@ -108,7 +108,7 @@ enum InvariantCheckTiming {
 #[derive(Clone)]
 pub struct Invariant {
     name: Arc<str>,
-    when: InvariantCheckTiming,
+    when: InvariantTemporalOperator,
     condition: Arc<dyn Fn(&ClusterState<'_>) -> bool + Send + Sync>,
 }
 
@@ -121,16 +121,16 @@ impl fmt::Debug for Invariant {
 impl Invariant {
     /// Creates an invariant that must be true at all times. The first violation refutes the plan.
     pub fn always(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
-        Invariant { name: name.into(), when: InvariantCheckTiming::Always, condition: Arc::new(holds) }
+        Invariant { name: name.into(), when: InvariantTemporalOperator::Always, condition: Arc::new(holds) }
     }
     /// Creates an invariant that must be true at least once per run. Otherwise, the plan is refuted at the end of the
     /// run.
     pub fn eventually(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
-        Invariant { name: name.into(), when: InvariantCheckTiming::Eventually, condition: Arc::new(holds) }
+        Invariant { name: name.into(), when: InvariantTemporalOperator::Eventually, condition: Arc::new(holds) }
     }
     /// Creates a condition that must be true at least once in a run. Otherwise the run's verdict is undecided.
     pub fn sometimes(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
-        Invariant { name: name.into(), when: InvariantCheckTiming::Sometimes, condition: Arc::new(holds) }
+        Invariant { name: name.into(), when: InvariantTemporalOperator::Sometimes, condition: Arc::new(holds) }
     }
     /// Returns the invariant's name.
     pub fn name(&self) -> &str {
@@ -166,7 +166,7 @@ impl InvariantMonitor {
     /// Evaluates every invariant whose result is not yet decided.
     pub fn ask(&mut self, truth: &ClusterState<'_>, event: u64) {
         for (law, first) in self.invariants.iter_mut().filter(|(_, first)| first.is_none()) {
-            let settles = (law.condition)(truth) != (law.when == InvariantCheckTiming::Always);
+            let settles = (law.condition)(truth) != (law.when == InvariantTemporalOperator::Always);
             *first = settles.then_some(Occurrence { at: truth.time, event });
         }
     }
@@ -179,16 +179,20 @@ impl InvariantMonitor {
             };
             let at_end = Occurrence { at: end, event: u64::MAX };
             let shown = match (law.when, first) {
-                (InvariantCheckTiming::Always, Some(first)) => InvariantFailure::Broken(breach(*first, "was violated")),
-                (InvariantCheckTiming::Eventually, None) => {
+                (InvariantTemporalOperator::Always, Some(first)) => {
+                    InvariantFailure::Broken(breach(*first, "was violated"))
+                }
+                (InvariantTemporalOperator::Eventually, None) => {
                     InvariantFailure::Broken(breach(at_end, "was never satisfied during the run"))
                 }
-                (InvariantCheckTiming::Sometimes, None) => InvariantFailure::NotExercised(breach(
+                (InvariantTemporalOperator::Sometimes, None) => InvariantFailure::NotExercised(breach(
                     at_end,
                     "was never satisfied, so the run did not exercise it",
                 )),
-                (InvariantCheckTiming::Always, None)
-                | (InvariantCheckTiming::Eventually | InvariantCheckTiming::Sometimes, Some(_)) => return None,
+                (InvariantTemporalOperator::Always, None)
+                | (InvariantTemporalOperator::Eventually | InvariantTemporalOperator::Sometimes, Some(_)) => {
+                    return None;
+                }
             };
             Some((law.name(), shown))
         })

@@ -13,9 +13,9 @@ use crate::world::tables::watch::ClientKind;
 /// An outage of a component such as kube-controller-manager is blamed for dropped requests only if it covers more than
 /// 1/N of the period in which they could be dropped, where N is this value. For example, when a lost node goes
 /// unnoticed for 100 s, a 17 s leader change is blamed, but a brief reconnection is not.
-const MAX_LOSS_WINDOW_TO_OUTAGE_RATIO: u64 = 10;
+const MAX_LOSS_TO_BLAMED_OUTAGE_DURATION_RATIO: u64 = 10;
 /// Two periods at risk of dropping requests count as equally long if they differ by no more than this.
-const LOSS_WINDOW_LENGTH_TOLERANCE: Span = Span::millis(1);
+const REQUEST_LOSS_DURATION_TIE_TOLERANCE: Span = Span::millis(1);
 
 /// The period between two trace events. `end_event_index` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl EndpointPropagationOutage {
                 let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
                 // A component on the pod's own node fails together with the pod. Blame its outage only if requests
                 // could still be dropped when it recovered.
-                let is_to_blame = overlap * MAX_LOSS_WINDOW_TO_OUTAGE_RATIO > exposure.duration(trace)
+                let is_to_blame = overlap * MAX_LOSS_TO_BLAMED_OUTAGE_DURATION_RATIO > exposure.duration(trace)
                     && (was_awaited || !component.runs_on_node(host));
                 is_to_blame.then_some(((was_awaited, overlap), outage))
             });
@@ -98,7 +98,7 @@ pub(crate) fn longest_request_loss_window(trace: &Trace) -> Option<(Option<PodId
     });
     let longest = all.iter().map(|(_, period)| period.duration(trace)).max()?;
     let nearly_equal =
-        all.into_iter().filter(|(_, period)| period.duration(trace) + LOSS_WINDOW_LENGTH_TOLERANCE >= longest);
+        all.into_iter().filter(|(_, period)| period.duration(trace) + REQUEST_LOSS_DURATION_TIE_TOLERANCE >= longest);
     nearly_equal.min_by_key(|(_, period)| period.start_event_index).map(|((_, pod, _), period)| (pod, period))
 }
 

@@ -7,7 +7,7 @@ use crate::world::store::{PodObject, Store};
 
 /// How long a PodDisruptionBudget's status may lag behind a pod failure. The Eviction API checks only that status, so
 /// no upgrade procedure can avoid an eviction within this time. An estimate: one watch event and one write.
-const PDB_STATUS_LAG: Span = Span::secs(1);
+const MAX_PDB_STATUS_UPDATE_DELAY: Span = Span::secs(1);
 
 /// Tracks injected faults and recent pod failures, to tell whether a fault or the upgrade caused a pod's removal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub(crate) struct FaultInducedPodRemovals {
     last_eviction_event: Option<u64>,
     /// The simulation event in which an operator last deleted one of its pods.
     pub(super) last_operator_deletion_event: Option<u64>,
-    /// Pod failures since the first injected fault. Entries older than [`PDB_STATUS_LAG`] are dropped lazily.
+    /// Pod failures since the first injected fault. Entries older than [`MAX_PDB_STATUS_UPDATE_DELAY`] are dropped lazily.
     recent_pod_failures: Vec<(AppId, Time)>,
 }
 
@@ -30,7 +30,7 @@ impl FaultInducedPodRemovals {
     /// Records that a healthy pod of `app` failed, as opposed to being removed by the upgrade.
     pub(super) fn record_pod_failure(&mut self, app: AppId, now: Time) {
         if !self.injections.is_empty() {
-            self.recent_pod_failures.retain(|(_, at)| now.since(*at) <= PDB_STATUS_LAG);
+            self.recent_pod_failures.retain(|(_, at)| now.since(*at) <= MAX_PDB_STATUS_UPDATE_DELAY);
             self.recent_pod_failures.push((app, now));
         }
     }
@@ -43,10 +43,11 @@ impl FaultInducedPodRemovals {
     }
 
     /// Returns how many pods of `apps` failed so shortly before an eviction that the PDB's status could not show it
-    /// yet. Zero if the event `occurrence` is not an eviction.
-    pub(super) fn count_failures_just_before_eviction(&self, apps: &[AppId], occurrence: Occurrence) -> u32 {
-        let races = |(app, at): &&(AppId, Time)| apps.contains(app) && occurrence.at.since(*at) <= PDB_STATUS_LAG;
-        let is_eviction = self.last_eviction_event == Some(occurrence.event);
+    /// yet. Zero if the event `eviction` is not an eviction.
+    pub(super) fn count_pod_failures_just_before_eviction(&self, apps: &[AppId], eviction: Occurrence) -> u32 {
+        let races =
+            |(app, at): &&(AppId, Time)| apps.contains(app) && eviction.at.since(*at) <= MAX_PDB_STATUS_UPDATE_DELAY;
+        let is_eviction = self.last_eviction_event == Some(eviction.event);
         if is_eviction { self.recent_pod_failures.iter().filter(races).count() as u32 } else { 0 }
     }
 }

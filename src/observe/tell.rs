@@ -240,7 +240,7 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
 }
 
 /// Describes a trace event about a pod, node, control-plane process, request, launch, API client or operator.
-fn describe_categorized_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
+fn describe_event_of_any_component(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
         .or_else(|| describe_control_plane_event(fact))
@@ -252,7 +252,7 @@ fn describe_categorized_event(fact: &Fact, names: &DisplayNames) -> Option<Strin
 
 /// Describes a trace event in one sentence.
 pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
-    if let Some(words) = describe_categorized_event(fact, names) {
+    if let Some(words) = describe_event_of_any_component(fact, names) {
         return words;
     }
     match *fact {
@@ -312,7 +312,7 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
     }
 }
 
-pub(crate) fn describe_record(record: &Record, names: &DisplayNames) -> String {
+pub(crate) fn describe_trace_record(record: &Record, names: &DisplayNames) -> String {
     format!("{} {}", record.at, fact(&record.fact, names))
 }
 
@@ -330,7 +330,8 @@ pub(crate) fn causal_chain_to(trace: &Trace, record: &Record) -> Vec<String> {
 
 fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
     let indices = causal_chain_indices(trace, effect_index);
-    let mut lines = indices.iter().map(|index| describe_record(&trace.records[*index], &trace.names)).collect_vec();
+    let mut lines =
+        indices.iter().map(|index| describe_trace_record(&trace.records[*index], &trace.names)).collect_vec();
     if lines.len() > MAX_CAUSAL_CHAIN_EVENTS {
         let cut = lines.len() - MAX_CAUSAL_CHAIN_EVENTS;
         lines.splice(1..=cut, [format!("... {cut} events omitted")]);

@@ -8,7 +8,7 @@ mod network;
 use serde::Serialize;
 
 use super::findings::operators;
-use super::remedies::{Cause, ScenarioIndex};
+use super::remedies::{RootCause, ScenarioIndex};
 use crate::base::Collect;
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
@@ -52,7 +52,7 @@ pub static CATALOG: &[StaticCheck] = &[
     StaticCheck {
         name: NO_CLIENTS,
         about: "The scenario has workloads but no client traffic.",
-        check: check_no_clients,
+        check: check_scenario_has_client_traffic,
     },
     StaticCheck {
         name: "no-pre-stop",
@@ -102,12 +102,12 @@ pub static CATALOG: &[StaticCheck] = &[
     StaticCheck {
         name: "volume-on-one-node",
         about: "A workload uses a local volume on a node that the upgrade replaces or drains.",
-        check: check_local_volume,
+        check: check_local_volume_pins_pod_to_node,
     },
     StaticCheck {
         name: "all-on-one-node",
         about: "All pods of a workload run on the same node.",
-        check: check_all_on_one_node,
+        check: check_all_replicas_on_one_node,
     },
     StaticCheck {
         name: "ready-before-warm",
@@ -172,7 +172,7 @@ pub static CATALOG: &[StaticCheck] = &[
     StaticCheck {
         name: "l2-early-fail-back",
         about: "A Service's address returns to a restarted node before its pod network works.",
-        check: network::check_vip_returns_before_network,
+        check: network::check_vip_failback_before_cni_ready,
     },
 ];
 
@@ -194,14 +194,14 @@ fn workloads_with_clients<'p>(index: &ScenarioIndex<'p>) -> impl Iterator<Item =
 type MessagesWithFixes = Vec<(String, String)>;
 
 /// Pairs `message` with the fix that `rollproof run` would suggest for this workload and cause.
-fn message_with_fix(index: &ScenarioIndex<'_>, app: AppId, cause: Cause, message: String) -> (String, String) {
+fn message_with_fix(index: &ScenarioIndex<'_>, app: AppId, cause: RootCause, message: String) -> (String, String) {
     (message, format!("fix: {}", index.remedy_for_causes(Some(app), &[cause]).summary()))
 }
 
 /// Applies a static check to each workload that has clients.
 fn check_workloads_with_clients(
     index: &ScenarioIndex<'_>,
-    cause: Cause,
+    cause: RootCause,
     message: impl Fn(AppId, &AppSpec) -> Option<String>,
 ) -> MessagesWithFixes {
     workloads_with_clients(index)
@@ -209,7 +209,7 @@ fn check_workloads_with_clients(
         .collect_vec()
 }
 
-fn check_no_clients(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_scenario_has_client_traffic(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let scenario = index.scenario;
     let served = scenario.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| scenario.spec.groups.is_empty());
     let message = "the scenario defines no client traffic, so request loss is not tested".to_owned();
@@ -230,7 +230,7 @@ fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::NoPreStop, |id, app| {
+    check_workloads_with_clients(index, RootCause::NoPreStop, |id, app| {
         let exits_at_once = index.shutdown_delay(id).is_zero() && app.on_sigterm != OnSigterm::Ignore;
         (exits_at_once && !index.is_cluster_dns(id) && !index.is_pod_shutdown_irrelevant_to_clients(id)).then(|| {
             format!(
@@ -243,7 +243,7 @@ fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_pre_stop_uses_up_grace_period(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::PreStopUsesUpGracePeriod, |_, app| {
+    check_workloads_with_clients(index, RootCause::PreStopUsesUpGracePeriod, |_, app| {
         (!app.pre_stop.is_zero() && app.pre_stop >= app.grace).then(|| {
             format!(
                 "workload `{}` has a preStop hook ({}) that uses up its termination grace period ({}), so its pods \
@@ -255,7 +255,7 @@ fn check_pre_stop_uses_up_grace_period(index: &ScenarioIndex<'_>) -> MessagesWit
 }
 
 fn check_ignores_sigterm(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::IgnoresSigterm, |_, app| {
+    check_workloads_with_clients(index, RootCause::IgnoresSigterm, |_, app| {
         (app.on_sigterm == OnSigterm::Ignore).then(|| {
             format!("workload `{}` ignores SIGTERM, so its pods are killed with SIGKILL after {}", app.name, app.grace)
         })
@@ -263,7 +263,7 @@ fn check_ignores_sigterm(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_single_replica(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::SingleReplica, |_, AppSpec { name, replicas, kind, .. }| {
+    check_workloads_with_clients(index, RootCause::SingleReplica, |_, AppSpec { name, replicas, kind, .. }| {
         (*replicas == 1).then(|| match kind {
             WorkloadKind::DaemonSet { .. } => {
                 format!("DaemonSet `{name}` runs on only one node, so it is unavailable while that node is upgraded")
@@ -276,7 +276,7 @@ fn check_single_replica(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_no_pdb(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::NoPdb, |id, app| {
+    check_workloads_with_clients(index, RootCause::NoPdb, |id, app| {
         // Exclude DaemonSets, because `kubectl drain` does not evict their pods.
         (app.replicas > 1 && !app.is_daemon() && index.pdbs(id).is_empty() && !index.has_operator_pdb(id)).then(|| {
             format!(
@@ -289,9 +289,9 @@ fn check_no_pdb(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 
 /// Reports each PodDisruptionBudget that can affect a drain and for which `applies(allowed_evictions, pod_count)` is
 /// true. Needs no simulation.
-fn check_pdbs(
+fn report_pdbs_matching(
     index: &ScenarioIndex<'_>,
-    cause: Cause,
+    cause: RootCause,
     applies: fn(u32, u32) -> bool,
     problem: &str,
 ) -> MessagesWithFixes {
@@ -313,21 +313,21 @@ fn check_pdb_allows_no_eviction(index: &ScenarioIndex<'_>) -> MessagesWithFixes 
     let must = objective.completion == Completion::MustComplete && objective.laws.contains(&laws::COMPLETION);
     let conflict = if must { ", but the objective requires the upgrade to complete" } else { "" };
     let problem = format!("blocks every eviction even when all pods are healthy{conflict}");
-    check_pdbs(index, Cause::PdbAllowsNoEviction, |allowed, pods| allowed == 0 && pods > 0, &problem)
+    report_pdbs_matching(index, RootCause::PdbAllowsNoEviction, |allowed, pods| allowed == 0 && pods > 0, &problem)
 }
 
 fn check_pdb_allows_all_evictions(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let problem = "allows all of its pods to be evicted at once";
-    check_pdbs(index, Cause::NoPdb, |allowed, pods| allowed >= pods && pods > 1, problem)
+    report_pdbs_matching(index, RootCause::NoPdb, |allowed, pods| allowed >= pods && pods > 1, problem)
 }
 
 fn check_drain_refuses_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let Some(drain) = kubectl_drain_settings(&index.scenario.strategy.values) else { return Vec::new() };
     let refused = |(id, app): (AppId, &AppSpec)| {
         let (why, cause) = if app.local_data && !drain.delete_emptydir_data {
-            ("the pod has an emptyDir volume and --delete-emptydir-data is not set", Cause::EmptyDir)
+            ("the pod has an emptyDir volume and --delete-emptydir-data is not set", RootCause::EmptyDir)
         } else if app.keeper == PodController::Nobody && !drain.force {
-            ("the pod has no controller and --force is not set", Cause::BarePod)
+            ("the pod has no controller and --force is not set", RootCause::BarePod)
         } else {
             return None;
         };
@@ -345,10 +345,10 @@ fn check_bare_pods(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let message = |app: &AppSpec| {
         format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
     };
-    bare.map(|(id, app)| message_with_fix(index, id, Cause::NotRecreated, message(app))).collect_vec()
+    bare.map(|(id, app)| message_with_fix(index, id, RootCause::NotRecreated, message(app))).collect_vec()
 }
 
-fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+fn check_local_volume_pins_pod_to_node(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let scenario = index.scenario;
     let bound = scenario.spec.apps.entries().filter(|(_, app)| app.volume.is_some_and(|volume| volume.on_node));
     let (strategy, is_replaced) = (scenario.strategy.name(), scenario.strategy.entry.replaces_machines());
@@ -364,11 +364,11 @@ fn check_local_volume(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         )),
         (false, true) => None,
     };
-    bound.filter_map(|(id, app)| Some(message_with_fix(index, id, Cause::LocalVolume, message(app)?))).collect_vec()
+    bound.filter_map(|(id, app)| Some(message_with_fix(index, id, RootCause::LocalVolume, message(app)?))).collect_vec()
 }
 
-fn check_all_on_one_node(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, Cause::AllPodsOnOneNode, |_, AppSpec { name, replicas, spread, .. }| {
+fn check_all_replicas_on_one_node(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
+    check_workloads_with_clients(index, RootCause::AllPodsOnOneNode, |_, AppSpec { name, replicas, spread, .. }| {
         (*spread == Spread::Together && *replicas > 1).then(|| {
             format!("all {replicas} pods of workload `{name}` run on the same node, so one drain affects them all")
         })
@@ -380,13 +380,13 @@ fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         let (name, warm_up) = (&app.name, app.warm_up);
         let (cause, message) = match app.readiness {
             None => (
-                Cause::NoReadinessProbe,
+                RootCause::NoReadinessProbe,
                 format!(
                     "workload `{name}` has no readiness probe, so new pods receive traffic before they are listening"
                 ),
             ),
             Some(probe) if warm_up > probe.initial_delay => (
-                Cause::EarlyReadiness,
+                RootCause::EarlyReadiness,
                 format!("pods of workload `{name}` become Ready before their {warm_up} warm-up has finished"),
             ),
             Some(_) => return None,
@@ -397,9 +397,9 @@ fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 /// Applies a static check to each replicated application. The message says that its main workload has `problem`.
-fn check_replicated_apps(
+fn report_replicated_apps_with_problem(
     index: &ScenarioIndex<'_>,
-    find_cause: fn(&ScenarioIndex<'_>, &ReplicatedApp) -> Option<Cause>,
+    find_cause: fn(&ScenarioIndex<'_>, &ReplicatedApp) -> Option<RootCause>,
     problem: &str,
 ) -> MessagesWithFixes {
     let found = |application: &ReplicatedApp| {
@@ -412,11 +412,11 @@ fn check_replicated_apps(
 }
 
 fn check_operator_pdbs(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_replicated_apps(index, operators::permanent_drain_block_cause, "blocks every drain of its node")
+    report_replicated_apps_with_problem(index, operators::permanent_drain_block_cause, "blocks every drain of its node")
 }
 
 fn check_app_quorums(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_replicated_apps(index, operators::why_drains_can_break_quorum, "can lose its quorum")
+    report_replicated_apps_with_problem(index, operators::why_drains_can_break_quorum, "can lose its quorum")
 }
 
 fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
@@ -425,7 +425,7 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
         match index.scenario.layout.operators.eviction_hooks.iter().find(|hook| hook.webhook == id) {
             Some(hook) => (hook.response == EvictionHookResponse::Deny).then(|| {
                 let message = format!("webhook `{name}` denies evictions with an error that some tools do not retry");
-                message_with_fix(index, webhook.app, Cause::EvictionDenied, message)
+                message_with_fix(index, webhook.app, RootCause::EvictionDenied, message)
             }),
             None => webhook.rules.iter().any(|rule| rule.resource == "pods/eviction").then(|| {
                 let help = "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`";

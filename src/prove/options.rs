@@ -45,16 +45,16 @@ pub struct Shard {
 
 impl Shard {
     /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
-    pub(super) fn shard_contains_batch(self, batch: &str) -> bool {
-        self.shard_contains_index(Name::new(batch).0)
+    pub(super) fn owns_batch(self, batch_name: &str) -> bool {
+        self.owns_round_robin_index(Name::new(batch_name).0)
     }
 
     /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
-    pub(super) fn shard_contains_seed(self, seed: u64) -> bool {
-        self.shard_contains_index(seed.saturating_sub(1))
+    pub(super) fn owns_seed(self, seed: u64) -> bool {
+        self.owns_round_robin_index(seed.saturating_sub(1))
     }
 
-    fn shard_contains_index(self, number: u64) -> bool {
+    fn owns_round_robin_index(self, number: u64) -> bool {
         number % u64::from(self.of.max(1)) == u64::from(self.number.saturating_sub(1))
     }
 }

@@ -152,27 +152,35 @@ impl Patch {
         files: &InputFiles,
         options: &Options,
     ) -> Result<Patch, UnusableInput> {
-        let requests = advice.changes.iter().map(|change| to_patch_request(change.path.clone(), change)).collect_vec();
-        Ok(Patch::from_planned(advice, plan_patches(files, options, scenario.spec.control_plane.from, &requests)?))
+        let requests =
+            advice.changes.iter().map(|change| to_setting_change_request(change.path.clone(), change)).collect_vec();
+        Ok(Patch::from_planned_patches(
+            advice,
+            plan_patches(files, options, scenario.spec.control_plane.from, &requests)?,
+        ))
     }
 
-    /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `path` returns a change's
+    /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `setting_path_of` returns a change's
     /// key, such as `app.web.replicas`, using the name in the manifests. If the files cannot be imported, all changes
     /// are manual.
     #[cfg(feature = "cli")]
-    pub(crate) fn with_renamed_workloads(
+    pub(crate) fn from_advice_using_manifest_names(
         advice: &Advice,
         files: &InputFiles,
         version: Version,
-        path: impl Fn(&AdvisedChange) -> String,
+        setting_path_of: impl Fn(&AdvisedChange) -> String,
     ) -> Patch {
-        let requests = advice.changes.iter().map(|change| to_patch_request(path(change), change)).collect_vec();
+        let requests = advice
+            .changes
+            .iter()
+            .map(|change| to_setting_change_request(setting_path_of(change), change))
+            .collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
-        Patch::from_planned(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
+        Patch::from_planned_patches(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
     }
 
-    fn from_planned(advice: &Advice, draft: PlannedPatches) -> Patch {
+    fn from_planned_patches(advice: &Advice, draft: PlannedPatches) -> Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
             let instruction = match draft.outcomes.get(index) {
@@ -250,7 +258,7 @@ impl Patch {
     }
 }
 
-fn to_patch_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
+fn to_setting_change_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
     // An operator would undo a patch of the objects that it manages. Give such a change an empty path, which matches no
     // field and so becomes a manual change.
     SettingChangeRequest {
@@ -268,20 +276,20 @@ fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<
 }
 
 /// The fields of one seed's outcome that are aggregated over all seeds.
-struct SeedResult {
+struct SingleSeedRunSummary {
     seed: u64,
     verdict: Verdict,
     metrics: SeedResults,
     affected_workloads: Vec<String>,
 }
 
-impl SeedResult {
-    fn from_run(seed: u64, outcome: Outcome) -> SeedResult {
+impl SingleSeedRunSummary {
+    fn from_run(seed: u64, outcome: Outcome) -> SingleSeedRunSummary {
         let metrics = SeedResults::from_run(&outcome);
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect_vec();
-        SeedResult { seed, verdict: outcome.verdict, metrics, affected_workloads: affected }
+        SingleSeedRunSummary { seed, verdict: outcome.verdict, metrics, affected_workloads: affected }
     }
 }
 
@@ -333,10 +341,10 @@ impl PatchTrial {
             true => Err(SearchFailure::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
             false => run_seed_with_detail(&baseline, *seed, OutcomeDetailLevel::Totals, stop)
-                .map(|outcome| Some(SeedResult::from_run(*seed, outcome))),
+                .map(|outcome| Some(SingleSeedRunSummary::from_run(*seed, outcome))),
         };
         let all = (1..=seeds).collect_vec();
-        let samples: Vec<SeedResult> =
+        let samples: Vec<SingleSeedRunSummary> =
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
         let reviewed = |seed| {
             let progress = runner.exec_options().progress;

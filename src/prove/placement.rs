@@ -29,7 +29,7 @@ impl TargetedFault {
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
     /// nothing about the upgrade.
-    pub(in crate::prove) fn all_except_on_load_generator_nodes(
+    pub(in crate::prove) fn all_combinations_sparing_load_generators(
         kinds: &[&'static FaultEntry],
         spec: &Spec,
     ) -> Vec<TargetedFault> {
@@ -46,7 +46,7 @@ impl TargetedFault {
 
     /// The fault targets that are interchangeable with `target`: all workers, all control-plane nodes, or the
     /// workload's pods.
-    pub(in crate::prove) fn equivalent_targets(
+    pub(in crate::prove) fn interchangeable_fault_targets(
         kind: &'static FaultEntry,
         target: FaultTarget,
         spec: &Spec,
@@ -57,7 +57,7 @@ impl TargetedFault {
             (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = TargetedFault::all_except_on_load_generator_nodes(&[kind], spec)
+        let all = TargetedFault::all_combinations_sparing_load_generators(&[kind], spec)
             .iter()
             .map(|fault| fault.target)
             .collect_vec();

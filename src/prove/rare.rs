@@ -36,9 +36,9 @@ pub use self::{
 /// steps cost more runs than they save.
 const MAX_MULTILEVEL_SPLITTING_THRESHOLDS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
-const MAX_MEAN_FAULTS_TO_STRATIFY_BY_COUNT: f64 = 1.0;
+const STRATIFIED_SAMPLING_MAX_EXPECTED_FAULTS: f64 = 1.0;
 /// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
-const MAX_SAMPLED_FAULT_COUNT: u32 = 16;
+const MAX_FAULTS_PER_SAMPLED_UPGRADE: u32 = 16;
 /// Sampling stops at `k` faults once more than `k` faults are less likely than this fraction of the estimate's upper
 /// confidence limit. The probability of more faults is then added to that limit.
 const NEGLIGIBLE_PROBABILITY_SHARE: f64 = 0.01;
@@ -114,7 +114,7 @@ impl RareEvent {
     }
 
     /// How far a healthy cluster is from the rare event: the number of etcd members or pods that must fail.
-    fn failures_needed_in_healthy_cluster(self, scenario: &Scenario) -> u32 {
+    fn failures_to_trigger_from_healthy_state(self, scenario: &Scenario) -> u32 {
         match self {
             // The number of etcd members that must fail for quorum to be lost.
             RareEvent::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
@@ -123,7 +123,7 @@ impl RareEvent {
     }
 
     /// The closest that the run has come to the rare event so far, as the number of further failures needed.
-    fn min_further_failures_needed_in_run(self, run: &Simulation) -> u32 {
+    fn fewest_failures_from_triggering_so_far(self, run: &Simulation) -> u32 {
         match self {
             RareEvent::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
             RareEvent::ReadyPods(app) => run.fewest_ready(app),
@@ -156,10 +156,10 @@ pub struct RareProbability {
     /// A description of the rare event, such as `etcd loses quorum`.
     pub of: String,
     /// The probability that the event occurs before the upgrade ends or the simulated time limit is reached.
-    #[serde(serialize_with = "probability::serialize")]
+    #[serde(serialize_with = "probability::serialize_probability_as_f32")]
     pub probability: f64,
     /// The approximate confidence interval of the probability.
-    #[serde(serialize_with = "probability::serialize_interval")]
+    #[serde(serialize_with = "probability::serialize_interval_as_f32")]
     pub interval: [f64; 2],
     /// The confidence level of the interval around the estimated probability.
     pub confidence: f64,
@@ -168,7 +168,7 @@ pub struct RareProbability {
     /// The runs behind the estimate, grouped by number of faults or by step towards the event (see [`Estimator`]).
     pub levels: Vec<LevelFigures>,
     /// The highest acceptable probability of the rare event, if one was given.
-    #[serde(serialize_with = "probability::serialize_optional")]
+    #[serde(serialize_with = "probability::serialize_optional_probability_as_f32")]
     pub bound: Option<f64>,
     /// Whether the rare event's probability is below `bound`. Without a bound, `holds` if there is an estimate.
     pub verdict: Verdict,
@@ -227,7 +227,7 @@ impl RareProcess for MultilevelSplittingModel<'_> {
         }
         let (near, seed) = (self.level_thresholds[level - 1], state.seed());
         let reached = catch_run_failure(seed, Vec::new, || {
-            state.reach(self.scenario, |run| self.distance_metric.min_further_failures_needed_in_run(run) <= near)
+            state.reach(self.scenario, |run| self.distance_metric.fewest_failures_from_triggering_so_far(run) <= near)
         })?;
         reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
@@ -260,8 +260,8 @@ pub fn estimate(
     exec: &mut ExecOptions<'_>,
 ) -> Result<RareEstimate, SearchFailure> {
     let runner = BatchRunner::new(exec)?;
-    let rates = RecurringFaultRates::for_scenario(scenario, &runner)?;
-    let (estimator, figures) = match rates.expected_faults() <= MAX_MEAN_FAULTS_TO_STRATIFY_BY_COUNT {
+    let rates = RandomFaultArrivalModel::for_scenario(scenario, &runner)?;
+    let (estimator, figures) = match rates.expected_faults() <= STRATIFIED_SAMPLING_MAX_EXPECTED_FAULTS {
         true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, options, &runner)?),
         false => (Estimator::Splitting, estimate_by_multilevel_splitting(scenario, options, &runner)?),
     };
@@ -276,19 +276,19 @@ struct RareEventProbability {
 }
 
 /// The faults of a scenario that recur at random (`every`), with their expected counts during the upgrade.
-struct RecurringFaultRates<'a> {
+struct RandomFaultArrivalModel<'a> {
     scenario: &'a Scenario,
     period: Span,
     /// The expected number of injections of each of the scenario's faults during one run. 0 for a fault that does not
     /// recur at random.
-    expected_arrivals: Vec<f64>,
+    expected_injections_per_fault: Vec<f64>,
 }
 
-impl<'a> RecurringFaultRates<'a> {
+impl<'a> RandomFaultArrivalModel<'a> {
     fn for_scenario(
         scenario: &'a Scenario,
         runner: &BatchRunner<'_, '_>,
-    ) -> Result<RecurringFaultRates<'a>, SearchFailure> {
+    ) -> Result<RandomFaultArrivalModel<'a>, SearchFailure> {
         let mut quiet = scenario.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
         let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
@@ -301,37 +301,42 @@ impl<'a> RecurringFaultRates<'a> {
             Trigger::Every(mean) => period.as_secs_f64() / mean.as_secs_f64(),
             Trigger::At(_) | Trigger::Phase { .. } => 0.0,
         });
-        Ok(RecurringFaultRates { scenario, period, expected_arrivals: arrivals.collect_vec() })
+        Ok(RandomFaultArrivalModel { scenario, period, expected_injections_per_fault: arrivals.collect_vec() })
     }
 
     fn expected_faults(&self) -> f64 {
-        self.expected_arrivals.iter().sum()
+        self.expected_injections_per_fault.iter().sum()
     }
 
-    /// Simulates one seed with exactly `faults` randomly timed faults, and returns whether the rare event occurs.
-    fn rare_event_occurs(&self, distance: RareEvent, faults: u32, seed: u64) -> Result<bool, SearchFailure> {
+    /// Simulates one seed with exactly `fault_count` randomly timed faults, and returns whether the rare event occurs.
+    fn simulate_and_check_for_rare_event(
+        &self,
+        rare_event: RareEvent,
+        fault_count: u32,
+        seed: u64,
+    ) -> Result<bool, SearchFailure> {
         let arrival = |ordinal: u32| {
-            let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(faults.into()), ordinal.into());
+            let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(fault_count.into()), ordinal.into());
             let mut pick = draw.unit() * self.expected_faults();
-            let fault = self.expected_arrivals.iter().position(|expected| {
+            let fault = self.expected_injections_per_fault.iter().position(|expected| {
                 pick -= expected;
                 pick < 0.0
             });
             Some((Time::from_nanos(1 + draw.below(self.period.as_nanos().max(1))), fault?))
         };
-        let mut times = (0..faults).filter_map(arrival).collect_vec();
+        let mut times = (0..fault_count).filter_map(arrival).collect_vec();
         times.dyn_sort();
         let reached = catch_run_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.scenario, seed, false)?;
             run.set_fixed_injection_times(PredeterminedFaultInjectionTimes { until: Time::ZERO + self.period, times });
-            run.reach(self.scenario, |run| distance.min_further_failures_needed_in_run(run) == 0)
+            run.reach(self.scenario, |run| rare_event.fewest_failures_from_triggering_so_far(run) == 0)
         })?;
         reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
 }
 
 fn estimate_by_fault_count(
-    rates: &RecurringFaultRates<'_>,
+    rates: &RandomFaultArrivalModel<'_>,
     options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
@@ -340,7 +345,7 @@ fn estimate_by_fault_count(
     let weight = |faults| poisson_pmf(rates.expected_faults(), faults);
     let (most, stop, mut error_probability) =
         (options.effort.saturating_mul(options.replicates), runner.stop_flag(), 1.0 - options.confidence);
-    for faults in 0..=MAX_SAMPLED_FAULT_COUNT {
+    for faults in 0..=MAX_FAULTS_PER_SAMPLED_UPGRADE {
         // Spend fewer runs on a number of faults that is too unlikely to add much to the estimated probability.
         let share = if faults == 0 { 0.0 } else { (weight(faults) / figures.interval.high).min(1.0) };
         let runs = ((most as f64 * share) as u64).max(options.effort);
@@ -350,7 +355,7 @@ fn estimate_by_fault_count(
             let seeds = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect_vec();
             let one = |seed: &u64| match stop.load(Ordering::Relaxed) {
                 true => Err(SearchFailure::Stopped),
-                false => rates.rare_event_occurs(options.distance, faults, *seed),
+                false => rates.simulate_and_check_for_rare_event(options.distance, faults, *seed),
             };
             for occurs in runner.map_parallel(&seeds, one) {
                 reached += u64::from(occurs?);
@@ -368,8 +373,8 @@ fn estimate_by_fault_count(
             figures.interval.low += weight(faults) * share.low;
             figures.interval.high += weight(faults) * share.high;
         }
-        let more: f64 = (faults + 1..=2 * MAX_SAMPLED_FAULT_COUNT).map(weight).sum();
-        if more <= NEGLIGIBLE_PROBABILITY_SHARE * figures.interval.high || faults == MAX_SAMPLED_FAULT_COUNT {
+        let more: f64 = (faults + 1..=2 * MAX_FAULTS_PER_SAMPLED_UPGRADE).map(weight).sum();
+        if more <= NEGLIGIBLE_PROBABILITY_SHARE * figures.interval.high || faults == MAX_FAULTS_PER_SAMPLED_UPGRADE {
             figures.interval.high = (figures.interval.high + more).min(1.0);
             break;
         }
@@ -382,7 +387,7 @@ fn estimate_by_multilevel_splitting(
     options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
-    let levels = multilevel_splitting_thresholds(options.distance.failures_needed_in_healthy_cluster(scenario));
+    let levels = multilevel_splitting_thresholds(options.distance.failures_to_trigger_from_healthy_state(scenario));
     let model = MultilevelSplittingModel {
         scenario,
         distance_metric: options.distance,

@@ -98,7 +98,7 @@ pub struct Proof {
     pub over_after: Option<u64>,
     /// The name and totals of each batch of simulation runs, in order, for the proof certificate. The JSON output has
     /// only a summary of them: see [`ShortcutChecks`](super::shortcuts::ShortcutChecks).
-    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_batches_as_shortcut_checks")]
+    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_pruning_cross_check_summary")]
     pub batches: Vec<(String, RunTotals)>,
     /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
     /// proof certificate.
@@ -177,10 +177,10 @@ pub struct NoUpgradeComparison {
 impl NoUpgradeComparison {
     /// Compares each combination of fault kinds in `stages` with and without the upgrade. The combination to which the
     /// upgrade adds the most time at risk of dropping requests comes first.
-    pub(super) fn from_stages(stages: &[ProofStage]) -> Vec<NoUpgradeComparison> {
+    pub(super) fn per_fault_combination_worst_first(stages: &[ProofStage]) -> Vec<NoUpgradeComparison> {
         let mut kinds: BTreeMap<&String, FaultTimeAtRisk> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
-            kinds.entry(faults).or_default().add(*ordinary);
+            kinds.entry(faults).or_default().merge_keeping_worst(*ordinary);
         }
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
         let mut all: Vec<(u64, NoUpgradeComparison)> = kinds
@@ -282,10 +282,10 @@ impl ProofStage {
 
     /// Builds a search stage from runs that each had one randomly timed fault. Used only if some of these runs failed
     /// although all other runs with one fault passed.
-    pub(super) fn from_randomly_timed_fault_runs(tally: RunTotals, aimed: u64) -> ProofStage {
+    pub(super) fn from_runs_with_one_randomly_timed_fault(run_totals: RunTotals, aimed: u64) -> ProofStage {
         ProofStage {
             rate: None,
-            ..ProofStage::sampled(SamplingResult { faults: 1, tally, decision: None }, aimed, 0.5)
+            ..ProofStage::sampled(SamplingResult { faults: 1, tally: run_totals, decision: None }, aimed, 0.5)
         }
     }
 

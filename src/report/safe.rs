@@ -1,6 +1,6 @@
 //! Escapes, truncates, wraps and measures untrusted text for terminals and charts.
 
-use crate::base::text_width::{LongWordPolicy, wrap_words};
+use crate::base::text_width::{OverlongWordWrapping, wrap_words};
 pub use crate::base::text_width::{columns, width};
 pub use crate::config::escaped;
 
@@ -44,7 +44,7 @@ pub fn padded(text: &str, room: usize) -> String {
 /// Escapes the text and wraps it at spaces into one or more lines of at most `room` columns. A word that is longer than
 /// a line is split.
 pub fn wrapped(text: &str, room: usize) -> Vec<String> {
-    wrap_words(escaped(text).split(' ').filter(|word| !word.is_empty()), room.max(8), LongWordPolicy::Split)
+    wrap_words(escaped(text).split(' ').filter(|word| !word.is_empty()), room.max(8), OverlongWordWrapping::Split)
 }
 
 const HANGING_INDENT_COLUMNS: usize = 4;

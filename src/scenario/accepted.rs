@@ -11,7 +11,7 @@ use crate::base::{Collect, Id, IdVec, IntOrPercent};
 use crate::config::{Diagnostic, Item, code, nearest};
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    ClusterLayout, EvictionHookResponse, LastVolumeCopyPolicy, OperatorPdbPolicy, PdbRule, PodController, Spec,
+    ClusterLayout, EvictionHookResponse, OperatorPdbPolicy, PdbRule, PodController, Spec, VolumeReplicaDrainPolicy,
 };
 
 /// How badly a problem affects the upgrade. Variants are ordered from most to least severe.
@@ -31,7 +31,7 @@ pub enum Severity {
 }
 
 impl Severity {
-    const TOLERABLE_SEVERITIES: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
+    const USER_ACCEPTABLE_SEVERITIES: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
 
     /// The name in JSON, which is also the first part of a finding's id.
     pub const fn name(self) -> &'static str {
@@ -46,7 +46,7 @@ impl Severity {
     /// Splits a finding's id, such as `outage:shop/redis`, into its severity and the name of the affected object.
     pub(super) fn split_finding_id(id: &str) -> Option<(Severity, &str)> {
         let (name, subject) = id.split_once(':')?;
-        let mut all = Severity::TOLERABLE_SEVERITIES.into_iter().chain([Severity::Violation]);
+        let mut all = Severity::USER_ACCEPTABLE_SEVERITIES.into_iter().chain([Severity::Violation]);
         Some((all.find(|severity| severity.name() == name)?, subject))
     }
 }
@@ -72,7 +72,7 @@ pub(super) fn read_accepted_findings(
     }
     for (item, (severity, subject)) in ids {
         let (problem, help) = match subjects.get(subject) {
-            Some(apps) if Severity::TOLERABLE_SEVERITIES.contains(&severity) => {
+            Some(apps) if Severity::USER_ACCEPTABLE_SEVERITIES.contains(&severity) => {
                 accepted.extend(apps.iter().map(|app| (*app, severity)));
                 continue;
             }
@@ -125,7 +125,7 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
             let node_storage_with_pdb =
                 application.node_storage.as_ref().filter(|_| application.pdb != OperatorPdbPolicy::None);
             application.pdb = node_storage_with_pdb
-                .map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow));
+                .map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Allow));
         }
         if let Some(pods) = layout.apps.get_mut(app.index()) {
             (pods.do_not_disrupt, pods.safe_to_evict) = (None, None);

@@ -10,7 +10,7 @@ use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
 
-pub(crate) const ASSUMED_TABLE_KEY: &str = "assumed";
+pub(crate) const ASSUMED_VALUES_TOML_KEY: &str = "assumed";
 /// The key of an `[assumed]` entry that lists the workloads, client groups or node pools that the entry applies to.
 const ASSUMPTION_APPLIES_TO_KEY: &str = "of";
 /// The key of the `[strategy]` table, and also the name by which `[assumed]` refers to that table.
@@ -44,7 +44,7 @@ pub(crate) enum AssumedReplicationValueKind {
 
 /// The names of a replication setting, such as the failover time, whose value rollproof had to guess: its id in the
 /// `[assumed]` table, its scenario key, and its description in messages.
-pub(crate) struct GuessedReplicationSettingNames {
+pub(crate) struct ReplicationSettingMetadata {
     pub(crate) id: &'static str,
     pub(crate) keys: &'static [&'static str; 1],
     /// A noun phrase for messages, such as "the time to replace a lost leader".
@@ -52,7 +52,7 @@ pub(crate) struct GuessedReplicationSettingNames {
 }
 
 impl AssumedReplicationValueKind {
-    pub(crate) const fn names_and_description(self) -> GuessedReplicationSettingNames {
+    pub(crate) const fn setting_metadata(self) -> ReplicationSettingMetadata {
         let (id, keys, noun) = match self {
             AssumedReplicationValueKind::CatchUpTime => {
                 ("catch-up", &["catch_up"], "the time for a restarted member to catch up")
@@ -68,7 +68,7 @@ impl AssumedReplicationValueKind {
             }
             AssumedReplicationValueKind::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
         };
-        GuessedReplicationSettingNames { id, keys, description: noun }
+        ReplicationSettingMetadata { id, keys, description: noun }
     }
 }
 
@@ -104,7 +104,7 @@ impl AssumedValueKind {
             AssumedValueKind::StartUp => "start-up",
             AssumedValueKind::KeepAlive => "keep-alive",
             AssumedValueKind::RequestRate => "request-rate",
-            AssumedValueKind::Replication(topic) => topic.names_and_description().id,
+            AssumedValueKind::Replication(topic) => topic.setting_metadata().id,
         }
     }
 
@@ -120,13 +120,13 @@ impl AssumedValueKind {
             AssumedValueKind::StartUp => &["start_up"],
             AssumedValueKind::KeepAlive => &["connections", "idempotent"],
             AssumedValueKind::RequestRate => &["rps"],
-            AssumedValueKind::Replication(topic) => topic.names_and_description().keys,
+            AssumedValueKind::Replication(topic) => topic.setting_metadata().keys,
         }
     }
 
     /// Returns the tables of `root` that can hold this kind of guessed value: workloads, client groups, node pools or
     /// `[strategy]`. Each comes with the name by which `[assumed]` refers to it.
-    pub(crate) fn tables_that_can_hold_value(self, root: &mut Table) -> Vec<(String, &mut Table)> {
+    pub(crate) fn toml_tables_for_this_setting(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
             AssumedValueKind::Strategy => root
                 .child_table_mut(STRATEGY_TABLE_KEY)
@@ -158,7 +158,7 @@ impl AssumedValueKind {
 
 /// One entry of `[assumed]`: values that were guessed because the imported manifests lack them, and where they apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AssumedValuesEntry {
+pub(crate) struct GuessedSettingValues {
     pub(crate) topic: AssumedValueKind,
     /// Each scenario key whose value was guessed, with that value as TOML.
     pub(crate) values: Vec<(&'static str, String)>,
@@ -179,12 +179,12 @@ fn named_child_tables_mut<'t>(
 /// set since. A value that is not from the scenario `file`, such as a `--set` override, counts as set even if it equals
 /// the guess. Malformed entries are left for [`read_assumed_values_table`] to report.
 pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<SourceId>) {
-    let Some(mut assumed) = root.child_table_mut(ASSUMED_TABLE_KEY).cloned() else { return };
+    let Some(mut assumed) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY).cloned() else { return };
     let is_override =
         |value: &Value| matches!((value.place, file), (InputLocation::At(from, _), Some(file)) if from != file);
     for topic in AssumedValueKind::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(Value::as_array_mut) else { continue };
-        let subjects = topic.tables_that_can_hold_value(root).into_iter().collect_map();
+        let subjects = topic.toml_tables_for_this_setting(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
             let Some(entry) = entry.as_table_mut() else { return true };
             let values = topic.scenario_keys().iter().map(|key| entry.get(key).map(printed_value)).collect_vec();
@@ -206,17 +206,17 @@ pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<Sou
         });
     }
     assumed.entries.retain_mut(|(_, entries)| entries.as_array_mut().is_none_or(|entries| !entries.is_empty()));
-    if let Some(table) = root.child_table_mut(ASSUMED_TABLE_KEY) {
+    if let Some(table) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) {
         *table = assumed;
     }
 }
 
 /// Whether `[assumed]` lists the upgrade strategy, which means that it was guessed and not chosen by the user.
 pub(super) fn is_upgrade_strategy_guessed(root: &Table) -> bool {
-    root.child_table(ASSUMED_TABLE_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
+    root.child_table(ASSUMED_VALUES_TOML_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
-pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<AssumedValuesEntry> {
+pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<GuessedSettingValues> {
     let Some(mut reader) = item.table() else { return Vec::new() };
     ctx.resolved_toml.write_table_header("[assumed]");
     let mut all = Vec::new();
@@ -229,7 +229,7 @@ pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'
     all
 }
 
-fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) -> AssumedValuesEntry {
+fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) -> GuessedSettingValues {
     let values =
         topic.scenario_keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
     let values = values.collect_vec();
@@ -244,7 +244,7 @@ fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) ->
             .collect_vec(),
     };
     reader.finish();
-    AssumedValuesEntry { topic, values, applies_to: of }
+    GuessedSettingValues { topic, values, applies_to: of }
 }
 
 const fn describe_assumed_value_kind(topic: AssumedValueKind) -> &'static str {
@@ -259,7 +259,7 @@ const fn describe_assumed_value_kind(topic: AssumedValueKind) -> &'static str {
         AssumedValueKind::StartUp => "how long a workload's pods take to start serving",
         AssumedValueKind::KeepAlive => "whether clients reuse connections and can safely resend requests",
         AssumedValueKind::RequestRate => "how many requests per second clients send to a workload",
-        AssumedValueKind::Replication(topic) => topic.names_and_description().description,
+        AssumedValueKind::Replication(topic) => topic.setting_metadata().description,
     }
 }
 

@@ -20,9 +20,9 @@ pub(crate) enum ManagedKubernetesCloud {
 }
 
 /// The name of a default preset, and the source cited for that default.
-pub(crate) type PresetNameAndSource = (&'static str, &'static str);
+pub(crate) type PresetNameAndCitation = (&'static str, &'static str);
 
-const CLOUD_DEFAULT_PRESET_SOURCE: &str = "rollproof's choice: this preset is the default because it is the usual one on \
+const CLOUD_DEFAULT_PRESET_CITATION: &str = "rollproof's choice: this preset is the default because it is the usual one on \
                    the upgrade strategy's cloud provider";
 
 pub(crate) fn strategy_name(root: &Table) -> Option<&str> {
@@ -43,7 +43,7 @@ pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
 impl ManagedKubernetesCloud {
     /// Returns the cloud that the upgrade strategy belongs to, or else the one that `cluster.control_plane.managed`
     /// names.
-    pub(crate) fn from_scenario(root: &Table) -> Option<ManagedKubernetesCloud> {
+    pub(crate) fn from_scenario_toml(root: &Table) -> Option<ManagedKubernetesCloud> {
         let name = strategy_name(root)?;
         match ManagedProvider::of_strategy(name).or_else(|| read_managed_control_plane_provider(root))? {
             ManagedProvider::Eks if name.starts_with("eks-auto") => Some(ManagedKubernetesCloud::AutoMode),
@@ -55,7 +55,7 @@ impl ManagedKubernetesCloud {
     }
 
     /// The default load balancer preset for a Service. `is_local_traffic_policy` means externalTrafficPolicy Local.
-    pub(crate) const fn default_balancer_preset(self, is_local_traffic_policy: bool) -> PresetNameAndSource {
+    pub(crate) const fn default_balancer_preset(self, is_local_traffic_policy: bool) -> PresetNameAndCitation {
         let preset = match (self, is_local_traffic_policy) {
             (ManagedKubernetesCloud::Amazon, _) => "elb-classic",
             // EKS Auto Mode creates an NLB with pod IP targets. Source: EKS user guide, "Use Service Annotations to
@@ -65,27 +65,27 @@ impl ManagedKubernetesCloud {
             (ManagedKubernetesCloud::Google, true) => "google-local",
             (ManagedKubernetesCloud::Azure, _) => "azure",
         };
-        (preset, CLOUD_DEFAULT_PRESET_SOURCE)
+        (preset, CLOUD_DEFAULT_PRESET_CITATION)
     }
 
     /// The default instance preset. Managed nodes boot from an image with all binaries preinstalled.
-    pub(crate) const fn default_instance_preset(self) -> PresetNameAndSource {
+    pub(crate) const fn default_instance_preset(self) -> PresetNameAndCitation {
         let preset = match self {
             ManagedKubernetesCloud::Amazon | ManagedKubernetesCloud::AutoMode => "ec2-image",
             ManagedKubernetesCloud::Google => "gce",
             ManagedKubernetesCloud::Azure => "azure",
         };
-        (preset, CLOUD_DEFAULT_PRESET_SOURCE)
+        (preset, CLOUD_DEFAULT_PRESET_CITATION)
     }
 
-    pub(crate) const fn default_node_group_preset(self) -> PresetNameAndSource {
+    pub(crate) const fn default_node_group_preset(self) -> PresetNameAndCitation {
         let preset = match self {
             ManagedKubernetesCloud::Amazon => "managed-node-group",
             ManagedKubernetesCloud::AutoMode => "auto-scaling-group",
             ManagedKubernetesCloud::Google => "instance-group",
             ManagedKubernetesCloud::Azure => "scale-set",
         };
-        (preset, CLOUD_DEFAULT_PRESET_SOURCE)
+        (preset, CLOUD_DEFAULT_PRESET_CITATION)
     }
 }
 

@@ -28,12 +28,12 @@ pub struct Gap {
 }
 
 impl Gap {
-    pub(crate) fn message_with_location(&self) -> String {
+    pub(crate) fn message_with_file_and_line(&self) -> String {
         self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
     }
 
-    pub(crate) fn warning_text(&self) -> String {
-        let (summary, fix) = (self.message_with_location(), self.fix.trim_end_matches('.'));
+    pub(crate) fn unsimulated_input_warning(&self) -> String {
+        let (summary, fix) = (self.message_with_file_and_line(), self.fix.trim_end_matches('.'));
         format!("{}. Fix: {fix}. Or accept it with --accept {}", summary.trim_end_matches('.'), self.id)
     }
 }
@@ -96,7 +96,7 @@ fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids
     None
 }
 
-pub(super) fn unsimulated_input_schema() -> Json {
+pub(super) fn unsimulated_input_json_schema() -> Json {
     let text = |description: &str| json!({ "type": "string", "description": description });
     let gap = json!({
         "id": text("Identifies input that could not be simulated. Pass it to `accept` or --accept to ignore it."),

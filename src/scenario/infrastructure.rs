@@ -93,7 +93,7 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
 /// An upgrade strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane.
 /// This writes those facts into the scenario, so that they are not lost when a runbook (a script of upgrade commands)
 /// replaces `old_strategy`. Call it before the replacement.
-pub(super) fn carry_over_kops_and_cloud_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
+pub(super) fn keep_provider_implied_by_old_strategy(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
         && assumed::is_upgrade_strategy_guessed(root)
         && !any_pool_lists_its_nodes(root);

@@ -19,7 +19,7 @@ use crate::config::{
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
 use crate::strategy::delivery::Rollout;
-use crate::strategy::managed::WorkersOnlyTool;
+use crate::strategy::managed::WorkerOnlyUpgradeWrapper;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::strategy::{Actor, TargetVersionUse};
@@ -28,7 +28,7 @@ use crate::world::spec::{ClusterLayout, Spec};
 use std::sync::Arc;
 
 /// Groups of mutually exclusive keys. Overriding one key removes the others of its group from the table.
-pub(super) const MUTUALLY_EXCLUSIVE_KEY_GROUPS: &[&[&str]] =
+pub(super) const MUTUALLY_EXCLUSIVE_TOML_KEYS: &[&[&str]] =
     &[&["min_available", "max_unavailable"], &["fixed", "uniform", "exponential", "lognormal"]];
 
 /// A validated scenario: the cluster, its workloads, the upgrade strategy, faults and the objective.
@@ -91,7 +91,7 @@ pub struct Scenario {
     /// The parts of the imported Kubernetes manifests that could not be simulated.
     pub gaps: Vec<super::Gap>,
     /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
-    pub(crate) assumed: Vec<assumed::AssumedValuesEntry>,
+    pub(crate) assumed: Vec<assumed::GuessedSettingValues>,
     /// If true, a passing upgrade is reported as `undecided` when the pass depends on a value that rollproof had to
     /// guess because the imported manifests do not give it.
     pub(crate) strict: bool,
@@ -133,16 +133,16 @@ impl Scenario {
             self.pool_strategies.as_ref().and_then(|pools| pools.build_per_pool_upgrade_tool(&self.strategy));
         let tool = per_pool
             .or_else(|| self.build_runbook_executor())
-            .unwrap_or_else(|| self.strategy.build_single_version_upgrader());
+            .unwrap_or_else(|| self.strategy.build_tool_for_one_version_upgrade());
         self.strategy.repeat_for_each_version(match self.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
             ControlPlaneHosting::UpgradedBeforeStrategy(_)
                 if self.strategy.entry.target == TargetVersionUse::Ignored =>
             {
-                Box::new(WorkersOnlyTool::new(tool))
+                Box::new(WorkerOnlyUpgradeWrapper::new(tool))
             }
             ControlPlaneHosting::UpgradedBeforeStrategy(provider) => {
-                Box::new(WorkersOnlyTool::after_control_plane_upgrade(provider, self.strategy.start(), tool))
+                Box::new(WorkerOnlyUpgradeWrapper::after_control_plane_upgrade(provider, self.strategy.start(), tool))
             }
         })
     }
@@ -329,7 +329,7 @@ fn parse_scenario_source(
     for (index, argument) in overrides.iter().enumerate() {
         let name = format!("--set #{}", index + 1);
         if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
-            change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
+            change.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
         }
     }
     presets::expand_preset_shorthands(&mut root);
@@ -435,7 +435,7 @@ fn build_scenario(
         presets: parsed_parts.presets,
         gaps: parsed_parts.verdict_settings.gaps,
         assumed: parsed_parts.verdict_settings.assumed,
-        strict: parsed_parts.verdict_settings.strict,
+        strict: parsed_parts.verdict_settings.assumptions_prevent_pass,
         resolved_toml: parsed_parts.resolved_toml,
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::accepted::{self, AcceptedFindings};
-use super::assumed::{self, AssumedValuesEntry};
+use super::assumed::{self, GuessedSettingValues};
 use super::cloud::{self, ManagedKubernetesCloud};
 use super::context::{ReadContext, SCHEMA, toml_string_literal};
 use super::gaps::{self, Gap};
-use super::platform::layout::{self, ParsedLayout};
+use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, pool};
 use super::settings::resolved_toml::ResolvedTomlWriter;
@@ -16,8 +16,8 @@ use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
-use super::workload::parsed::ParsedApp;
-use super::workload::workload_limit::workload_time_at_risk_limits;
+use super::workload::parsed::ParsedWorkload;
+use super::workload::workload_limit::collect_request_loss_risk_time_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, IdVec, Span};
@@ -25,7 +25,7 @@ use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
-use crate::strategy::hops::upgrade_path_within_skew;
+use crate::strategy::hops::target_versions_per_upgrade_step;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
@@ -55,23 +55,23 @@ pub(super) struct ParsedScenarioTables {
     pub(super) objectives: objective::PassCriteriaByFaultCount,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
-    pub(super) verdict_settings: VerdictSettings,
+    pub(super) verdict_settings: InputGapsAndAssumptions,
     pub(super) resolved_toml: String,
 }
 
 /// The scenario keys that affect only whether a run counts as a pass, not the simulation: `gap` (input that cannot be
 /// simulated), `assumed` (guessed values) and `strict` (whether a pass may depend on a guess).
-pub(super) struct VerdictSettings {
-    pub(super) strict: bool,
+pub(super) struct InputGapsAndAssumptions {
+    pub(super) assumptions_prevent_pass: bool,
     pub(super) gaps: Vec<Gap>,
-    pub(super) assumed: Vec<AssumedValuesEntry>,
+    pub(super) assumed: Vec<GuessedSettingValues>,
 }
 
 /// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
 fn nodes_and_workloads_spec(
     cluster: &cluster::ParsedCluster,
     pools: &[pool::ParsedPool],
-    apps: &[ParsedApp<'_>],
+    apps: &[ParsedWorkload<'_>],
     limits: &Limits,
 ) -> Spec {
     Spec {
@@ -96,11 +96,11 @@ pub(super) fn read_scenario_tables(
     own: &Extensions,
     problems: &Diagnostics,
 ) -> ParsedScenarioTables {
-    own.report_invalid_definitions(problems);
+    own.report_invalid_strategies_and_faults(problems);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, description) = ctx.read_name_and_description(&mut reader, name);
-    let verdict_settings = ctx.read_verdict_settings(&mut reader);
+    let verdict_settings = ctx.read_input_gaps_and_assumptions(&mut reader);
     let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.required("cluster"));
     let pools = pool::read_node_pools(&mut ctx, &reader.optional("node_pool"));
     let mut apps = app::read_workloads(&mut ctx, &reader.optional("app"), &pools, &cluster.control_plane);
@@ -115,7 +115,7 @@ pub(super) fn read_scenario_tables(
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     layout.network = network::build_network_spec(&apps, addressing, problems);
-    operators::resolve_app_operators_into_layout(&apps, eviction_hooks, &mut spec, &mut layout, problems);
+    operators::resolve_operators_and_data_replication(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);
     let input = checks::CrossTableCheckInput {
@@ -128,7 +128,7 @@ pub(super) fn read_scenario_tables(
         control_plane_hosting: plane,
     };
     checks::run_cross_table_checks(&input, problems);
-    let targets = fault::ClusterForFaultTargets { spec: &spec, layout: &layout };
+    let targets = fault::FaultTargetLookupContext { spec: &spec, layout: &layout };
     let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
@@ -146,7 +146,11 @@ pub(super) fn read_scenario_tables(
         layout: Arc::new(layout),
         object_names: objects,
         accepted_findings: accepted,
-        time_at_risk_limits: workload_time_at_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
+        time_at_risk_limits: collect_request_loss_risk_time_limits(
+            &apps,
+            objectives.without_faults.max_exposed,
+            problems,
+        ),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook: None,
@@ -167,7 +171,7 @@ impl<'a> ReadContext<'a> {
             problems,
             custom_catalog,
             resolved_toml: ResolvedTomlWriter::default(),
-            cloud: ManagedKubernetesCloud::from_scenario(root),
+            cloud: ManagedKubernetesCloud::from_scenario_toml(root),
             strategy: cloud::strategy_name(root).map(str::to_owned),
             is_kops: cloud::uses_kops_strategy(root),
             shutdown_grace: Span::ZERO,
@@ -181,10 +185,10 @@ impl<'a> ReadContext<'a> {
         reader: &mut Reader<'_>,
         cluster: &cluster::ParsedCluster,
         pools: &[pool::ParsedPool],
-        apps: &[ParsedApp<'_>],
+        apps: &[ParsedWorkload<'_>],
         spec: &mut Spec,
     ) -> ClusterLayout {
-        let parsed = ParsedLayout {
+        let parsed = ParsedSchedulingConfig {
             control_plane: &cluster.control_plane_options.node_group,
             hides_control_plane: cluster.control_plane_options.is_hidden,
             pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
@@ -225,7 +229,7 @@ impl<'a> ReadContext<'a> {
             return;
         }
         if strategy.is_runbook_strategy() {
-            strategy.hops.adapt_upgrade_path_to_runbook(self, plane.managed);
+            strategy.hops.apply_runbook_version_path_rules(self, plane.managed);
         }
         let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
         plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
@@ -234,16 +238,17 @@ impl<'a> ReadContext<'a> {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
         if versions.len() > 1 && !strategy.is_runbook_strategy() {
-            strategy.goals = upgrade_path_within_skew(plane.from, &versions, strategy.hops.jump.then_some(skew));
+            strategy.goals =
+                target_versions_per_upgrade_step(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }
     }
 
-    fn read_verdict_settings(&mut self, reader: &mut Reader<'_>) -> VerdictSettings {
+    fn read_input_gaps_and_assumptions(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
         let strict = reader.optional("strict");
         self.resolved_toml.write_key_if_set("strict", &strict);
         let gaps = gaps::read_unsimulated_input_tables(self, reader);
-        let assumed = assumed::read_assumed_values_table(self, &reader.optional(assumed::ASSUMED_TABLE_KEY));
-        VerdictSettings { strict: strict.bool().unwrap_or(false), gaps, assumed }
+        let assumed = assumed::read_assumed_values_table(self, &reader.optional(assumed::ASSUMED_VALUES_TOML_KEY));
+        InputGapsAndAssumptions { assumptions_prevent_pass: strict.bool().unwrap_or(false), gaps, assumed }
     }
 
     fn read_name_and_description(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::context::{toml_key, toml_string};
-use super::upgrade::fault::{self, ClusterForFaultTargets};
+use super::upgrade::fault::{self, FaultTargetLookupContext};
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::{
@@ -125,7 +125,7 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
         faults.extend(parse_fault_command(
             command,
             custom_catalog,
-            ClusterForFaultTargets { spec: &parts.spec, layout: &parts.layout },
+            FaultTargetLookupContext { spec: &parts.spec, layout: &parts.layout },
             &found,
         ));
         errors.extend(found.sorted().into_iter().map(|problem| (command.line, problem)));
@@ -156,7 +156,7 @@ fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
 fn parse_fault_command(
     command: &FaultCommand,
     custom_catalog: &Extensions,
-    cluster: ClusterForFaultTargets<'_>,
+    cluster: FaultTargetLookupContext<'_>,
     problems: &Diagnostics,
 ) -> Option<FaultSpec> {
     let value = |text: &str| {

@@ -10,7 +10,7 @@ use super::platform::control_plane_records::{
 use super::platform::layout::schema as layout;
 use super::platform::pool::{MAX_NODE_PRICE_PER_HOUR, PRICE_PER_HOUR_KEY};
 use super::platform::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
-use super::settings::section::{PresetCatalog, TomlTableDefinition};
+use super::settings::section::{SettingPresetCatalog, TomlTableDefinition};
 use super::upgrade::objective::{
     MAX_FAULT_COUNT_IN_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE, UPGRADE_TIME_LIMIT_TABLE,
 };
@@ -22,7 +22,7 @@ use super::workload::app_records::{
     WORKLOAD_TABLE,
 };
 use super::workload::network_records::{
-    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, POST_SIGTERM_SERVING_KEYS,
+    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE,
 };
 use super::workload::pdb::PDB_TABLE;
 use super::workload::rollout_records::{
@@ -50,7 +50,7 @@ pub fn schema() -> Json {
         },
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "accept": super::gaps::accept_list_json_schema(),
-        "gap": super::gaps::unsimulated_input_schema(),
+        "gap": super::gaps::unsimulated_input_json_schema(),
         "assumed": super::assumed::assumed_values_json_schema(),
         "strict": {
             "type": "boolean",
@@ -71,7 +71,7 @@ pub fn schema() -> Json {
         "actor": { "type": "array", "items": actor_table_json_schema() },
         "fault": { "type": "array", "items": fault_schema() },
         "probe": { "type": "array", "items": probe_table_schema() },
-        "objective": objective_schema(),
+        "objective": pass_criteria_json_schema(),
         "limits": section_json_schema(&SIMULATION_LIMITS_TABLE, &[], &[]),
         "variant": super::variant::variant_json_schema(),
     });
@@ -110,7 +110,7 @@ fn section_json_schema(section: &TomlTableDefinition, extra_properties: &[(&str,
 
 /// The JSON Schema of a preset key: a preset name, a table that overrides a preset, or one of `other_choices`. The
 /// default is `none` if that is in `other_choices`, or else the first preset.
-fn preset_key_json_schema(presets: &PresetCatalog, other_choices: &[&str]) -> Json {
+fn preset_key_json_schema(presets: &SettingPresetCatalog, other_choices: &[&str]) -> Json {
     let names = presets.presets.iter().map(|preset| preset.entry.name).collect_vec();
     let name = json!({ "type": "string", "enum": names, "default": names[0] });
     let mut table = section_json_schema(presets.presets[0], &[("preset", name)], &[]);
@@ -156,7 +156,7 @@ fn duration_schema() -> Json {
         .map_or_else(|| json!({ "type": "string" }), |pattern| json!({ "type": "string", "pattern": pattern }))
 }
 
-fn allow_none_keyword(table_schema: Json) -> Json {
+fn table_or_none_json_schema(table_schema: Json) -> Json {
     keyword_or_table_schema(&["none"], table_schema)
 }
 
@@ -215,7 +215,7 @@ fn int_or_percent_schema() -> Json {
     })
 }
 
-fn pdb_schema(extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
+fn pdb_json_schema_with_properties(extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
     let bounds = [("min_available", int_or_percent_schema()), ("max_unavailable", int_or_percent_schema())];
     let mut schema = section_json_schema(&PDB_TABLE, &[&bounds[..], extra_properties].concat(), required);
     set_schema_keyword(
@@ -228,11 +228,11 @@ fn pdb_schema(extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
 
 fn pdb_table_schema() -> Json {
     let apps = json!({ "type": "array", "items": { "type": "string" }, "minItems": 1 });
-    pdb_schema(&[("name", dns_label_schema()), ("apps", apps)], &["name", "apps"])
+    pdb_json_schema_with_properties(&[("name", dns_label_schema()), ("apps", apps)], &["name", "apps"])
 }
 
 fn workload_table_schema() -> Json {
-    let probe = || allow_none_keyword(section_json_schema(&CONTAINER_PROBE_TABLE, &[], &[]));
+    let probe = || table_or_none_json_schema(section_json_schema(&CONTAINER_PROBE_TABLE, &[], &[]));
     let mut rollouts = [&DEPLOYMENT_ROLLOUT_TABLE, &STATEFUL_SET_ROLLOUT_TABLE, &DAEMON_SET_ROLLOUT_TABLE]
         .map(|rollout| section_json_schema(rollout, &[], &[]))
         .to_vec();
@@ -245,7 +245,7 @@ fn workload_table_schema() -> Json {
     let mut more = layout::workload_schema_properties();
     more.extend([
         ("role", super::workload::role::workload_role_json_schema()),
-        ("object", super::workload::objects::object_name_json_schema()),
+        ("object", super::workload::objects::kubernetes_object_ref_json_schema()),
         ("max_exposed", super::workload::workload_limit::request_loss_risk_time_limit_schema()),
         ("sidecar", section_json_schema(&SIDECAR_TABLE, &[], &[])),
         ("readiness", probe()),
@@ -254,26 +254,34 @@ fn workload_table_schema() -> Json {
         ("rollout", json!({ "type": "object", "anyOf": rollouts })),
         ("flaw", section_json_schema(&BAD_APP_VERSION_TABLE, &[], &[])),
         ("router", preset_key_json_schema(&INGRESS_CONTROLLER_PRESETS, &["none"])),
-        ("volume", allow_none_keyword(section_json_schema(&VOLUME_TABLE, &[], &[]))),
-        ("pdb", allow_none_keyword(pdb_schema(&[], &[]))),
-        ("hpa", allow_none_keyword(section_json_schema(&HPA_TABLE, &[], &[]))),
+        ("volume", table_or_none_json_schema(section_json_schema(&VOLUME_TABLE, &[], &[]))),
+        ("pdb", table_or_none_json_schema(pdb_json_schema_with_properties(&[], &[]))),
+        ("hpa", table_or_none_json_schema(section_json_schema(&HPA_TABLE, &[], &[]))),
         ("load_balancer", preset_key_json_schema(&SERVICE_LOAD_BALANCER_PRESETS, &[])),
         (
             "replication",
-            section_json_schema(&operators::REPLICATION_TABLE, &operators::replication_schema_properties(), &[]),
+            section_json_schema(
+                &operators::APP_DATA_REPLICATION_TOML_TABLE,
+                &operators::data_replication_json_schema_fields(),
+                &[],
+            ),
         ),
         (
             "operator",
-            section_json_schema(&operators::APP_OPERATOR_TABLE, &operators::operator_schema_properties(), &[]),
+            section_json_schema(
+                &operators::WORKLOAD_OPERATOR_TOML_TABLE,
+                &operators::operator_schema_properties(),
+                &[],
+            ),
         ),
         (network::L2_ANNOUNCEMENT_KEY, preset_key_json_schema(&L2_ANNOUNCEMENT_PRESETS, &["none"])),
         (network::L2_SPEAKER_KEY, network::l2_speaker_schema()),
         ("traffic", groups),
         ("uses_apis", json!({ "type": "array", "items": { "enum": removed } })),
     ]);
-    let lameduck = json_schema_properties(POST_SIGTERM_SERVING_KEYS.entry);
+    let lameduck = json_schema_properties(SERVE_AFTER_SIGTERM_TABLE.entry);
     more.extend(
-        POST_SIGTERM_SERVING_KEYS.entry.settings.iter().map(|setting| (setting.key, lameduck[setting.key].clone())),
+        SERVE_AFTER_SIGTERM_TABLE.entry.settings.iter().map(|setting| (setting.key, lameduck[setting.key].clone())),
     );
     let mut schema = section_json_schema(&WORKLOAD_TABLE, &more, &[]);
     for (keyword, decided) in rollout_schema_by_workload_kind() {
@@ -312,9 +320,9 @@ fn client_group_schema() -> Json {
             ("from", from),
             ("via", via),
             ("steps", steps),
-            ("wave", allow_none_keyword(section_json_schema(&REQUEST_RATE_CYCLE_TABLE, &[], &[]))),
-            ("dns_queries", allow_none_keyword(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
-            ("address_cache", allow_none_keyword(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
+            ("wave", table_or_none_json_schema(section_json_schema(&REQUEST_RATE_CYCLE_TABLE, &[], &[]))),
+            ("dns_queries", table_or_none_json_schema(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
+            ("address_cache", table_or_none_json_schema(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
         ],
         &["from"],
     )
@@ -401,7 +409,7 @@ fn webhook_schema() -> Json {
         "description": "Workloads that the webhook's namespaceSelector excludes.",
     });
     let evictions = section_json_schema(
-        &operators::WEBHOOK_EVICTIONS_TABLE,
+        &operators::EVICTION_WEBHOOK_TOML_TABLE,
         &operators::eviction_hook_schema_properties(),
         &["of"],
     );
@@ -480,7 +488,7 @@ fn probe_table_schema() -> Json {
     )
 }
 
-fn objective_schema() -> Json {
+fn pass_criteria_json_schema() -> Json {
     let names = crate::observe::laws::CATALOG.iter().map(crate::observe::laws::BuiltinInvariant::name).collect_vec();
     let laws = json!({ "type": "array", "items": { "type": "string", "enum": names } });
     let with_faults = section_json_schema(&PASS_CRITERIA_TABLE, &[("laws", laws.clone())], &[]);

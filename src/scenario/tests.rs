@@ -62,7 +62,7 @@ fn every_setting_definition_is_valid() {
         &app_records::VOLUME_TABLE,
         &traffic_records::CLIENT_GROUP_TABLE,
         &traffic_records::REQUEST_RATE_CYCLE_TABLE,
-        &network_records::POST_SIGTERM_SERVING_KEYS,
+        &network_records::SERVE_AFTER_SIGTERM_TABLE,
         &network_records::DNS_QUERIES_TABLE,
         &network_records::CLIENT_ADDRESS_CACHE_TABLE,
         &objective::PASS_CRITERIA_TABLE,

@@ -58,7 +58,7 @@ struct ActorRunner {
 
 /// The upgrade tool, rollouts and autoscalers of a run. The upgrade tool comes first.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ActorRunners {
+pub(super) struct ToolAndControllerRunners {
     runners: Vec<ActorRunner>,
     /// Reusable buffer for the static pod status of each control-plane node.
     static_pods: Vec<[StaticPod; 4]>,
@@ -71,12 +71,12 @@ pub(super) struct ActorRunners {
     zone_rebalancer: Option<ZoneRebalancer>,
 }
 
-impl ActorRunners {
-    pub(super) fn new(scenario: &Scenario, world: &mut World) -> ActorRunners {
-        let mut actors = ActorRunners {
+impl ToolAndControllerRunners {
+    pub(super) fn new(scenario: &Scenario, world: &mut World) -> ToolAndControllerRunners {
+        let mut actors = ToolAndControllerRunners {
             must_reach_target_version: end_state::must_upgrade_to_target_version(scenario),
             zone_rebalancer: Some(scenario.rebalancing.clone()),
-            ..ActorRunners::default()
+            ..ToolAndControllerRunners::default()
         };
         actors.add_actor(scenario.build_upgrade_tool(), None, world);
         actors.runners[0].initial_state = Some(scenario.build_upgrade_tool().into());
@@ -186,7 +186,7 @@ impl ActorRunners {
     }
 
     /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
-    pub(super) fn pdb_block_of_last_wait(&self) -> Option<HowPdbsBlockedUpgrade> {
+    pub(super) fn how_pdbs_blocked_last_eviction(&self) -> Option<HowPdbsBlockedUpgrade> {
         self.wait_reasons().find_map(|reason| match reason {
             WaitReason::BudgetSpent { .. } => Some(HowPdbsBlockedUpgrade::Exhausted),
             WaitReason::SeveralBudgets { .. } => Some(HowPdbsBlockedUpgrade::Overlapping),
@@ -394,7 +394,7 @@ pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World)
     let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
     // Report a webhook's denial of an eviction only if it still matters: the pod still exists, or the upgrade tool's
     // error names the denial.
-    let denial = world.denied_evictions().find_map(|(webhook, pod)| {
+    let denial = world.evictions_denied_by_webhooks().find_map(|(webhook, pod)| {
         let label = world.store().pod_label(pod, world.spec());
         let is_cause = world.store().pods().now(pod).is_live()
             || blocker_message.contains(&format!("{label}: {}", ApiError::Webhook.name()));
@@ -417,7 +417,7 @@ fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) 
 
 /// Returns ", because ..." to explain the first Pending pod under one of `app`'s PodDisruptionBudgets. Empty if there
 /// is no such pod.
-fn pending_pod_message_clause(app: AppId, world: &World) -> String {
+fn pending_pod_explanation_suffix(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
     describe_first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
@@ -437,7 +437,7 @@ fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> String {
             let budgets = world.store().budgets_of(object.app).iter();
             let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone());
             let names = names.collect_vec();
-            let pending = pending_pod_message_clause(object.app, world);
+            let pending = pending_pod_explanation_suffix(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
         WaitReason::SeveralBudgets { pod } => {

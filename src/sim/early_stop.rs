@@ -80,7 +80,10 @@ impl FaultFreeReference {
         let same = |(unit, phase, _): &&(UpgradeUnitRef, StepPhase, ClusterHealth)| {
             Some(*unit) == started_phase.unit && *phase == started_phase.phase
         };
-        self.health_at_phase_start.iter().find(same).is_some_and(|(_, _, state)| state.is_restored_in(run))
+        self.health_at_phase_start
+            .iter()
+            .find(same)
+            .is_some_and(|(_, _, state)| state.has_cluster_recovered_to_this_health(run))
     }
 }
 
@@ -103,7 +106,7 @@ impl Simulation {
         options: RunOptions<'_>,
     ) -> Result<(FinishedRun, bool), RunError> {
         let whole = self.clone();
-        match self.run_until_recovered(scenario, reference, options)? {
+        match self.run_until_cluster_recovers_from_fault(scenario, reference, options)? {
             Some(ended) => Ok(ended),
             None => Ok((whole.complete(scenario, options)?, false)),
         }
@@ -112,14 +115,14 @@ impl Simulation {
     /// Runs until the cluster is as healthy as in the fault-free run (`fault_free_health`), or else to the end. The
     /// flag says whether it stopped early. Returns `None` if it stopped early but only a complete run can give the
     /// verdict.
-    pub(crate) fn run_until_recovered(
+    pub(crate) fn run_until_cluster_recovers_from_fault(
         mut self,
         scenario: &Scenario,
         fault_free_health: &FaultFreeReference,
         options: RunOptions<'_>,
     ) -> Result<Option<(FinishedRun, bool)>, RunError> {
         if self.fault_has_no_effect(scenario, fault_free_health)? {
-            return self.stop_run_early(scenario);
+            return self.stop_early_if_verdict_is_known(scenario);
         }
         let mut since: Option<(UpgradeUnitRef, Time)> = None;
         while let PauseReason::Phases(begun) = self.advance(scenario, Time::NEVER)? {
@@ -134,7 +137,7 @@ impl Simulation {
                     }
                     None => since = Some((unit, now)),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
-                    Some(step) if is_later_step(step, unit) => return self.stop_run_early(scenario),
+                    Some(step) if is_later_step(step, unit) => return self.stop_early_if_verdict_is_known(scenario),
                     Some(_) => {}
                 }
             }
@@ -149,7 +152,7 @@ impl Simulation {
         scenario: &Scenario,
         fault_free_health: &FaultFreeReference,
     ) -> Result<bool, RunError> {
-        let Some((at, strike)) = self.faults.time_and_actions_of_only_pending_fault(&self.world) else {
+        let Some((at, strike)) = self.faults.sole_scheduled_fault_time_and_effect(&self.world) else {
             return Ok(false);
         };
         let is_idle = match strike.repair {
@@ -167,7 +170,7 @@ impl Simulation {
     }
 
     /// Ends the run now and evaluates it. `None` if only a complete run can decide whether the upgrade passes.
-    fn stop_run_early(mut self, scenario: &Scenario) -> Result<Option<(FinishedRun, bool)>, RunError> {
+    fn stop_early_if_verdict_is_known(mut self, scenario: &Scenario) -> Result<Option<(FinishedRun, bool)>, RunError> {
         self.end_run_at(self.world.now())?;
         let ended = self.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?;
         let told = match ended.outcome.verdict {
@@ -181,8 +184,8 @@ impl Simulation {
     /// Whether the injected faults can still affect the run. They can while an injection, a repair that changes
     /// something, or a conntrack change is pending. Stale conntrack entries drop requests once source ports are reused.
     fn has_active_faults(&self, fault_free_health: &FaultFreeReference) -> bool {
-        self.faults.has_pending_injection_or_real_repair(|mends| {
+        self.faults.has_pending_fault_ignoring_noop_repairs(|mends| {
             self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)
-        }) || self.world.traffic().has_pending_conntrack_changes(self.world.now())
+        }) || self.world.traffic().will_conntrack_misrouting_start_or_end(self.world.now())
     }
 }

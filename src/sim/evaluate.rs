@@ -38,11 +38,13 @@ pub(super) fn build_outcome(
     let mut open = Vec::new();
     for (law, shown) in run.custom_invariants.shown(run.world.now()) {
         match shown {
-            InvariantFailure::Broken(breach) => reasons.push(violation_to_reason(law, breach, trace)),
-            InvariantFailure::NotExercised(breach) => open.push(violation_to_reason(law, breach, trace)),
+            InvariantFailure::Broken(breach) => reasons.push(invariant_violation_to_failure_reason(law, breach, trace)),
+            InvariantFailure::NotExercised(breach) => {
+                open.push(invariant_violation_to_failure_reason(law, breach, trace))
+            }
         }
     }
-    let upgrade = upgrade_summary(scenario, run, ending);
+    let upgrade = build_upgrade_result_summary(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
     open.extend(simulation_limit_reason(scenario, run, ending, limit));
     let verdict = match (reasons.is_empty(), open.is_empty()) {
@@ -77,9 +79,9 @@ pub(super) fn build_outcome(
         requests,
         etcd: (!scenario.spec.control_plane.managed).then(|| collect_etcd_statistics(run, now)),
         applications: collect_replicated_app_statistics(run),
-        restores: figures.restores.iter().map(restore_statistics_from_event).collect_vec(),
+        restores: figures.restores.iter().map(etcd_restore_statistics_from_event).collect_vec(),
         api: collect_api_statistics(run),
-        probes: collect_probe_statistics(run),
+        probes: collect_synthetic_probe_statistics(run),
         pods: collect_pod_statistics(run),
         cost: Cost { extra_node_hours: end_state::span_in_hours(run.world.cloud().extra_machine_time(now)) },
         peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
@@ -104,8 +106,10 @@ fn collect_api_statistics(run: &Simulation) -> ApiFigures {
     }
 }
 
-fn restore_statistics_from_event(fact: &(Time, Fact)) -> RestoreFigures {
-    let (at, Fact::Restored { age, writes, gone, back, nodes }) = *fact else { return RestoreFigures::default() };
+fn etcd_restore_statistics_from_event(timed_event: &(Time, Fact)) -> RestoreFigures {
+    let (at, Fact::Restored { age, writes, gone, back, nodes }) = *timed_event else {
+        return RestoreFigures::default();
+    };
     RestoreFigures {
         at_s: at.secs_f64(),
         snapshot_age_s: age.as_secs_f64(),
@@ -119,7 +123,7 @@ fn restore_statistics_from_event(fact: &(Time, Fact)) -> RestoreFigures {
 /// The target name under which results are reported for synthetic probes of the API server's load balancer.
 const API_LB_PROBE_TARGET_LABEL: &str = "load-balancer";
 
-fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
+fn collect_synthetic_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
     let seconds = |times: (Time, Time)| [times.0.secs_f64(), times.1.secs_f64()];
     let series = |probe: ProbeId, target: Option<MasterId>| {
         let counted = run.statistics.probed.of(probe, target);
@@ -148,10 +152,14 @@ fn collect_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<Strin
 }
 
 /// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
-fn violation_to_reason(invariant: &str, breach: InvariantViolation, trace: Option<&Trace>) -> Reason {
-    let at_s = breach.first.at.secs_f64();
-    let cause = trace.map(|trace| violation_causal_chain(invariant, breach.first.event, trace)).unwrap_or_default();
-    Reason { law: invariant.to_owned(), at_s, message: breach.message, cause }
+fn invariant_violation_to_failure_reason(
+    invariant: &str,
+    violation: InvariantViolation,
+    trace: Option<&Trace>,
+) -> Reason {
+    let at_s = violation.first.at.secs_f64();
+    let cause = trace.map(|trace| violation_causal_chain(invariant, violation.first.event, trace)).unwrap_or_default();
+    Reason { law: invariant.to_owned(), at_s, message: violation.message, cause }
 }
 
 /// The violations of the built-in invariants that the scenario checks.
@@ -186,7 +194,7 @@ fn violated_invariants(
         .filter(|(law, _)| {
             law.name() != laws::AVAILABILITY || !evidence::user_accepts_all_outages_at_run_end(scenario, run)
         })
-        .map(|(law, breach)| violation_to_reason(law.name(), breach, trace))
+        .map(|(law, breach)| invariant_violation_to_failure_reason(law.name(), breach, trace))
         .collect_vec();
     if reasons.iter().any(|reason| reason.law == laws::NO_LOSS) {
         reasons.retain(|reason| reason.law != laws::NO_LOSS);
@@ -342,7 +350,7 @@ fn collect_pod_statistics(run: &Simulation) -> PodFigures {
     }
 }
 
-fn upgrade_summary(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Upgrade {
+fn build_upgrade_result_summary(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Upgrade {
     let (result, blocker) = match ending {
         UpgradeEnding::Completed => (UpgradeResult::Completed, None),
         UpgradeEnding::Failed(why) => (UpgradeResult::Failed, Some(why.clone())),
@@ -412,7 +420,7 @@ fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<HowPdbs
     overlapping
         .then_some(HowPdbsBlockedUpgrade::Overlapping)
         .or_else(|| rejected.then_some(HowPdbsBlockedUpgrade::Exhausted))
-        .or_else(|| run.actors.pdb_block_of_last_wait())
+        .or_else(|| run.actors.how_pdbs_blocked_last_eviction())
 }
 
 /// Converts upgrade phases to their reported form. `node_names` holds the node names, indexed by node id.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::actors::describe_eviction_denial;
 use super::pre_upgrade_problems::describe_exceeded_quota;
 use super::result::workloads::{
-    DelayedDnsQueryTime, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtRunEnd,
+    ConntrackDnsDelayDuration, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtRunEnd,
 };
 use super::simulation::Simulation;
 use crate::base::{Collect, Span};
@@ -31,7 +31,7 @@ pub(super) fn collect_workload_problems(run: &Simulation, ending: &UpgradeEnding
     for (app, _) in availability::unavailable_workloads(&run.statistics, spec) {
         all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
     }
-    record_delayed_dns_queries(run, &mut all);
+    record_dns_delay_time_per_workload(run, &mut all);
     for (app, history) in &run.statistics.replicated_apps.0 {
         if let Some(state) = history.first_quorum_loss {
             all.entry(*app).or_default().quorum_loss = Some((state, history.without_quorum.figures(world.now()).0));
@@ -81,7 +81,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
     }
 }
 
-fn record_delayed_dns_queries(run: &Simulation, all: &mut ProblemsByWorkload) {
+fn record_dns_delay_time_per_workload(run: &Simulation, problems_by_workload: &mut ProblemsByWorkload) {
     let (world, now) = (&run.world, run.world.now());
     let mut by_server: BTreeMap<AppId, Vec<IntervalUnion>> = BTreeMap::new();
     for &group in world.store().layout().network.addressing.keys() {
@@ -96,8 +96,10 @@ fn record_delayed_dns_queries(run: &Simulation, all: &mut ProblemsByWorkload) {
         let before = IntervalUnion::union_duration(counted.iter().copied(), now);
         counted.extend(delayed);
         let beyond_other_risks = IntervalUnion::union_duration(counted.iter().copied(), now) - before;
-        all.entry(*app).or_default().delayed_queries =
-            DelayedDnsQueryTime { total: IntervalUnion::union_duration(delayed, now), beyond_other_risks };
+        problems_by_workload.entry(*app).or_default().delayed_queries = ConntrackDnsDelayDuration {
+            total: IntervalUnion::union_duration(delayed, now),
+            without_other_request_loss_risk: beyond_other_risks,
+        };
     }
 }
 

@@ -35,13 +35,13 @@ pub(super) struct FaultInjector {
     /// The random source for the intervals between injections of randomly recurring faults.
     random_source: Draws,
     /// The random stream of each fault. Only randomly recurring faults use theirs.
-    random_streams: Vec<FaultTimeRandomStream>,
+    random_streams: Vec<RecurringFaultRngStream>,
     /// Number of scheduled fault injections and repairs. Randomly recurring faults never end, so they are not counted.
     scheduled_count: u32,
     last_activity_at: Time,
     /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
     /// `u32::MAX`.
-    scripted_changes: Vec<ScriptedClusterChange>,
+    scripted_changes: Vec<ReplayedFailoverChange>,
     /// Preset times for the first injections of randomly recurring faults. They are used to estimate the probability of
     /// failures that are too rare to find by plain random sampling.
     fixed_times: Option<Arc<PredeterminedFaultInjectionTimes>>,
@@ -50,7 +50,7 @@ pub(super) struct FaultInjector {
 /// A scheduled cluster change that is not reported as a fault. A no-upgrade run, which serves as a baseline, uses such
 /// changes to replay the control-plane failovers of the run with the upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ScriptedClusterChange {
+pub(crate) enum ReplayedFailoverChange {
     ApplyDisturbance(Disturbance),
     /// Connects all load-balanced API clients to this API server.
     MoveClientsToApiServer(MasterId),
@@ -66,7 +66,7 @@ pub(crate) struct PredeterminedFaultInjectionTimes {
 
 /// The state of the random number stream that determines when a randomly recurring fault is injected.
 #[derive(Clone, Copy, Debug)]
-struct FaultTimeRandomStream {
+struct RecurringFaultRngStream {
     /// The name that identifies this fault's random number stream. It is built from the fault's kind and target, plus a
     /// number if several faults share both.
     name: Name,
@@ -118,7 +118,7 @@ impl FaultInjector {
     }
 
     /// The upgrade progress, as a fraction, that triggers this fault. `None` if it has another kind of trigger.
-    fn trigger_progress_fraction(&self, fault_index: usize) -> Option<Ratio> {
+    fn upgrade_fraction_that_triggers_fault(&self, fault_index: usize) -> Option<Ratio> {
         let position = self.progress_triggers.binary_search_by_key(&fault_index, |(fault, _)| *fault).ok()?;
         Some(self.progress_triggers[position].1)
     }
@@ -127,7 +127,7 @@ impl FaultInjector {
     pub(super) fn describe_unfired_faults(&self, world: &World) -> Vec<String> {
         let describe = |index: usize| {
             let spec = &self.specs[index];
-            let trigger = match (self.trigger_progress_fraction(index), spec.trigger) {
+            let trigger = match (self.upgrade_fraction_that_triggers_fault(index), spec.trigger) {
                 (_, Trigger::Every(_)) => return None,
                 (_, RUNBOOK_FAULT_PLACEHOLDER_TRIGGER) => "a line of the runbook".to_owned(),
                 (Some(share), _) => format!("{share} of the upgrade"),
@@ -161,7 +161,7 @@ impl FaultInjector {
         }
     }
 
-    pub(super) fn add_fault_as_if_scheduled_earlier(
+    pub(super) fn add_fault_with_backdated_queue_order(
         &mut self,
         scheduled_event_count: u64,
         fault: FaultSpec,
@@ -170,8 +170,8 @@ impl FaultInjector {
     ) {
         let index = self.states.len();
         self.add_fault(fault, None, world);
-        self.set_fault_state(index, FaultState::Scheduled(at));
-        world.effects().queue.push_with_earlier_sequence_number(
+        self.replace_fault_state(index, FaultState::Scheduled(at));
+        world.effects().queue.push_ahead_of_newer_same_time_events(
             scheduled_event_count,
             at,
             Event::Fault(FaultId::from_index(index)),
@@ -179,12 +179,12 @@ impl FaultInjector {
     }
 
     fn schedule_injection(&mut self, fault_index: usize, at: Time, world: &mut World) {
-        self.set_fault_state(fault_index, FaultState::Scheduled(at));
+        self.replace_fault_state(fault_index, FaultState::Scheduled(at));
         world.effects().queue.push(at, Event::Fault(FaultId::from_index(fault_index)));
     }
 
     /// Sets a fault's state, updates the count of scheduled injections and repairs, and returns the previous state.
-    fn set_fault_state(&mut self, fault_index: usize, state: FaultState) -> FaultState {
+    fn replace_fault_state(&mut self, fault_index: usize, state: FaultState) -> FaultState {
         let is_recurring = matches!(self.specs[fault_index].trigger, Trigger::Every(_));
         let due = |state: FaultState| match state {
             FaultState::Scheduled(_) => !is_recurring,
@@ -214,7 +214,12 @@ impl FaultInjector {
         self.resample_recurring_fault_times(world);
     }
 
-    pub(super) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedClusterChange, world: &mut World) {
+    pub(super) fn schedule_replayed_failover_change(
+        &mut self,
+        at: Time,
+        change: ReplayedFailoverChange,
+        world: &mut World,
+    ) {
         world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted_changes.len() as u32)));
         self.scripted_changes.push(change);
     }
@@ -238,13 +243,13 @@ impl FaultInjector {
     }
 
     /// Whether a fault injection or repair is still scheduled, ignoring repairs for which `is_noop_repair` is true.
-    pub(super) fn has_pending_injection_or_real_repair(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
+    pub(super) fn has_pending_fault_ignoring_noop_repairs(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
         let past = |state: &&FaultState| matches!(state, FaultState::Injected(Some(mends)) if is_noop_repair(*mends));
         self.scheduled_count > 0 && self.states.iter().filter(past).count() < self.scheduled_count as usize
     }
 
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
-    pub(super) fn time_and_actions_of_only_pending_fault(&self, world: &World) -> Option<(Time, FaultActions)> {
+    pub(super) fn sole_scheduled_fault_time_and_effect(&self, world: &World) -> Option<(Time, FaultActions)> {
         let ([spec], [FaultState::Scheduled(at)]) = (&self.specs[..], &self.states[..]) else { return None };
         let (disturbance, repair) = spec.strike(resolve_fault_target(spec.target, spec.kind.aim, world)?)?;
         Some((*at, FaultActions { disturbance, repair: repair.map(|(_, mends)| mends) }))
@@ -258,7 +263,7 @@ impl FaultInjector {
 
     /// Marks a fault as finished and, if it recurs randomly, schedules its next injection.
     fn finish_fault(&mut self, fault_index: usize, world: &mut World) {
-        self.set_fault_state(fault_index, FaultState::Finished);
+        self.replace_fault_state(fault_index, FaultState::Finished);
         if let Trigger::Every(mean) = self.specs[fault_index].trigger {
             self.schedule_next_recurrence(fault_index, mean, world);
         }
@@ -267,7 +272,7 @@ impl FaultInjector {
     /// Schedules the faults that this trace event triggers: the start of an upgrade phase, or reaching a percentage of
     /// the upgrade.
     pub(super) fn on_trace_event(&mut self, event: &ObservedEvent, world: &mut World) {
-        if self.progress.count_worker_if_processed(&event.fact, world) {
+        if self.progress.count_worker_if_drained_or_upgraded(&event.fact, world) {
             for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
                 if self.states[index] == FaultState::AwaitingTrigger
                     && self.progress.has_processed_worker_fraction(share)
@@ -282,8 +287,8 @@ impl FaultInjector {
             if self.states[index] == FaultState::AwaitingTrigger
                 && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
                 && phase == at
-                && is_fault_trigger_node_or_group(wanted, unit, world)
-                && self.trigger_progress_fraction(index).is_none()
+                && node_or_group_matches_fault_trigger(wanted, unit, world)
+                && self.upgrade_fraction_that_triggers_fault(index).is_none()
             {
                 self.schedule_injection(index, event.at + offset, world);
             }
@@ -294,8 +299,8 @@ impl FaultInjector {
     pub(super) fn inject_fault(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
         if let Some(change) = self.scripted_changes.get((u32::MAX - fault.0) as usize) {
             match *change {
-                ScriptedClusterChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
-                ScriptedClusterChange::MoveClientsToApiServer(master) => world.pin_clients_to_api_server(master),
+                ReplayedFailoverChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
+                ReplayedFailoverChange::MoveClientsToApiServer(master) => world.pin_clients_to_api_server(master),
             }
             return None;
         }
@@ -316,7 +321,7 @@ impl FaultInjector {
         world.effects().facts.push(Fact::FaultStruck { fault });
         world.disturb(disturbance);
         let lasts = spec.kind.lasting.is_some();
-        self.set_fault_state(fault.index(), FaultState::Injected(repair.map(|(_, mends)| mends)));
+        self.replace_fault_state(fault.index(), FaultState::Injected(repair.map(|(_, mends)| mends)));
         match repair {
             Some((lasting, _)) => {
                 let at = world.now() + lasting;
@@ -332,7 +337,7 @@ impl FaultInjector {
 
     /// Repairs a fault, and returns the repair so that it can also be applied to the upgrade tool.
     pub(super) fn repair_fault(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
-        let before = self.set_fault_state(fault.index(), FaultState::Finished);
+        let before = self.replace_fault_state(fault.index(), FaultState::Finished);
         let FaultState::Injected(Some(mends)) = before else { return None };
         self.last_activity_at = world.now();
         world.effects().facts.push(Fact::FaultRepaired { fault });
@@ -352,18 +357,18 @@ fn fault_label(spec: &FaultSpec, world: &World) -> String {
 
 /// Creates the random number stream for a fault's injection times, named after its kind and target. If an earlier fault
 /// has the same kind and target, a number is added to the name, so that the two streams are independent.
-fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> FaultTimeRandomStream {
+fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world: &World) -> RecurringFaultRngStream {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
     let name = match earlier_faults.iter().filter(alike).count() {
         0 => name,
         ordinal => name.with(Name::new(&ordinal.to_string())),
     };
-    FaultTimeRandomStream { name, sample_count: 0 }
+    RecurringFaultRngStream { name, sample_count: 0 }
 }
 
 /// Whether `unit`, the node or node group being upgraded, is the one that a fault's trigger waits for (`wanted`).
-fn is_fault_trigger_node_or_group(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
+fn node_or_group_matches_fault_trigger(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
     match (wanted, unit) {
         (UpgradeUnitRef::Master(master), UpgradeUnit::Node(node)) => {
             world.cloud().instances()[node].master == Some(master)

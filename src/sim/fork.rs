@@ -1,7 +1,7 @@
 //! Forking of runs. A run is paused at the start of an upgrade phase or before a given time, and each clone continues
 //! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
-use super::faults::{PredeterminedFaultInjectionTimes, ScriptedClusterChange};
+use super::faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
 use super::simulation::{RunError, Simulation};
 use crate::base::Time;
 use crate::fault::{FaultSpec, UpgradeUnitRef};
@@ -43,7 +43,10 @@ impl Simulation {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             let over = next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon;
-            if over || self.event_count >= scenario.limits.events || self.upgrade_end_before_event(next).is_some() {
+            if over
+                || self.event_count >= scenario.limits.events
+                || self.upgrade_ending_if_before_next_event(next).is_some()
+            {
                 return Ok(PauseReason::Ended);
             }
             if next >= until {
@@ -65,8 +68,9 @@ impl Simulation {
     /// command and is listed with `unit` set to `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
-        let of =
-            |step: &crate::observe::figures::StepSpan| (self.upgrade_unit_ref_for_fault_trigger(step.unit), step.phase);
+        let of = |step: &crate::observe::figures::StepSpan| {
+            (self.node_or_group_ref_for_fault_trigger(step.unit), step.phase)
+        };
         let keeps_repeats = self.actors.runbook().is_some();
         let started = |index: usize| {
             let (unit, phase) = of(&steps[index]);
@@ -80,7 +84,7 @@ impl Simulation {
 
     /// Returns how a fault's trigger refers to this node or node group, such as by node pool and index. `None` for a
     /// surge node, to which triggers cannot refer.
-    fn upgrade_unit_ref_for_fault_trigger(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
+    fn node_or_group_ref_for_fault_trigger(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
         let node = match unit {
             UpgradeUnit::Pool(pool) => return Some(UpgradeUnitRef::Pool(pool)),
             UpgradeUnit::Masters => return Some(UpgradeUnitRef::Masters),
@@ -113,7 +117,7 @@ impl Simulation {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if next == Time::NEVER
                 || next > Time::ZERO + scenario.spec.horizon
-                || self.upgrade_end_before_event(next).is_some()
+                || self.upgrade_ending_if_before_next_event(next).is_some()
             {
                 return Ok(Some(false));
             }
@@ -136,8 +140,8 @@ impl Simulation {
     }
 
     /// Schedules a cluster change for time `at`. Reports do not list the change as an injected fault.
-    pub(crate) fn schedule_scripted_change(&mut self, at: Time, change: ScriptedClusterChange) {
-        self.faults.schedule_scripted_change(at, change, &mut self.world);
+    pub(crate) fn schedule_replayed_failover_change(&mut self, at: Time, change: ReplayedFailoverChange) {
+        self.faults.schedule_replayed_failover_change(at, change, &mut self.world);
     }
 
     /// The seed that the run started with.
@@ -174,14 +178,19 @@ impl Simulation {
     /// simulation up to that time. The result is the same as if the fault had been scheduled earlier. To keep
     /// simultaneous events in the same order, pass the value that [`Simulation::scheduled_event_count`] had at that
     /// earlier point.
-    pub(crate) fn add_fault_as_if_scheduled_earlier(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
-        self.faults.add_fault_as_if_scheduled_earlier(scheduled_event_count, fault, at, &mut self.world);
+    pub(crate) fn add_fault_with_backdated_queue_order(
+        &mut self,
+        scheduled_event_count: u64,
+        fault: FaultSpec,
+        at: Time,
+    ) {
+        self.faults.add_fault_with_backdated_queue_order(scheduled_event_count, fault, at, &mut self.world);
     }
 
     /// Clones a simulation that has not started, for a scenario that differs only in its simulated time limit.
-    pub(crate) fn with_time_limit_of(&self, scenario: &Scenario) -> Simulation {
+    pub(crate) fn clone_with_time_limit_from(&self, scenario: &Scenario) -> Simulation {
         let mut run = self.clone();
-        run.world.set_spec_with_new_time_limit(scenario.spec.clone());
+        run.world.replace_spec_to_change_sim_time_limit(scenario.spec.clone());
         run
     }
 

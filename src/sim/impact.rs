@@ -31,12 +31,12 @@ impl Simulation {
                 time_at_risk: harm.time_at_risk.min(outages().sum()),
                 longest_outage: harm.longest_outage.min(longest),
             };
-            workloads.entry(dns).or_default().keep_max_time_at_risk_and_outage(of_dns);
+            workloads.entry(dns).or_default().merge_keeping_longest_durations(of_dns);
             harm.time_at_risk -= of_dns.time_at_risk;
             harm.longest_outage = if harm.longest_outage > longest { harm.longest_outage } else { Span::ZERO };
         }
         if harm != ClientDisruption::default() {
-            workloads.entry(called).or_default().keep_max_time_at_risk_and_outage(harm);
+            workloads.entry(called).or_default().merge_keeping_longest_durations(harm);
         }
     }
 

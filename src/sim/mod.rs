@@ -29,7 +29,7 @@ mod tests;
 pub use complete::{FinishedRun, FinishedRun as Finished, run};
 pub(crate) use complete::{OutcomeDetailLevel, pre_upgrade_problems, run_with_detail_level};
 pub use early_stop::{FaultFreeReference, FaultFreeReference as Calm};
-pub(crate) use faults::{PredeterminedFaultInjectionTimes, ScriptedClusterChange};
+pub(crate) use faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
 pub use fork::{PauseReason, PauseReason as Held, StartedPhase, StartedPhase as Begun};
 pub use result::outcome::Outcome;
 pub use result::{caveats, findings, outcome};

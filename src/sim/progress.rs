@@ -27,7 +27,7 @@ impl UpgradeProgress {
 
     /// Counts a worker as processed if this trace event drains, upgrades or stops it. Returns whether the count grew.
     #[inline]
-    pub(super) fn count_worker_if_processed(&mut self, trace_event: &Fact, world: &World) -> bool {
+    pub(super) fn count_worker_if_drained_or_upgraded(&mut self, trace_event: &Fact, world: &World) -> bool {
         let (Fact::StepEnded { unit: UpgradeUnit::Node(node), phase: StepPhase::Draining, .. }
         | Fact::StepBegan { unit: UpgradeUnit::Node(node), phase: StepPhase::Transition, .. }
         | Fact::MachineStopping { node }) = *trace_event

@@ -34,7 +34,7 @@ const DETAILED_TRACE_MAX_PODS: usize = 3_000;
 
 /// Whether these trace events are only kube-proxy syncs in a large cluster, and so are left out of the trace. Such a
 /// sync neither starts nor ends a risk of losing requests.
-pub(super) fn is_routine_kube_proxy_sync(trace_events: &[Fact], world: &World) -> bool {
+pub(super) fn is_large_cluster_kube_proxy_sync_only(trace_events: &[Fact], world: &World) -> bool {
     world.cloud().instances().len() > DETAILED_TRACE_MAX_NODES
         && world.store().pods().len() > DETAILED_TRACE_MAX_PODS
         && trace_events.iter().all(|fact| matches!(fact, Fact::RulesProgrammed { .. }))

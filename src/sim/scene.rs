@@ -17,7 +17,7 @@ pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_
 
 /// To decide whether two fault targets are equivalent, the other Ready pods or nodes around each are counted, up to
 /// this limit. Higher counts make no difference, because a workload with two other Ready pods keeps serving.
-pub(super) const MAX_COUNTED_OTHER_READY_PODS_OR_NODES: u32 = 2;
+pub(super) const MAX_READY_PEERS_TO_COUNT: u32 = 2;
 
 /// The upgrade status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -155,7 +155,7 @@ impl RunSnapshot<'_> {
             .iter()
             .filter(|came| **came != Progress::Ahead)
             .count() as u32;
-        all.saturating_sub(touched).min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES)
+        all.saturating_sub(touched).min(MAX_READY_PEERS_TO_COUNT)
     }
 
     /// Returns the current state of the node, pod or other object that a fault aimed at `target` would hit.
@@ -168,10 +168,10 @@ impl RunSnapshot<'_> {
             }
             FaultTarget::App(app) => FaultTargetState::App(
                 self.equivalence_class_ids[app],
-                self.ready_pods[app].min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
+                self.ready_pods[app].min(MAX_READY_PEERS_TO_COUNT),
             ),
             FaultTarget::Master(master) => {
-                self.classify_control_plane_node(current_control_plane_replica(&self.run.world, master))
+                self.control_plane_node_fault_target_state(current_control_plane_replica(&self.run.world, master))
             }
             FaultTarget::EtcdLeader
             | FaultTarget::ControllerManagerLeader
@@ -194,7 +194,7 @@ impl RunSnapshot<'_> {
 
     /// For a pod of a replicated application, returns an ID made from its workload and whether it is the leader. The
     /// effect of losing such a pod depends on its role and on its peers' data. `None` for other pods.
-    fn workload_and_leader_role_id(&self, pod: PodId) -> Option<u32> {
+    fn encode_workload_id_and_is_leader(&self, pod: PodId) -> Option<u32> {
         let store = self.run.world.store();
         let is_leader = store.replicated_app_status(store.pods().app(pod))?.leader == Some(pod);
         Some(u32::MAX - 2 * store.pods().app(pod).0 - u32::from(is_leader))
@@ -205,13 +205,13 @@ impl RunSnapshot<'_> {
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
         let elsewhere = self.ready_pods[object.app] - u32::from(object.is_healthy());
         FaultTargetState::Pod {
-            app: self.workload_and_leader_role_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
+            app: self.encode_workload_id_and_is_leader(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
-            elsewhere: elsewhere.min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
+            elsewhere: elsewhere.min(MAX_READY_PEERS_TO_COUNT),
             progress: host.map_or(Progress::Ahead, |host| self.progress.node_status(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
                 (true, Some(node)) => self.other_ready_nodes_in_pool_zone(node),
-                _ => MAX_COUNTED_OTHER_READY_PODS_OR_NODES,
+                _ => MAX_READY_PEERS_TO_COUNT,
             },
         }
     }
@@ -225,15 +225,12 @@ impl RunSnapshot<'_> {
             *here.entry(object.app).or_default() += u32::from(object.is_healthy());
         }
         let elsewhere = |(app, here): (&AppId, &u32)| {
-            (
-                (self.ready_pods[*app] - here).min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES),
-                self.equivalence_class_ids[*app],
-            )
+            ((self.ready_pods[*app] - here).min(MAX_READY_PEERS_TO_COUNT), self.equivalence_class_ids[*app])
         };
         let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect::<Vec<_>>();
-        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_COUNTED_OTHER_READY_PODS_OR_NODES);
+        let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_READY_PEERS_TO_COUNT);
         let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect::<Vec<_>>();
-        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.workload_and_leader_role_id(*pod)));
+        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.encode_workload_id_and_is_leader(*pod)));
         apps.dyn_sort();
         apps.dedup();
         let (progress, neighbours) =
@@ -241,17 +238,17 @@ impl RunSnapshot<'_> {
         FaultTargetState::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
-    /// The number of other Ready nodes in the same pool and zone, capped at `MAX_COUNTED_OTHER_READY_PODS_OR_NODES`.
+    /// The number of other Ready nodes in the same pool and zone, capped at `MAX_READY_PEERS_TO_COUNT`.
     fn other_ready_nodes_in_pool_zone(&self, node: NodeId) -> u32 {
         let instances = self.run.world.cloud().instances();
         let place = |node: NodeId| (instances[node].pool, instances[node].zone);
         self.ready_nodes_by_pool_zone
             .get(&place(node))
             .map_or(0, |ready| ready.saturating_sub(1))
-            .min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES)
+            .min(MAX_READY_PEERS_TO_COUNT)
     }
 
-    fn classify_control_plane_node(&self, master: MasterId) -> FaultTargetState {
+    fn control_plane_node_fault_target_state(&self, master: MasterId) -> FaultTargetState {
         let world = &self.run.world;
         let holds = |component| world.store().lease(component).0.holder.is_some_and(|(holder, _)| holder == master);
         let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);
@@ -280,7 +277,7 @@ pub fn equivalence_classes(spec: &Spec) -> IdVec<AppId, u32> {
     let number = |app: AppId| {
         let mut own = spec.apps[app].clone();
         own.name.clear();
-        own.replicas = own.replicas.min(MAX_COUNTED_OTHER_READY_PODS_OR_NODES + 1);
+        own.replicas = own.replicas.min(MAX_READY_PEERS_TO_COUNT + 1);
         (own.cpu, own.memory) = (0, 0);
         let next = known.len() as u32;
         *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)

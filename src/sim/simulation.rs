@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::actors::{ActorRunners, append_blocker_root_causes};
+use super::actors::{ToolAndControllerRunners, append_blocker_root_causes};
 use super::faults::FaultInjector;
 use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
@@ -98,7 +98,7 @@ pub(super) enum SimulationLimitReached {
 pub struct Simulation {
     pub(super) world: World,
     pub(super) existing_problems: Arc<[String]>,
-    pub(super) actors: ActorRunners,
+    pub(super) actors: ToolAndControllerRunners,
     pub(super) faults: FaultInjector,
     pub(super) statistics: RunStatistics,
     /// Tracks request failures and outages per workload. `None` if the run needs only totals and its verdict does not
@@ -131,12 +131,12 @@ struct ObjectNameHashes {
 }
 
 /// Resolves object IDs to stable names for the run's digest (the hash of its trace events).
-struct TraceHashNameResolver<'a> {
+struct StableNamesForTraceHash<'a> {
     world: &'a World,
     hashes: &'a ObjectNameHashes,
 }
 
-impl StableNames for TraceHashNameResolver<'_> {
+impl StableNames for StableNamesForTraceHash<'_> {
     fn pod(&self, pod: PodId) -> Name {
         self.world.store().pods().name(pod)
     }
@@ -164,8 +164,8 @@ impl Simulation {
     /// If the cluster cannot become healthy.
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, RunError> {
         let spec = Arc::clone(&scenario.spec);
-        let mut world = World::with_layout(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
-        let actors = ActorRunners::new(scenario, &mut world);
+        let mut world = World::new_steady_state_cluster(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
+        let actors = ToolAndControllerRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = RunStatistics::new(
             spec.control_plane.replicas,
@@ -185,7 +185,7 @@ impl Simulation {
         let mut simulation = Simulation {
             pdb_requirements: pdb_healthy_pod_requirements(&spec),
             existing_problems: pre_upgrade_problems::describe_pre_upgrade_problems(&world).into(),
-            stall_timeout: settles_within(&spec) + scenario.layout.operators.longest_drain_wait() * 2,
+            stall_timeout: settles_within(&spec) + scenario.layout.operators.max_drain_delay_caused_by_operators() * 2,
             world,
             actors,
             faults,
@@ -205,7 +205,7 @@ impl Simulation {
         };
         // Creating the cluster emitted trace events for its initial state. Pass them to the statistics and the trace.
         let pushed = simulation.world.effects().queue.pushed();
-        simulation.update_stats_and_trace(NO_EVENT_ID, pushed)?;
+        simulation.notify_observers_after_event(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
         Ok(simulation)
     }
@@ -221,7 +221,7 @@ impl Simulation {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if ending.is_none()
-                && let Some((at, found)) = self.upgrade_end_before_event(next)
+                && let Some((at, found)) = self.upgrade_ending_if_before_next_event(next)
             {
                 end = at + scenario.spec.tail;
                 ending = Some((at, found));
@@ -279,7 +279,10 @@ impl Simulation {
     /// When and how the upgrade ended, if it does so before the event at `next_event_time`. Unrelated events, such as
     /// client traffic, do not affect the time of a stall.
     #[inline]
-    pub(super) fn upgrade_end_before_event(&mut self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
+    pub(super) fn upgrade_ending_if_before_next_event(
+        &mut self,
+        next_event_time: Time,
+    ) -> Option<(Time, UpgradeEnding)> {
         let is_running = self.actors.upgrade_result().is_none()
             && next_event_time <= self.statistics.last_progress + self.stall_timeout;
         if is_running { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
@@ -312,7 +315,7 @@ impl Simulation {
         if let Some(outside) = self.world.step(popped) {
             self.handle_actor_or_fault_event(outside);
         }
-        if self.world.has_changes_unseen_by_tools() {
+        if self.world.has_changes_unseen_by_upgrade_tools() {
             let changes = self.world.take_changes();
             if changes.is_something() {
                 self.actors.on_cluster_change(&changes, &mut self.world);
@@ -321,7 +324,7 @@ impl Simulation {
         if self.recorder.is_none() && self.world.effects().facts.is_empty() {
             return Ok(());
         }
-        self.update_stats_and_trace(seq, pushed)
+        self.notify_observers_after_event(seq, pushed)
     }
 
     #[inline(never)]
@@ -357,26 +360,31 @@ impl Simulation {
 
     /// Passes the trace events of one simulation event to the observers that collect statistics and record the run.
     #[inline]
-    fn update_stats_and_trace(&mut self, event: u64, scheduled_before: u64) -> Result<(), RunError> {
+    fn notify_observers_after_event(
+        &mut self,
+        event_id: u64,
+        prior_scheduled_event_count: u64,
+    ) -> Result<(), RunError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
         if let Some(recorder) = &mut self.recorder {
-            recorder.record_event_parent(event, scheduled_before, scheduled);
+            recorder.record_event_parent(event_id, prior_scheduled_event_count, scheduled);
             recorder.sample_etcd_logs(now, self.world.etcd());
         }
-        if self.world.effects().facts.is_empty() { Ok(()) } else { self.deliver_trace_events(event) }
+        if self.world.effects().facts.is_empty() { Ok(()) } else { self.dispatch_trace_events_to_observers(event_id) }
     }
 
     /// Passes the pending trace events of simulation event number `event` to each observer and to the fault injector.
     #[inline(never)]
-    fn deliver_trace_events(&mut self, event: u64) -> Result<(), RunError> {
+    fn dispatch_trace_events_to_observers(&mut self, event: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
-        let is_recorded = self.recorder.is_some() && !record::is_routine_kube_proxy_sync(&facts, &self.world);
+        let is_recorded =
+            self.recorder.is_some() && !record::is_large_cluster_kube_proxy_sync_only(&facts, &self.world);
         for fact in &facts {
             let observed = ObservedEvent { at: now, event, fact: *fact };
-            self.digest.hear(&observed, &TraceHashNameResolver { world: &self.world, hashes: &self.name_hashes });
+            self.digest.hear(&observed, &StableNamesForTraceHash { world: &self.world, hashes: &self.name_hashes });
             self.invariants.hear(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.statistics.hear(&observed, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {
@@ -418,7 +426,7 @@ impl Simulation {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
-        self.update_stats_and_trace(NO_EVENT_ID, pushed)?;
+        self.notify_observers_after_event(NO_EVENT_ID, pushed)?;
         self.world
             .etcd()
             .check()

@@ -1,6 +1,6 @@
 //! A summary of cluster health without object names, used to detect that a run has recovered from a fault.
 
-use super::scene::{MAX_COUNTED_OTHER_READY_PODS_OR_NODES, Progress};
+use super::scene::{MAX_READY_PEERS_TO_COUNT, Progress};
 use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
@@ -19,7 +19,7 @@ pub(crate) enum RecoveryCheckGranularity {
 #[derive(Clone, Debug)]
 pub(super) struct ClusterHealth {
     infrastructure: InfrastructureHealth,
-    workloads: WorkloadHealth,
+    workloads: WorkloadReadyPodCounts,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ struct InfrastructureHealth {
 }
 
 #[derive(Clone, Debug)]
-enum WorkloadHealth {
+enum WorkloadReadyPodCounts {
     PerNode(Vec<UpgradeStatusAndReadyPodsPerNode>),
     PerWorkload(Vec<WorkloadRedundancy>),
 }
@@ -56,11 +56,11 @@ impl WorkloadRedundancy {
         let at_stake = hosts.iter().filter(|(came, _)| *came != Progress::Behind).map(|(_, pods)| *pods).max();
         WorkloadRedundancy {
             ready_pods: ready,
-            ready_after_node_loss: MAX_COUNTED_OTHER_READY_PODS_OR_NODES.min(ready - at_stake.unwrap_or(0)),
+            ready_after_node_loss: MAX_READY_PEERS_TO_COUNT.min(ready - at_stake.unwrap_or(0)),
         }
     }
 
-    fn is_at_least(self, other: WorkloadRedundancy) -> bool {
+    fn is_at_least_as_redundant_as(self, other: WorkloadRedundancy) -> bool {
         self.ready_pods >= other.ready_pods && self.ready_after_node_loss >= other.ready_after_node_loss
     }
 }
@@ -69,9 +69,9 @@ impl ClusterHealth {
     pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
         let pods = match granularity {
             RecoveryCheckGranularity::PodsPerNode => {
-                WorkloadHealth::PerNode(ready_pods_per_node_by_workload(run).collect::<Vec<_>>())
+                WorkloadReadyPodCounts::PerNode(ready_pods_per_node_by_workload(run).collect::<Vec<_>>())
             }
-            RecoveryCheckGranularity::WorkloadRedundancy => WorkloadHealth::PerWorkload(
+            RecoveryCheckGranularity::WorkloadRedundancy => WorkloadReadyPodCounts::PerWorkload(
                 ready_pods_per_node_by_workload(run)
                     .map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts))
                     .collect::<Vec<_>>(),
@@ -81,15 +81,17 @@ impl ClusterHealth {
     }
 
     /// Whether the cluster in `run` is currently as healthy as it was when this summary was taken.
-    pub(super) fn is_restored_in(&self, run: &Simulation) -> bool {
+    pub(super) fn has_cluster_recovered_to_this_health(&self, run: &Simulation) -> bool {
         self.infrastructure == InfrastructureHealth::measure(run)
             && match &self.workloads {
-                WorkloadHealth::PerNode(apps) => {
+                WorkloadReadyPodCounts::PerNode(apps) => {
                     ready_pods_per_node_by_workload(run).zip(apps).all(|(hosts, calm)| hosts == *calm)
                 }
-                WorkloadHealth::PerWorkload(apps) => ready_pods_per_node_by_workload(run)
-                    .zip(apps)
-                    .all(|(hosts, calm)| WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least(*calm)),
+                WorkloadReadyPodCounts::PerWorkload(apps) => {
+                    ready_pods_per_node_by_workload(run).zip(apps).all(|(hosts, calm)| {
+                        WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least_as_redundant_as(*calm)
+                    })
+                }
             }
     }
 }
@@ -140,7 +142,7 @@ mod tests {
     fn redundancy_drops_with_fewer_pods_or_all_pods_on_one_undrained_node() {
         let reaches = |hosts: UpgradeStatusAndReadyPodsPerNode| {
             WorkloadRedundancy::from_pods_per_node(&hosts)
-                .is_at_least(WorkloadRedundancy::from_pods_per_node(&vec![(Ahead, 1), (Ahead, 1)]))
+                .is_at_least_as_redundant_as(WorkloadRedundancy::from_pods_per_node(&vec![(Ahead, 1), (Ahead, 1)]))
         };
         assert!(reaches(vec![(Ahead, 1), (Behind, 1)]) && reaches(vec![(Behind, 2)]));
         assert!(!reaches(vec![(Ahead, 2)]) && !reaches(vec![(Behind, 1)]));

@@ -88,8 +88,9 @@ pub fn coverage(repetitions: &[Vec<IntervalHit>], dependence: Dependence) -> Tai
         }
     };
     let inside = chosen.iter().filter(|placed| placed.inside).count();
-    let tails =
-        |chance: fn(&IntervalHit) -> f64| Tails::from_weights(inside, &poisson_binomial_pmf(chosen.iter().map(chance)));
+    let tails = |chance: fn(&IntervalHit) -> f64| {
+        Tails::from_unnormalized_pmf(inside, &poisson_binomial_pmf(chosen.iter().map(chance)))
+    };
     Tails { low: tails(|placed| placed.chance.0).low, high: tails(|placed| placed.chance.1).high }
 }
 
@@ -111,14 +112,14 @@ mod tests {
     use super::*;
     use crate::statistics::binomial;
 
-    fn interval_coverage_trials(inside: usize, outside: usize, nominal_coverage: f64) -> Vec<IntervalHit> {
+    fn fake_confidence_interval_hits(inside: usize, outside: usize, nominal_coverage: f64) -> Vec<IntervalHit> {
         let one = |inside| IntervalHit { inside, chance: (nominal_coverage, nominal_coverage) };
         (0..inside).map(|_| one(true)).chain((0..outside).map(|_| one(false))).collect()
     }
 
     #[test]
     fn coverage_test_is_binomial_for_equal_probabilities() {
-        let tails = coverage(&[interval_coverage_trials(15, 5, 0.9)], Dependence::Independent);
+        let tails = coverage(&[fake_confidence_interval_hits(15, 5, 0.9)], Dependence::Independent);
         assert!((tails.low - binomial::at_most(15, 20, 0.9)).abs() < 1e-12);
         assert!((tails.high - binomial::at_least(15, 20, 0.9)).abs() < 1e-12);
     }
@@ -134,17 +135,18 @@ mod tests {
 
     #[test]
     fn both_overcoverage_and_undercoverage_are_detected() {
-        assert!(coverage(&[interval_coverage_trials(60, 40, 0.9)], Dependence::Independent).low < 1e-9);
-        assert!(coverage(&[interval_coverage_trials(300, 0, 0.9)], Dependence::Independent).high < 1e-13);
-        assert!(coverage(&[interval_coverage_trials(270, 30, 0.9)], Dependence::Independent).two_sided() > 0.5);
+        assert!(coverage(&[fake_confidence_interval_hits(60, 40, 0.9)], Dependence::Independent).low < 1e-9);
+        assert!(coverage(&[fake_confidence_interval_hits(300, 0, 0.9)], Dependence::Independent).high < 1e-13);
+        assert!(coverage(&[fake_confidence_interval_hits(270, 30, 0.9)], Dependence::Independent).two_sided() > 0.5);
     }
 
     #[test]
     fn interval_coverage_test_uses_one_value_per_dependent_repetition() {
-        let same = vec![interval_coverage_trials(0, 10, 0.9); 3];
+        let same = vec![fake_confidence_interval_hits(0, 10, 0.9); 3];
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "the sample size is 3, not 30");
-        let repetitions = vec![interval_coverage_trials(1, 1, 0.9), Vec::new(), interval_coverage_trials(1, 1, 0.9)];
+        let repetitions =
+            vec![fake_confidence_interval_hits(1, 1, 0.9), Vec::new(), fake_confidence_interval_hits(1, 1, 0.9)];
         // `OneOfEach` picks two values: one inside its 90% interval and one outside. The probability that at most one
         // of two is inside is 1 - 0.9^2 = 0.19.
         assert!((coverage(&repetitions, Dependence::OneOfEach).low - 0.19).abs() < 1e-12);

@@ -41,7 +41,7 @@ pub fn of_floats(ascending: &[f64], p: Ratio) -> Option<f64> {
 mod tests {
     use super::*;
 
-    fn percent_ratio(percent: u32) -> Ratio {
+    fn ratio_from_percent(percent: u32) -> Ratio {
         Ratio::from_ppm(percent * 10_000)
     }
 
@@ -50,26 +50,27 @@ mod tests {
         // In R, quantile(c(1, 2, 4, 8, 16), c(0, .05, .25, .5, .9, .95, 1)) gives 1, 1.2, 2, 4, 12.8, 14.4, 16.
         let values = [1.0, 2.0, 4.0, 8.0, 16.0];
         for (p, expected) in [(0, 1.0), (5, 1.2), (25, 2.0), (50, 4.0), (90, 12.8), (95, 14.4), (100, 16.0)] {
-            let ours = of_floats(&values, percent_ratio(p)).expect("the sample is not empty");
+            let ours = of_floats(&values, ratio_from_percent(p)).expect("the sample is not empty");
             assert!((ours - expected).abs() < 1e-12, "{p} %: {ours}");
         }
         let tenths = [10, 20, 40, 80, 160];
-        let ours: Vec<u64> = [0, 5, 90, 95].iter().filter_map(|p| of_integers(&tenths, percent_ratio(*p))).collect();
+        let ours: Vec<u64> =
+            [0, 5, 90, 95].iter().filter_map(|p| of_integers(&tenths, ratio_from_percent(*p))).collect();
         assert_eq!(ours, [10, 12, 128, 144]);
     }
 
     #[test]
     fn integer_quantiles_round_to_the_nearest_and_never_overflow() {
-        assert_eq!(of_integers(&[1, 2], percent_ratio(50)), Some(2));
-        assert_eq!(of_integers(&[1, 2], percent_ratio(49)), Some(1));
-        assert_eq!(of_integers(&[0, u64::MAX], percent_ratio(50)), Some(u64::MAX / 2 + 1));
-        assert_eq!(of_spans(&[Span::secs(1), Span::secs(2)], percent_ratio(25)), Some(Span::millis(1_250)));
+        assert_eq!(of_integers(&[1, 2], ratio_from_percent(50)), Some(2));
+        assert_eq!(of_integers(&[1, 2], ratio_from_percent(49)), Some(1));
+        assert_eq!(of_integers(&[0, u64::MAX], ratio_from_percent(50)), Some(u64::MAX / 2 + 1));
+        assert_eq!(of_spans(&[Span::secs(1), Span::secs(2)], ratio_from_percent(25)), Some(Span::millis(1_250)));
     }
 
     #[test]
     fn an_empty_sample_has_no_quantile_and_a_single_value_is_every_quantile() {
-        assert_eq!(of_integers(&[], percent_ratio(50)), None);
-        assert_eq!(of_floats(&[], percent_ratio(50)), None);
-        assert_eq!(of_floats(&[3.5], percent_ratio(99)), Some(3.5));
+        assert_eq!(of_integers(&[], ratio_from_percent(50)), None);
+        assert_eq!(of_floats(&[], ratio_from_percent(50)), None);
+        assert_eq!(of_floats(&[3.5], ratio_from_percent(99)), Some(3.5));
     }
 }

@@ -88,7 +88,7 @@ fn subset_sum_tails(scores: &[usize], subset_size: usize, observed_sum: usize) -
     let lowest: usize = scores[..subset_size].iter().sum();
     let highest: usize = scores[scores.len() - subset_size..].iter().sum();
     let weights = subset_sum_distribution(&scores, subset_size, lowest, highest);
-    Tails::from_weights(observed_sum - lowest, &weights)
+    Tails::from_unnormalized_pmf(observed_sum - lowest, &weights)
 }
 
 /// Returns the probability of each sum in `min_sum..=max_sum` for a random subset of `subset_size` rank scores.
@@ -189,7 +189,7 @@ mod tests {
         assert!(apart < 1e-11, "{case_name}: {actual:?} instead of {expected:?}");
     }
 
-    fn sample_values(count: usize, distinct_values: u64, seed: u64) -> Vec<u32> {
+    fn seeded_random_integers(count: usize, distinct_values: u64, seed: u64) -> Vec<u32> {
         let draws = crate::engine::Draws::new(seed, 1);
         (0..count).map(|i| draws.at(0, crate::base::Name(seed), i as u64).below(distinct_values) as u32).collect()
     }
@@ -199,7 +199,8 @@ mod tests {
         for salt in 0..60 {
             let (n, m) = (1 + salt as usize % 7, 1 + salt as usize / 7);
             for kinds in [2, 4, 1_000] {
-                let (few, many) = (sample_values(n, kinds, salt), sample_values(m, kinds, salt + 1_000));
+                let (few, many) =
+                    (seeded_random_integers(n, kinds, salt), seeded_random_integers(m, kinds, salt + 1_000));
                 let what = format!("{few:?} against {many:?}");
                 assert_close(location(&few, &many), brute_force_rank_p_values(&few, &many, |rank, _| rank), &what);
                 assert_close(
@@ -214,9 +215,9 @@ mod tests {
     #[test]
     fn the_fft_method_matches_plain_dynamic_programming() {
         for (n, m, kinds) in [(16, 60, 9), (30, 30, 50), (40, 45, 1_000_000), (3, 150, 1_000_000), (40, 90, 5)] {
-            let (few, many) = (sample_values(n, kinds, 5), sample_values(m, kinds, 6));
+            let (few, many) = (seeded_random_integers(n, kinds, 5), seeded_random_integers(m, kinds, 6));
             let (ranks, of_few) = tie_average_ranks(&few, &many);
-            let theirs = Tails::from_weights(of_few.iter().sum(), &count_subset_sums(&ranks, n));
+            let theirs = Tails::from_unnormalized_pmf(of_few.iter().sum(), &count_subset_sums(&ranks, n));
             assert_close(location(&few, &many), theirs, &format!("{n} against {m}"));
         }
     }

@@ -15,7 +15,7 @@ const JEFFREYS_PRIOR: f64 = 0.5;
 
 /// The prior probability that the sequential test gives to a failure rate of exactly zero. Any value keeps the test
 /// valid; this one is our choice. If no run fails, 0.9 costs `ln(10 / 9) / bound` (about `0.11 / bound`) extra runs.
-const ZERO_FAILURE_RATE_WEIGHT: f64 = 0.9;
+const ZERO_FAILURE_RATE_PRIOR_PROBABILITY: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -124,10 +124,11 @@ impl RateTest {
         match on {
             Decision::Above => spread,
             // A failed run rules out a failure rate of zero, so only the prior weight of the non-zero rates remains.
-            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT),
+            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_PRIOR_PROBABILITY),
             Decision::Below => {
-                let zero = libm::log(ZERO_FAILURE_RATE_WEIGHT) - count.runs as f64 * libm::log1p(-self.bound);
-                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_FAILURE_RATE_WEIGHT))
+                let zero =
+                    libm::log(ZERO_FAILURE_RATE_PRIOR_PROBABILITY) - count.runs as f64 * libm::log1p(-self.bound);
+                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_FAILURE_RATE_PRIOR_PROBABILITY))
             }
         }
     }

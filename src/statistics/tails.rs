@@ -20,12 +20,12 @@ impl Tails {
     /// The result of a test that has no usable data: both p-values are 1.
     pub const CERTAIN: Tails = Tails { low: 1.0, high: 1.0 };
 
-    /// Returns the tail probabilities at index `observed` of a discrete distribution. `weights` need not sum to 1.
-    pub(super) fn from_weights(observed: usize, weights: &[f64]) -> Tails {
+    /// Returns the tail probabilities at index `observed_index` of a discrete distribution. `weights` need not sum to 1.
+    pub(super) fn from_unnormalized_pmf(observed_index: usize, weights: &[f64]) -> Tails {
         let sum = |weights: &[f64]| weights.iter().sum::<f64>();
         let total = sum(weights);
-        let observed = observed.min(weights.len().saturating_sub(1));
+        let observed_index = observed_index.min(weights.len().saturating_sub(1));
         let share = |part: f64| (part / total).clamp(0.0, 1.0);
-        Tails { low: share(sum(&weights[..=observed])), high: share(sum(&weights[observed..])) }
+        Tails { low: share(sum(&weights[..=observed_index])), high: share(sum(&weights[observed_index..])) }
     }
 }

@@ -8,17 +8,17 @@ use crate::world::messages::reported::ReportedState;
 
 /// Runs several upgrade tools one after another, and holds the one that is currently running.
 #[derive(Clone, Debug)]
-pub(super) struct ActorSequence {
-    pub(super) actor: Box<dyn Actor>,
+pub(super) struct UpgradeToolSequence {
+    pub(super) current_tool: Box<dyn Actor>,
     /// Offset added to the current upgrade tool's command IDs. Lower IDs belong to the tools that ran before it.
     command_id_offset: u32,
     /// One more than the highest command ID that any upgrade tool in the sequence has used.
     next_command_id: u32,
 }
 
-impl ActorSequence {
-    pub(super) fn new(actor: Box<dyn Actor>) -> ActorSequence {
-        ActorSequence { actor, command_id_offset: 0, next_command_id: 0 }
+impl UpgradeToolSequence {
+    pub(super) fn new(actor: Box<dyn Actor>) -> UpgradeToolSequence {
+        UpgradeToolSequence { current_tool: actor, command_id_offset: 0, next_command_id: 0 }
     }
 
     /// Calls the upgrade tool that is currently running. Responses to the commands of earlier tools are not passed on.
@@ -33,7 +33,7 @@ impl ActorSequence {
         };
         let answers = answers.iter().filter_map(own).collect_vec();
         let given = orders.commands.len();
-        let wait = self.actor.act(cluster_view, &answers, orders);
+        let wait = self.current_tool.act(cluster_view, &answers, orders);
         for (number, _) in &mut orders.commands[given..] {
             *number += self.command_id_offset;
             self.next_command_id = self.next_command_id.max(*number + 1);
@@ -42,8 +42,8 @@ impl ActorSequence {
     }
 
     /// Replaces the current upgrade tool, which has completed, with the next.
-    pub(super) fn switch_to(&mut self, actor: Box<dyn Actor>, orders: &mut Orders) {
+    pub(super) fn switch_to_next_upgrade_tool(&mut self, actor: Box<dyn Actor>, orders: &mut Orders) {
         orders.ended = None;
-        (self.actor, self.command_id_offset) = (actor, self.next_command_id);
+        (self.current_tool, self.command_id_offset) = (actor, self.next_command_id);
     }
 }

@@ -6,7 +6,7 @@
 //! otherwise fall too far behind).
 
 use super::actor::{Actor, Orders, Wakeups, Window};
-use super::actor_sequence::ActorSequence;
+use super::actor_sequence::UpgradeToolSequence;
 use super::checks::skew::SkewPolicy;
 pub use super::patch_releases::each_minor;
 use super::plan_check::{VersionSkewError, plan_check};
@@ -31,17 +31,17 @@ pub fn check_upgrade_path(from: Version, hops: &[Version]) -> Result<(), Version
 /// `jump` is true, workers skip versions: they are upgraded only when the next step would violate the version skew
 /// policy, and at the end.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<TargetVersions> {
-    upgrade_path_within_skew(from, hops, jump.then_some(SkewPolicy::Kubernetes))
+    target_versions_per_upgrade_step(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
 
 /// Returns the control-plane and worker versions of each step of a multi-version upgrade, like [`goals`]. Workers skip
 /// as many minor versions as `worker_skew_policy` allows.
-pub(crate) fn upgrade_path_within_skew(
-    from: Version,
+pub(crate) fn target_versions_per_upgrade_step(
+    initial_version: Version,
     control_plane_versions: &[Version],
     worker_skew_policy: Option<SkewPolicy>,
 ) -> Vec<TargetVersions> {
-    let (mut nodes, mut before) = (from, from);
+    let (mut nodes, mut before) = (initial_version, initial_version);
     let mut goals = Vec::new();
     for (index, plane) in control_plane_versions.iter().enumerate() {
         let stays = worker_skew_policy
@@ -63,7 +63,7 @@ pub struct MultiVersionUpgrade {
     /// The upgrade tool in its initial state, cloned for each version on the upgrade path.
     initial_strategy: Box<dyn Actor>,
     /// The upgrade tool that performs the upgrade to the current intermediate or final version.
-    current_strategy: ActorSequence,
+    current_strategy: UpgradeToolSequence,
 }
 
 impl MultiVersionUpgrade {
@@ -73,7 +73,7 @@ impl MultiVersionUpgrade {
             goals,
             goal_index: 0,
             initial_strategy: actor.clone(),
-            current_strategy: ActorSequence::new(actor),
+            current_strategy: UpgradeToolSequence::new(actor),
         }
     }
 }
@@ -94,7 +94,7 @@ impl Actor for MultiVersionUpgrade {
                 seen.goal.plane
             ));
             self.goal_index += 1;
-            self.current_strategy.switch_to(self.initial_strategy.clone(), orders);
+            self.current_strategy.switch_to_next_upgrade_tool(self.initial_strategy.clone(), orders);
         }
     }
 
@@ -119,9 +119,9 @@ mod tests {
         text.parse().expect("a version")
     }
 
-    fn worker_version_sequence(from: &str, to: &str, skip_versions: bool) -> Vec<String> {
+    fn worker_versions_along_upgrade_path(from: &str, to: &str, workers_skip_minors: bool) -> Vec<String> {
         let hops = each_minor(parse_version(from), parse_version(to));
-        goals(parse_version(from), &hops, skip_versions).iter().map(|goal| goal.nodes.to_string()).collect()
+        goals(parse_version(from), &hops, workers_skip_minors).iter().map(|goal| goal.nodes.to_string()).collect()
     }
 
     #[test]
@@ -136,11 +136,11 @@ mod tests {
     // kubelet 1.25 on.
     #[test]
     fn workers_that_skip_versions_are_upgraded_before_exceeding_the_skew_limit() {
-        assert_eq!(worker_version_sequence("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);
-        assert_eq!(worker_version_sequence("1.14.10", "1.17.4", true), ["1.14.10", "1.16.15", "1.17.4"]);
-        assert_eq!(worker_version_sequence("1.14.10", "1.16.0", true), ["1.14.10", "1.16.0"]);
-        assert_eq!(worker_version_sequence("1.25.0", "1.28.0", true), ["1.25.0", "1.25.0", "1.28.0"]);
-        assert_eq!(worker_version_sequence("1.24.0", "1.27.0", true), ["1.24.0", "1.26.15", "1.27.0"]);
+        assert_eq!(worker_versions_along_upgrade_path("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);
+        assert_eq!(worker_versions_along_upgrade_path("1.14.10", "1.17.4", true), ["1.14.10", "1.16.15", "1.17.4"]);
+        assert_eq!(worker_versions_along_upgrade_path("1.14.10", "1.16.0", true), ["1.14.10", "1.16.0"]);
+        assert_eq!(worker_versions_along_upgrade_path("1.25.0", "1.28.0", true), ["1.25.0", "1.25.0", "1.28.0"]);
+        assert_eq!(worker_versions_along_upgrade_path("1.24.0", "1.27.0", true), ["1.24.0", "1.26.15", "1.27.0"]);
     }
 
     #[test]

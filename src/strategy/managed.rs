@@ -2,7 +2,7 @@
 //! the workers.
 
 use super::actor::{Actor, Orders, Wakeups};
-use super::actor_sequence::ActorSequence;
+use super::actor_sequence::UpgradeToolSequence;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
 use super::machinery::{Plan, PlanExecutor, Stage, Window};
 use super::managed_provider::ManagedProvider;
@@ -24,16 +24,16 @@ impl ManagedProvider {
 
 /// Wraps an upgrade tool so that it upgrades only worker nodes, not the control plane.
 #[derive(Clone, Debug)]
-pub(crate) struct WorkersOnlyTool {
-    sequence: ActorSequence,
+pub(crate) struct WorkerOnlyUpgradeWrapper {
+    sequence: UpgradeToolSequence,
     /// The tool that upgrades the workers, held here until the provider has upgraded the control plane.
-    pending_worker_tool: Option<Box<dyn Actor>>,
+    pending_worker_upgrade: Option<Box<dyn Actor>>,
 }
 
-impl WorkersOnlyTool {
+impl WorkerOnlyUpgradeWrapper {
     /// Wraps the upgrade tool `tool` so that it upgrades only the workers. The control plane keeps its version.
-    pub(crate) fn new(tool: Box<dyn Actor>) -> WorkersOnlyTool {
-        WorkersOnlyTool { sequence: ActorSequence::new(tool), pending_worker_tool: None }
+    pub(crate) fn new(tool: Box<dyn Actor>) -> WorkerOnlyUpgradeWrapper {
+        WorkerOnlyUpgradeWrapper { sequence: UpgradeToolSequence::new(tool), pending_worker_upgrade: None }
     }
 
     /// Creates a tool that runs `tool` after the provider has upgraded the control plane. The control-plane upgrade
@@ -42,38 +42,38 @@ impl WorkersOnlyTool {
         provider: ManagedProvider,
         start_delay: Span,
         tool: Box<dyn Actor>,
-    ) -> WorkersOnlyTool {
+    ) -> WorkerOnlyUpgradeWrapper {
         let plan =
             Plan { window: tool.maintenance_window(), ..Plan::of(start_delay, vec![provider.control_plane_stage()]) };
-        WorkersOnlyTool {
-            sequence: ActorSequence::new(Box::new(PlanExecutor::new(plan))),
-            pending_worker_tool: Some(tool),
+        WorkerOnlyUpgradeWrapper {
+            sequence: UpgradeToolSequence::new(Box::new(PlanExecutor::new(plan))),
+            pending_worker_upgrade: Some(tool),
         }
     }
 
-    fn wrapped_tool(&self) -> &dyn Actor {
-        self.pending_worker_tool.as_deref().unwrap_or(&*self.sequence.actor)
+    fn worker_upgrade_actor(&self) -> &dyn Actor {
+        self.pending_worker_upgrade.as_deref().unwrap_or(&*self.sequence.current_tool)
     }
 }
 
-impl Actor for WorkersOnlyTool {
+impl Actor for WorkerOnlyUpgradeWrapper {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        if self.pending_worker_tool.is_some() {
+        if self.pending_worker_upgrade.is_some() {
             let wait = self.sequence.run_current_actor(seen, answers, orders);
-            let Some(tool) = self.pending_worker_tool.take_if(|_| matches!(orders.ended, Some(Ok(())))) else {
+            let Some(tool) = self.pending_worker_upgrade.take_if(|_| matches!(orders.ended, Some(Ok(())))) else {
                 return wait;
             };
-            self.sequence.switch_to(tool, orders);
+            self.sequence.switch_to_next_upgrade_tool(tool, orders);
         }
         self.sequence.run_current_actor(&ReportedState { workers_only: true, ..*seen }, answers, orders)
     }
 
     fn api_rate(&self) -> (u32, u32) {
-        self.wrapped_tool().api_rate()
+        self.worker_upgrade_actor().api_rate()
     }
 
     fn maintenance_window(&self) -> Option<Window> {
-        self.wrapped_tool().maintenance_window()
+        self.worker_upgrade_actor().maintenance_window()
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {
@@ -81,11 +81,11 @@ impl Actor for WorkersOnlyTool {
     }
 
     fn resumed(&self) -> Option<Box<dyn Actor>> {
-        let tool = self.sequence.actor.resumed().filter(|_| self.pending_worker_tool.is_none())?;
-        Some(Box::new(WorkersOnlyTool::new(tool)))
+        let tool = self.sequence.current_tool.resumed().filter(|_| self.pending_worker_upgrade.is_none())?;
+        Some(Box::new(WorkerOnlyUpgradeWrapper::new(tool)))
     }
 
     fn as_runbook(&self) -> Option<&RunbookRun> {
-        self.wrapped_tool().as_runbook()
+        self.worker_upgrade_actor().as_runbook()
     }
 }

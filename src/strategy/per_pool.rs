@@ -17,17 +17,17 @@ use crate::world::ids::PoolId;
 
 /// An upgrade strategy whose settings can differ between node pools.
 #[derive(Debug)]
-pub(crate) struct PerPoolUpgradeTool {
+pub(crate) struct StrategyWithNodePoolOverrides {
     pub(crate) strategy: &'static StrategyEntry,
     /// The keys of the settings that a node pool may override. All other settings apply to the whole cluster.
     pub(crate) per_pool_setting_keys: &'static [&'static str],
-    family: CompatibleToolFamily,
+    family: UpgradeToolCompatibilityGroup,
     implementation: UpgradeToolImplementation,
 }
 
 /// A family of upgrade tools. Tools in the same family can upgrade different node pools of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CompatibleToolFamily {
+enum UpgradeToolCompatibilityGroup {
     Eks,
     Gke,
     Aks,
@@ -63,134 +63,137 @@ const AKS_PER_POOL_SETTING_KEYS: &[&str] = &[
     "node_timeout",
 ];
 
-const fn tool_built_from_upgrade_plan(
+const fn per_pool_strategy_from_plan_builder(
     strategy: &'static StrategyEntry,
-    family: CompatibleToolFamily,
-    build_run: fn(&SettingValues) -> PlanExecutor,
-    per_pool_keys: &'static [&'static str],
-) -> PerPoolUpgradeTool {
-    PerPoolUpgradeTool {
+    family: UpgradeToolCompatibilityGroup,
+    build_executor: fn(&SettingValues) -> PlanExecutor,
+    overridable_setting_keys: &'static [&'static str],
+) -> StrategyWithNodePoolOverrides {
+    StrategyWithNodePoolOverrides {
         strategy,
-        per_pool_setting_keys: per_pool_keys,
+        per_pool_setting_keys: overridable_setting_keys,
         family,
-        implementation: UpgradeToolImplementation::StagedPlan(build_run),
+        implementation: UpgradeToolImplementation::StagedPlan(build_executor),
     }
 }
 
-const fn kops_tool(strategy: &'static StrategyEntry, release: KopsReleaseBehavior) -> PerPoolUpgradeTool {
-    PerPoolUpgradeTool {
+const fn per_pool_strategy_for_kops_release(
+    strategy: &'static StrategyEntry,
+    release: KopsReleaseBehavior,
+) -> StrategyWithNodePoolOverrides {
+    StrategyWithNodePoolOverrides {
         strategy,
         per_pool_setting_keys: KOPS_PER_POOL_SETTING_KEYS,
-        family: CompatibleToolFamily::Standalone,
+        family: UpgradeToolCompatibilityGroup::Standalone,
         implementation: UpgradeToolImplementation::Kops(release),
     }
 }
 
 /// Every strategy that a `[[node_pool]]` can configure.
-pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
-    kops_tool(&kops::KOPS, KopsReleaseBehavior::SINCE_KOPS_1_32),
-    kops_tool(&kops::KOPS_1_30, KopsReleaseBehavior::KOPS_1_24_TO_1_30),
-    kops_tool(&kops::KOPS_1_15, KopsReleaseBehavior::KOPS_1_15_RELEASE),
-    kops_tool(&kops::KOPS_2018, KopsReleaseBehavior::KOPS_1_9_TO_1_12),
-    tool_built_from_upgrade_plan(
+pub(crate) static PER_POOL_UPGRADE_TOOLS: &[StrategyWithNodePoolOverrides] = &[
+    per_pool_strategy_for_kops_release(&kops::KOPS, KopsReleaseBehavior::SINCE_KOPS_1_32),
+    per_pool_strategy_for_kops_release(&kops::KOPS_1_30, KopsReleaseBehavior::KOPS_1_24_TO_1_30),
+    per_pool_strategy_for_kops_release(&kops::KOPS_1_15, KopsReleaseBehavior::KOPS_1_15_RELEASE),
+    per_pool_strategy_for_kops_release(&kops::KOPS_2018, KopsReleaseBehavior::KOPS_1_9_TO_1_12),
+    per_pool_strategy_from_plan_builder(
         &eks_managed::EKS_MANAGED,
-        CompatibleToolFamily::Eks,
+        UpgradeToolCompatibilityGroup::Eks,
         |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, true)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &eks_managed::EKS_MANAGED_MINIMAL,
-        CompatibleToolFamily::Eks,
+        UpgradeToolCompatibilityGroup::Eks,
         |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, false)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &eks_auto::EKS_AUTO,
-        CompatibleToolFamily::Eks,
+        UpgradeToolCompatibilityGroup::Eks,
         eks_auto::eks_auto_mode_upgrade_tool,
         &["budget", "termination_grace_period", "command_timeout"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &eksctl::EKSCTL,
-        CompatibleToolFamily::Eks,
+        UpgradeToolCompatibilityGroup::Eks,
         eksctl::eksctl_upgrade_tool,
         &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &gke_surge::GKE_SURGE,
-        CompatibleToolFamily::Gke,
+        UpgradeToolCompatibilityGroup::Gke,
         |it| PlanExecutor::new(gke_surge::gke_surge_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &gke_blue_green::GKE_BLUE_GREEN,
-        CompatibleToolFamily::Gke,
+        UpgradeToolCompatibilityGroup::Gke,
         |it| PlanExecutor::new(gke_blue_green::gke_blue_green_plan(it)),
         &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &gke_autopilot::GKE_AUTOPILOT,
-        CompatibleToolFamily::Gke,
+        UpgradeToolCompatibilityGroup::Gke,
         gke_autopilot::gke_autopilot_upgrade_tool,
         &["nodes_at_once", "spot", "drain_limit"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &aks::AKS_ROLLING,
-        CompatibleToolFamily::Aks,
+        UpgradeToolCompatibilityGroup::Aks,
         |it| PlanExecutor::new(aks::aks_rolling_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &aks::AKS_BLUE_GREEN,
-        CompatibleToolFamily::Aks,
+        UpgradeToolCompatibilityGroup::Aks,
         |it| PlanExecutor::new(aks::aks_blue_green_plan(it)),
         &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &aks_auto_upgrade::AKS_AUTO_UPGRADE,
-        CompatibleToolFamily::Standalone,
+        UpgradeToolCompatibilityGroup::Standalone,
         |it| PlanExecutor::new(aks_auto_upgrade::aks_auto_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &karpenter_drift::KARPENTER_DRIFT,
-        CompatibleToolFamily::Karpenter,
+        UpgradeToolCompatibilityGroup::Karpenter,
         karpenter_drift::karpenter_drift_tool,
         &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &karpenter_expiration::KARPENTER_EXPIRATION,
-        CompatibleToolFamily::Karpenter,
+        UpgradeToolCompatibilityGroup::Karpenter,
         karpenter_expiration::karpenter_expiration_tool,
         &["of_one_age", "termination_grace_period"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &cluster_api::CLUSTER_API,
-        CompatibleToolFamily::Standalone,
+        UpgradeToolCompatibilityGroup::Standalone,
         |it| PlanExecutor::new(cluster_api::cluster_api_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &gardener_mcm::GARDENER_MCM,
-        CompatibleToolFamily::Standalone,
+        UpgradeToolCompatibilityGroup::Standalone,
         |it| PlanExecutor::new(gardener_mcm::gardener_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &kubeadm::KUBEADM,
-        CompatibleToolFamily::Standalone,
+        UpgradeToolCompatibilityGroup::Standalone,
         |it| PlanExecutor::new(kubeadm::kubeadm_upgrade_plan(it)),
         &["workers_at_once", "drain_timeout"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &kubeone::KUBEONE,
-        CompatibleToolFamily::Standalone,
+        UpgradeToolCompatibilityGroup::Standalone,
         |it| PlanExecutor::new(kubeone::kubeone_upgrade_plan(it)),
         &["max_surge", "max_unavailable"],
     ),
-    tool_built_from_upgrade_plan(
+    per_pool_strategy_from_plan_builder(
         &openshift_mco::OPENSHIFT_MCO,
-        CompatibleToolFamily::Standalone,
+        UpgradeToolCompatibilityGroup::Standalone,
         |it| PlanExecutor::new(openshift_mco::openshift_upgrade_plan(it)),
         &["max_unavailable"],
     ),
@@ -198,40 +201,42 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[PerPoolUpgradeTool] = &[
 
 /// A node pool's upgrade tool, with a value for each of the tool's settings.
 #[derive(Clone, Debug)]
-pub(crate) struct PoolStrategy {
+pub(crate) struct NodePoolUpgradeConfig {
     pub(crate) pool: PoolId,
-    pub(crate) tool: &'static PerPoolUpgradeTool,
-    pub(crate) values: SettingValues,
+    pub(crate) upgrade_tool: &'static StrategyWithNodePoolOverrides,
+    pub(crate) setting_values: SettingValues,
 }
 
-impl PerPoolUpgradeTool {
-    pub(crate) fn find(name: &str) -> Option<&'static PerPoolUpgradeTool> {
-        PER_POOL_UPGRADE_TOOLS.iter().find(|tool| tool.name() == name)
+impl StrategyWithNodePoolOverrides {
+    pub(crate) fn find(name: &str) -> Option<&'static StrategyWithNodePoolOverrides> {
+        PER_POOL_UPGRADE_TOOLS.iter().find(|tool| tool.strategy_name() == name)
     }
 
-    pub(crate) fn name(&self) -> &'static str {
+    pub(crate) fn strategy_name(&self) -> &'static str {
         self.strategy.entry.name
     }
 
     /// Whether a cluster that this tool upgrades may have a node pool that the tool `other` upgrades.
-    pub(crate) fn can_combine_with(&self, other: &PerPoolUpgradeTool) -> bool {
-        let is_related = other.family == CompatibleToolFamily::Karpenter
-            || other.family == self.family && self.family != CompatibleToolFamily::Standalone;
-        self.name() == other.name()
+    pub(crate) fn can_combine_with(&self, other: &StrategyWithNodePoolOverrides) -> bool {
+        let is_related = other.family == UpgradeToolCompatibilityGroup::Karpenter
+            || other.family == self.family && self.family != UpgradeToolCompatibilityGroup::Standalone;
+        self.strategy_name() == other.strategy_name()
             || is_related && matches!(self.implementation, UpgradeToolImplementation::StagedPlan(_))
     }
 
     /// Builds the upgrade tool of a cluster in which `pools` have their own settings or tool. The tool of each pool
     /// must be [compatible](PerPoolUpgradeTool::can_combine_with) with this one.
-    pub(crate) fn build_actor(&self, values: &SettingValues, pools: &[PoolStrategy]) -> Box<dyn Actor> {
+    pub(crate) fn build_actor(&self, values: &SettingValues, pools: &[NodePoolUpgradeConfig]) -> Box<dyn Actor> {
         match self.implementation {
-            UpgradeToolImplementation::Kops(release) => {
-                kops::build_with_pool_overrides(values, release, pools.iter().map(|own| (own.pool, &own.values)))
-            }
+            UpgradeToolImplementation::Kops(release) => kops::build_kops_with_pool_overrides(
+                values,
+                release,
+                pools.iter().map(|own| (own.pool, &own.setting_values)),
+            ),
             UpgradeToolImplementation::StagedPlan(build) => {
-                let add = |run: PlanExecutor, own: &PoolStrategy| match own.tool.implementation {
+                let add = |run: PlanExecutor, own: &NodePoolUpgradeConfig| match own.upgrade_tool.implementation {
                     UpgradeToolImplementation::StagedPlan(build) => {
-                        run.with_pool_override(own.pool, &build(&own.values))
+                        run.with_executor_for_node_pool(own.pool, &build(&own.setting_values))
                     }
                     UpgradeToolImplementation::Kops(_) => run,
                 };
@@ -243,9 +248,9 @@ impl PerPoolUpgradeTool {
 
 /// Whether the strategy named `pool_strategy` can upgrade a node pool of a cluster whose strategy is named
 /// `cluster_strategy`.
-pub(crate) fn can_combine_strategies(cluster_strategy: &str, pool_strategy: &str) -> bool {
-    PerPoolUpgradeTool::find(cluster_strategy)
-        .zip(PerPoolUpgradeTool::find(pool_strategy))
+pub(crate) fn is_pool_strategy_allowed_in_cluster(cluster_strategy: &str, pool_strategy: &str) -> bool {
+    StrategyWithNodePoolOverrides::find(cluster_strategy)
+        .zip(StrategyWithNodePoolOverrides::find(pool_strategy))
         .is_some_and(|(cluster_strategy, pool_strategy)| cluster_strategy.can_combine_with(pool_strategy))
 }
 
@@ -271,12 +276,20 @@ mod tests {
     #[test]
     fn upgrade_tools_can_share_a_cluster_within_a_provider_and_with_karpenter() {
         assert!(
-            can_combine_strategies("eks-managed", "eksctl") && can_combine_strategies("aks-rolling", "karpenter-drift")
+            is_pool_strategy_allowed_in_cluster("eks-managed", "eksctl")
+                && is_pool_strategy_allowed_in_cluster("aks-rolling", "karpenter-drift")
         );
-        assert!(can_combine_strategies("kops", "kops") && can_combine_strategies("cluster-api", "karpenter-drift"));
         assert!(
-            !can_combine_strategies("eks-managed", "gke-surge") && !can_combine_strategies("kops", "karpenter-drift")
+            is_pool_strategy_allowed_in_cluster("kops", "kops")
+                && is_pool_strategy_allowed_in_cluster("cluster-api", "karpenter-drift")
         );
-        assert!(!can_combine_strategies("kubeadm", "cluster-api") && !can_combine_strategies("kured", "kured"));
+        assert!(
+            !is_pool_strategy_allowed_in_cluster("eks-managed", "gke-surge")
+                && !is_pool_strategy_allowed_in_cluster("kops", "karpenter-drift")
+        );
+        assert!(
+            !is_pool_strategy_allowed_in_cluster("kubeadm", "cluster-api")
+                && !is_pool_strategy_allowed_in_cluster("kured", "kured")
+        );
     }
 }

@@ -32,11 +32,11 @@ pub(crate) struct ZoneRebalancer {
 struct NodeRemoval {
     /// When the node is terminated even if it still has pods.
     deadline: Time,
-    state: RemovalState,
+    state: NodeRemovalState,
 }
 
 #[derive(Clone, Debug)]
-enum RemovalState {
+enum NodeRemovalState {
     /// The node's drain is scheduled to start at this time.
     DrainScheduled(Time),
     Draining(Drain),
@@ -61,7 +61,7 @@ impl ZoneRebalancer {
         }
         self.removals.insert(
             node,
-            NodeRemoval { deadline: turn.now() + limit, state: RemovalState::DrainScheduled(turn.now()) },
+            NodeRemoval { deadline: turn.now() + limit, state: NodeRemovalState::DrainScheduled(turn.now()) },
         );
     }
 }
@@ -74,28 +74,28 @@ impl NodeRemoval {
             return true;
         }
         if now >= self.deadline {
-            if let RemovalState::Draining(_) = self.state {
+            if let NodeRemovalState::Draining(_) = self.state {
                 turn.remark(format!("the drain of node {} timed out; terminating it with its pods", instance.label));
             }
             return true;
         }
-        if matches!(self.state, RemovalState::DrainScheduled(at) if now >= at) {
+        if matches!(self.state, NodeRemovalState::DrainScheduled(at) if now >= at) {
             if turn.seen.node(node).is_none() {
                 return true;
             }
-            self.state = RemovalState::Draining(Drain::cordon_first(node, DrainSettings::new()));
+            self.state = NodeRemovalState::Draining(Drain::cordon_first(node, DrainSettings::new()));
         }
-        let RemovalState::Draining(drain) = &mut self.state else { return false };
+        let NodeRemovalState::Draining(drain) = &mut self.state else { return false };
         let Some(drained) = drain.step(turn) else { return false };
-        self.state = RemovalState::DrainScheduled(now + NODE_DRAIN_RETRY_DELAY);
+        self.state = NodeRemovalState::DrainScheduled(now + NODE_DRAIN_RETRY_DELAY);
         drained.errors.is_empty()
     }
 
     fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
         turn.until(self.deadline);
         match &self.state {
-            RemovalState::DrainScheduled(at) => turn.until(*at),
-            RemovalState::Draining(drain) => drain.arm(turn),
+            NodeRemovalState::DrainScheduled(at) => turn.until(*at),
+            NodeRemovalState::Draining(drain) => drain.arm(turn),
         }
     }
 }

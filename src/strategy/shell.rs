@@ -27,7 +27,7 @@ pub(crate) const DRAIN_METHOD_SETTING: Setting = Setting {
     source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
 };
 
-pub(crate) const EVICTION_RETRY_OVERHEAD_SETTING: Setting = Setting {
+pub(crate) const EXTRA_EVICTION_RETRY_DELAY_SETTING: Setting = Setting {
     key: "retry_time",
     about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
             delay and `command_time`. Applies only with `drain_by = \"requests\"`.",
@@ -76,7 +76,7 @@ pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
 
 /// Returns the settings of a drain that a person runs from a shell: `kubectl drain` or, if the `drain_by` setting is
 /// "requests", a script that sends each eviction request itself.
-pub(crate) fn operator_drain_settings(values: &SettingValues) -> DrainSettings {
+pub(crate) fn manual_drain_settings(values: &SettingValues) -> DrainSettings {
     let is_scripted = values.choice("drain_by") == "requests";
     let script_delay = |key| if is_scripted { values.dist(key) } else { Dist::Fixed(Span::ZERO) };
     DrainSettings {

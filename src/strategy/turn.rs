@@ -77,7 +77,7 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     }
     /// If exactly one API response has just arrived and it is a 429 (an eviction blocked by a PodDisruptionBudget),
     /// returns the ID of its request.
-    pub(super) fn sole_pdb_denied_request_id(&self) -> Option<u32> {
+    pub(super) fn request_id_if_only_response_is_429(&self) -> Option<u32> {
         if let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
             Some(*order)
         } else {

@@ -58,11 +58,8 @@ impl Wakeups {
     /// Returns when the upgrade tool notices the cluster `changes`: its first poll at or after `from` that watches one.
     pub fn tick(&self, changes: &VisibleChanges, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
-        let parts = self
-            .parts
-            .iter()
-            .filter(|part| part.may_be_affected_by(changes))
-            .filter_map(|part| part.tick(changes, from));
+        let parts =
+            self.parts.iter().filter(|part| part.may_be_woken_by(changes)).filter_map(|part| part.tick(changes, from));
         own.chain(parts).min()
     }
 }
@@ -135,19 +132,19 @@ impl Poll {
 /// The timers, polls and reasons for waiting of one task of an upgrade tool, such as one of many concurrent node
 /// drains. Clones share the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SubtaskWakeups(Arc<WakeupSet>);
+pub struct SubtaskWakeups(Arc<TaskWakeupConditions>);
 
 /// The timers, polls and reasons for waiting of one task of an upgrade tool, such as a node drain. Polls are grouped by
 /// what they watch, to test quickly whether a cluster change affects them.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct WakeupSet {
+pub(super) struct TaskWakeupConditions {
     wake_at: Option<Time>,
     /// Polls that wait for a particular pod to disappear.
     pod_deletion_polls: Vec<(PodId, Poll)>,
     /// Bloom-style filter over the pods in `pod_deletion_polls`. It quickly rules out most deletions of other pods.
     pod_bloom_filter: [u64; POD_BLOOM_FILTER_U64_WORDS],
     /// The polls that watch instances, the control plane or the whole cluster, rather than one pod. Has no duplicates.
-    other_polls: Vec<(Poll, WatchedState)>,
+    cluster_state_polls: Vec<(Poll, WatchedState)>,
     wait_reasons: Vec<WaitReason>,
 }
 
@@ -160,12 +157,12 @@ fn pod_bloom_filter_word_and_mask(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % POD_BLOOM_FILTER_U64_WORDS, 1 << (pod.0 % u64::BITS))
 }
 
-impl WakeupSet {
-    pub(super) fn with_capacity(pod_count: usize) -> WakeupSet {
-        WakeupSet {
+impl TaskWakeupConditions {
+    pub(super) fn with_capacity(pod_count: usize) -> TaskWakeupConditions {
+        TaskWakeupConditions {
             pod_deletion_polls: Vec::with_capacity(pod_count),
             wait_reasons: Vec::with_capacity(pod_count),
-            ..WakeupSet::default()
+            ..TaskWakeupConditions::default()
         }
     }
 
@@ -187,8 +184,8 @@ impl WakeupSet {
                 self.pod_deletion_polls.push((pod, poll));
             }
             WatchedState::Machines | WatchedState::Anything | WatchedState::ControlPlane => {
-                if !self.other_polls.contains(&(poll, watched_changes)) {
-                    self.other_polls.push((poll, watched_changes));
+                if !self.cluster_state_polls.contains(&(poll, watched_changes)) {
+                    self.cluster_state_polls.push((poll, watched_changes));
                 }
             }
         }
@@ -207,18 +204,19 @@ impl WakeupSet {
 impl SubtaskWakeups {
     /// Bundles the timer and polls (`wait`) and the reasons for waiting (`blocked`) of one task, such as a node drain.
     pub fn new(wait: Wakeups, blocked: Vec<WaitReason>) -> SubtaskWakeups {
-        let mut held = WakeupSet { wake_at: wait.alarm, wait_reasons: blocked, ..WakeupSet::default() };
+        let mut held =
+            TaskWakeupConditions { wake_at: wait.alarm, wait_reasons: blocked, ..TaskWakeupConditions::default() };
         wait.looks().for_each(|(poll, sight)| held.wake_on_change(poll, sight));
         held.into_shared_wakeups()
     }
 
-    /// Quick check whether cluster `changes` can wake this subtask (such as a drain). May return false positives.
+    /// Quick check whether cluster `cluster_changes` can wake this subtask (such as a drain). May return false positives.
     #[inline]
-    fn may_be_affected_by(&self, changes: &VisibleChanges) -> bool {
+    fn may_be_woken_by(&self, cluster_changes: &VisibleChanges) -> bool {
         let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;
-        changes.api
-            || !self.0.other_polls.is_empty()
-            || changes.ended.iter().any(|pod| passes(pod_bloom_filter_word_and_mask(*pod)))
+        cluster_changes.api
+            || !self.0.cluster_state_polls.is_empty()
+            || cluster_changes.ended.iter().any(|pod| passes(pod_bloom_filter_word_and_mask(*pod)))
     }
 
     /// Returns the time at which this subtask (such as a drain) must run even if nothing in the cluster has changed.
@@ -234,13 +232,13 @@ impl SubtaskWakeups {
     /// Returns the polling loops of this subtask (such as a drain), each with the cluster state that it watches.
     pub fn looks(&self) -> impl Iterator<Item = (Poll, WatchedState)> {
         let ends = self.0.pod_deletion_polls.iter().map(|(pod, poll)| (*poll, WatchedState::End(*pod)));
-        ends.chain(self.0.other_polls.iter().copied())
+        ends.chain(self.0.cluster_state_polls.iter().copied())
     }
 
     /// Whether any polling loop of this subtask (such as a drain) watches every kind of cluster change
     /// (`WatchedState::Anything`).
     pub fn looks_at_anything(&self) -> bool {
-        self.0.other_polls.iter().any(|(_, sight)| *sight == WatchedState::Anything)
+        self.0.cluster_state_polls.iter().any(|(_, sight)| *sight == WatchedState::Anything)
     }
 
     /// Returns the earliest poll time at or after `from` of any polling loop that watches one of the cluster `changes`.
@@ -248,14 +246,18 @@ impl SubtaskWakeups {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
         }
-        let others =
-            self.0.other_polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
-        others.chain(changes.ended.iter().filter_map(|pod| self.next_deletion_poll(*pod, from))).min()
+        let others = self
+            .0
+            .cluster_state_polls
+            .iter()
+            .filter(|(_, sight)| changes.concern(*sight))
+            .map(|(poll, _)| poll.from(from));
+        others.chain(changes.ended.iter().filter_map(|pod| self.next_poll_time_for_pod_deletion(*pod, from))).min()
     }
 
-    /// Returns the earliest poll time at or after `from` of any polling loop that waits for `pod` to disappear.
-    fn next_deletion_poll(&self, pod: PodId, from: Time) -> Option<Time> {
-        self.0.pod_deletion_polls.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
+    /// Returns the earliest poll time at or after `not_before` of any polling loop that waits for `pod` to disappear.
+    fn next_poll_time_for_pod_deletion(&self, pod: PodId, not_before: Time) -> Option<Time> {
+        self.0.pod_deletion_polls.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(not_before)).min()
     }
 }
 

@@ -94,11 +94,11 @@ impl FakeCluster {
     pub(crate) fn grant_lease(&mut self, component: Component, leader: MasterId) {
         self.apply(Change::Lease { component, holder: Some((leader, 0)), known: self.store.lease(component).1 });
     }
-    /// Advances the clock to the next scheduled event and returns that event. If no event is due by `end`, advances
-    /// the clock to `end` and returns `None`.
-    pub(crate) fn next_event_by(&mut self, end: Time) -> Option<Event> {
-        self.now = end;
-        self.effects.queue.next_time().filter(|at| *at <= end)?;
+    /// Advances the clock to the next scheduled event and returns that event. If no event is due by `deadline`, advances
+    /// the clock to `deadline` and returns `None`.
+    pub(crate) fn advance_to_next_event(&mut self, deadline: Time) -> Option<Event> {
+        self.now = deadline;
+        self.effects.queue.next_time().filter(|at| *at <= deadline)?;
         let next = self.effects.queue.pop()?;
         self.now = next.at;
         Some(next.event)

@@ -98,7 +98,7 @@ Examples:
   # Continue a saved session on your own manifests
   rollproof shell manifests/ --runbook upgrade.sh";
 
-pub(super) const RARE_HELP_EXAMPLES: &str = "\
+pub(super) const RARE_SUBCOMMAND_HELP_EXAMPLES: &str = "\
 Examples:
   # Check that etcd loses quorum in fewer than 0.1% of upgrades
   rollproof rare rare-quorum --of etcd-quorum --bound 0.001";

@@ -18,7 +18,7 @@ pub(crate) struct LabArgs {
 pub(crate) enum LabAction {
     /// Create a lab's files in a directory and print the instructions
     #[command(after_help = examples::LAB_START_HELP_EXAMPLES)]
-    Start(LabStartArgs),
+    Start(LabStartSubcommandArgs),
     /// Check your solution: exits 0 if it passes, 1 if it fails, 2 if a file is invalid
     #[command(after_help = examples::LAB_CHECK_HELP_EXAMPLES)]
     Check {
@@ -74,7 +74,7 @@ pub(crate) enum LabAction {
 
 /// Command-line arguments of `rollproof lab start`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct LabStartArgs {
+pub(crate) struct LabStartSubcommandArgs {
     /// Lab number as listed by `rollproof lab`, range such as 1-7, or path of a lab folder or of a folder of them
     #[arg(required_unless_present = "all")]
     pub(crate) lab: Option<PathBuf>,

@@ -13,13 +13,13 @@ use rollproof::import::{GlobPattern, Selector};
 use rollproof::sim::MODEL_VERSION;
 
 use super::aliases;
-pub(crate) use lab::{LabAction, LabArgs, LabStartArgs};
+pub(crate) use lab::{LabAction, LabArgs, LabStartSubcommandArgs};
 pub(crate) use simulation::{
-    AdviseArgs, CheckArgs, CompareArgs, ExplainArgs, FidelityArgs, ManifestSources, MergeArgs, ProveArgs, RareArgs,
-    RunArgs, ScenarioArgs, ShellArgs, VerifyArgs,
+    AdviseArgs, CompareArgs, CompareWithRealClusterArgs, ExplainArgs, ManifestInputArgs, MergeArgs, ProveArgs,
+    RareFailureEstimationArgs, RunArgs, ScenarioArgs, ShellArgs, ValidateScenarioArgs, VerifyCertificateArgs,
 };
 
-pub(crate) const SET_OPTION_ENV_VAR: &str = "ROLLPROOF_SET";
+pub(crate) const SCENARIO_OVERRIDES_ENV_VAR: &str = "ROLLPROOF_SET";
 
 pub(crate) const KUBE_CONTEXT_ENV_VAR: &str = "ROLLPROOF_CONTEXT";
 
@@ -79,23 +79,23 @@ pub(crate) enum Command {
     #[command(after_help = examples::SHELL_HELP_EXAMPLES)]
     Shell(ShellArgs),
     /// Estimate the probability of a rare failure, such as losing etcd quorum
-    #[command(after_help = examples::RARE_HELP_EXAMPLES)]
-    Rare(RareArgs),
+    #[command(after_help = examples::RARE_SUBCOMMAND_HELP_EXAMPLES)]
+    Rare(RareFailureEstimationArgs),
     /// Combine the shards written by `prove --shard` or `compare --shard`
     #[command(after_help = examples::MERGE_HELP_EXAMPLES)]
     Merge(MergeArgs),
     /// Verify a proof certificate by repeating all or some of its simulation runs
     #[command(after_help = examples::VERIFY_HELP_EXAMPLES)]
-    Verify(VerifyArgs),
+    Verify(VerifyCertificateArgs),
     /// Show the chain of events behind a failure found by `run` or `prove`
     #[command(after_help = examples::EXPLAIN_HELP_EXAMPLES)]
     Explain(ExplainArgs),
     /// Compare the simulator's predictions with measurements from real clusters
     #[command(after_help = examples::FIDELITY_HELP_EXAMPLES)]
-    Fidelity(FidelityArgs),
+    Fidelity(CompareWithRealClusterArgs),
     /// Validate a scenario and report risky settings without simulating the upgrade
     #[command(after_help = examples::CHECK_HELP_EXAMPLES)]
-    Check(CheckArgs),
+    Check(ValidateScenarioArgs),
     /// Generate a scenario from manifests, kubectl output, or kOps, Cluster API or eksctl files
     #[command(after_help = examples::IMPORT_HELP_EXAMPLES)]
     Import(ImportArgs),
@@ -169,7 +169,7 @@ pub(crate) struct ImportArgs {
     pub(crate) print_command: bool,
 
     #[command(flatten)]
-    pub(crate) sources: ManifestSources,
+    pub(crate) sources: ManifestInputArgs,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
     #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_OPTIONS_HELP_HEADING)]

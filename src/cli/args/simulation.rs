@@ -8,7 +8,7 @@ use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
 use rollproof::report::compare_formats::ComparisonFormat;
 use rollproof::report::formats::Format;
 
-use super::{KUBE_CONTEXT_ENV_VAR, SET_OPTION_ENV_VAR, on_off_flag_parser};
+use super::{KUBE_CONTEXT_ENV_VAR, SCENARIO_OVERRIDES_ENV_VAR, on_off_flag_parser};
 use crate::cli::values;
 
 pub(super) const SCENARIO_OPTIONS_HELP_HEADING: &str = "Scenario options";
@@ -23,7 +23,7 @@ const OUTPUT_FILE_OPTIONS_HELP_HEADING: &str = "Output file options";
 
 /// Sources of manifests other than plain files.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct ManifestSources {
+pub(crate) struct ManifestInputArgs {
     /// Read the live cluster of this kubeconfig context with kubectl (read-only, never Secrets), in addition to any
     /// manifests
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -58,7 +58,7 @@ pub(crate) struct ScenarioArgs {
     pub(crate) more: Vec<PathBuf>,
 
     #[command(flatten)]
-    pub(crate) sources: ManifestSources,
+    pub(crate) sources: ManifestInputArgs,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
     /// version]
@@ -67,7 +67,7 @@ pub(crate) struct ScenarioArgs {
 
     /// Override a scenario key with a TOML value; can be repeated. ROLLPROOF_SET takes several overrides, separated by
     /// newlines or by `;` outside quotes, and is applied before any --set flags
-    #[arg(long = "set", env = SET_OPTION_ENV_VAR, value_name = "PATH=VALUE", help_heading = SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(long = "set", env = SCENARIO_OVERRIDES_ENV_VAR, value_name = "PATH=VALUE", help_heading = SCENARIO_OPTIONS_HELP_HEADING)]
     pub(crate) overrides: Vec<String>,
 
     /// Use this upgrade strategy instead of the scenario's (see `rollproof list strategies`)
@@ -339,7 +339,7 @@ pub(crate) struct CompareArgs {
 
 /// Command-line arguments of `rollproof rare`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct RareArgs {
+pub(crate) struct RareFailureEstimationArgs {
     #[command(flatten)]
     pub(crate) input: ScenarioArgs,
 
@@ -374,7 +374,7 @@ pub(crate) struct RareArgs {
 
 /// Command-line arguments of `rollproof verify`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct VerifyArgs {
+pub(crate) struct VerifyCertificateArgs {
     /// The certificate.json written by `rollproof prove`
     pub(crate) certificate: PathBuf,
 
@@ -412,7 +412,7 @@ pub(crate) struct ExplainArgs {
 
 /// Command-line arguments of `rollproof fidelity`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct FidelityArgs {
+pub(crate) struct CompareWithRealClusterArgs {
     /// Real-cluster measurements to compare the simulation with, as JSON Lines [default: the built-in ones]
     #[arg(long, value_name = "FILE", num_args = 1..)]
     pub(crate) measured: Vec<PathBuf>,
@@ -437,7 +437,7 @@ pub(crate) struct FidelityArgs {
 
 /// Command-line arguments of `rollproof check`.
 #[derive(Debug, clap::Args)]
-pub(crate) struct CheckArgs {
+pub(crate) struct ValidateScenarioArgs {
     #[command(flatten)]
     pub(crate) input: ScenarioArgs,
 

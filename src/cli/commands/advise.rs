@@ -21,10 +21,10 @@ use crate::cli::storage::files::read_text;
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.
-const DEFAULT_MAX_SIM_EVENTS_TO_TEST_FIXES: u64 = 10_000_000;
+const DEFAULT_FIX_TESTING_BUDGET_SIM_EVENTS: u64 = 10_000_000;
 /// Maximum number of workloads for which the patched manifests are simulated even without --patch. An estimate of what
 /// takes a few seconds.
-const MAX_WORKLOADS_TO_VERIFY_PATCH: usize = 50;
+const MAX_WORKLOADS_TO_AUTO_TEST_MANIFEST_FIX: usize = 50;
 
 /// Searches for fixes, writes the requested files and prints the suggested changes.
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -41,7 +41,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     }
     let progress = StageProgress::new(terminal.shows_progress());
     let on_progress = |stage_name: &str, done, total| progress.set_stage_progress(stage_name, done, total);
-    let stop = terminal.interrupt().flag();
+    let stop = terminal.ctrl_c_flag().flag();
     let jobs = options.jobs.unwrap_or_default() as usize;
     #[expect(clippy::disallowed_methods, reason = "--time-budget is wall-clock time")]
     let started_at = std::time::Instant::now();
@@ -52,13 +52,14 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     advise_options.faults = options.faults;
     match options.seeds {
         Some(seeds) => advise_options.seeds = seeds,
-        None => advise_options.events = Some(DEFAULT_MAX_SIM_EVENTS_TO_TEST_FIXES),
+        None => advise_options.events = Some(DEFAULT_FIX_TESTING_BUDGET_SIM_EVENTS),
     }
     let advice = scenario.advise_with_progress_and_cancel(&advise_options, &mut exec_options)?;
     let needs_patch = options.patch.is_some() || !advice.changes.is_empty();
     let patch =
         manifests.filter(|_| needs_patch).map(|it| patch::patch_from_advice(&advice, &scenario, it)).transpose()?;
-    let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= MAX_WORKLOADS_TO_VERIFY_PATCH);
+    let to_verify =
+        manifests.filter(|it| options.patch.is_some() || it.imported.apps <= MAX_WORKLOADS_TO_AUTO_TEST_MANIFEST_FIX);
     let verify = |(patch, manifests)| {
         patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut exec_options)
     };
@@ -86,7 +87,7 @@ fn write_fixes_and_print_advice(
     mut delivery: Option<WrittenPatch<'_>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let written = write_patch_and_fixed_scenario(options, source, &advice, delivery.as_mut(), terminal);
+    let written = write_patch_dir_and_scenario_with_fixes(options, source, &advice, delivery.as_mut(), terminal);
     let mut result = advice.clone();
     if let Some(WrittenPatch { patch, verified: Some(PatchVerdicts { patch_only, with_manual, .. }), .. }) = &delivery {
         let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
@@ -107,7 +108,7 @@ fn write_fixes_and_print_advice(
 }
 
 /// Writes the `--patch` directory, then the `--apply` scenario file, which may be inside that directory.
-fn write_patch_and_fixed_scenario(
+fn write_patch_dir_and_scenario_with_fixes(
     options: &AdviseArgs,
     source: &ScenarioSource,
     advice: &Advice,
@@ -154,11 +155,16 @@ pub(crate) fn suggested_advise_command_line(scenario_args: &ScenarioArgs) -> Vec
 /// Suggests fixes for a scenario whose run with `seed` failed, and tests them on that seed. Returns nothing if that run
 /// processed more than `SHORT_RUN` simulator events, to avoid a long wait. Errors are ignored, because the run's
 /// verdict is already final.
-pub(crate) fn suggest_fixes(scenario: &Scenario, seed: u64, events: u64, terminal: &Terminal) -> Vec<String> {
-    if events > SHORT_RUN {
+pub(crate) fn suggest_fixes_if_run_is_short(
+    scenario: &Scenario,
+    seed: u64,
+    sim_event_count: u64,
+    terminal: &Terminal,
+) -> Vec<String> {
+    if sim_event_count > SHORT_RUN {
         return Vec::new();
     }
-    let (stop, on_progress) = (terminal.interrupt().flag(), |_: &str, _, _| {});
+    let (stop, on_progress) = (terminal.ctrl_c_flag().flag(), |_: &str, _, _| {});
     let mut exec_options =
         ExecOptions { jobs: 1, progress: &on_progress, stop, over: &|| false, journal: &mut NoJournal };
     let advice = quick_advice(scenario, seed, &mut exec_options).ok().flatten();

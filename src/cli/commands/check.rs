@@ -8,13 +8,17 @@ use rollproof::scenario::grid::{self, GridRequest};
 use rollproof::{scenario, sim};
 use serde_json::json;
 
-use crate::cli::args::{Args, CheckArgs, OutputFormat};
+use crate::cli::args::{Args, OutputFormat, ValidateScenarioArgs};
 use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
 use crate::cli::input::source::load_scenario;
 use crate::cli::output::terminal::Terminal;
 
 /// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
-pub(crate) fn run_check_command(args: &Args, check: &CheckArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_check_command(
+    args: &Args,
+    check: &ValidateScenarioArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     let scenario = load_scenario(&check.input, terminal)?;
     terminal.print_warnings(&scenario);
     grid::expand(&scenario, &GridRequest::default())?;

@@ -23,14 +23,14 @@ use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, scenario_slug};
 use crate::cli::storage::index;
-use crate::cli::storage::shard::{self, MergedShards, ResumableSearch, ShardMetadata};
+use crate::cli::storage::shard::{self, MergedShards, ResumableProveOrCompareCommand, ShardMetadata};
 
 /// The subdirectory of a comparison's results that holds each variant's scenario file.
 const COMPARED_SCENARIOS_SUBDIR_NAME: &str = "variants";
 
-struct ScenarioAndVariants {
+struct ScenarioVariantsToCompare {
     base: Scenario,
-    grid: Grid,
+    varied_settings: Grid,
     variants: Vec<Variant>,
 }
 
@@ -42,17 +42,17 @@ pub(crate) fn run_compare_command(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let risk = fault_risk_ranking_options_from_flags(flags)?;
-    let ScenarioAndVariants { base, grid, variants } = match &shards {
+    let ScenarioVariantsToCompare { base, varied_settings: grid, variants } = match &shards {
         Some(shards) => variants_recorded_in_shards(shards)?,
         None => load_variants(flags, terminal)?,
     };
-    let search = ResumableSearch {
+    let search = ResumableProveOrCompareCommand {
         command: "compare",
-        request_key: &comparison_identity_json(&base, &variants, flags),
+        cache_key_json: &comparison_identity_json(&base, &variants, flags),
         scenario: &base,
         out: &flags.out,
         shard: flags.shard,
-        resume_note: "resuming an earlier comparison; runs already completed",
+        message_on_resume: "resuming an earlier comparison; runs already completed",
     };
     let (folder, mut journal) = search.open(shards, terminal)?;
     if let Some(part) = flags.shard {
@@ -153,7 +153,7 @@ fn command_line_to_rerun_comparison(flags: &CompareArgs) -> Vec<String> {
     words
 }
 
-fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAndVariants, Failure> {
+fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVariantsToCompare, Failure> {
     flags.strategies.iter().try_for_each(|name| source::check_strategy_name(name))?;
     let source = ScenarioSource::resolve(&flags.input, terminal)?;
     let mut request = GridRequest::default();
@@ -199,7 +199,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioAnd
         Some(_) => source.scenario(&ScenarioArgs { load: flags.input.load, ..base_args })?,
         None => base,
     };
-    Ok(ScenarioAndVariants { base, grid, variants })
+    Ok(ScenarioVariantsToCompare { base, varied_settings: grid, variants })
 }
 
 /// Whether a `--set KEY=VALUE` argument sets a key in `[strategy]` other than `name` and `hops`.
@@ -208,7 +208,7 @@ fn is_strategy_setting_override(override_text: &str) -> bool {
     path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
 }
 
-fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<ScenarioAndVariants, Failure> {
+fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<ScenarioVariantsToCompare, Failure> {
     let (base, scenarios) = shards.base_scenario_and_variants()?;
     // Parse the JSON request saved by the `--shard` processes, because older releases store the names of the compared
     // scenarios only there.
@@ -216,7 +216,11 @@ fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<Scen
     let name = |index: usize| saved_request["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants =
         scenarios.iter().enumerate().map(|(index, scenario)| Variant { name: name(index), plan: scenario.clone() });
-    Ok(ScenarioAndVariants { base, grid: shards.grid.clone().unwrap_or_default(), variants: variants.collect_vec() })
+    Ok(ScenarioVariantsToCompare {
+        base,
+        varied_settings: shards.grid.clone().unwrap_or_default(),
+        variants: variants.collect_vec(),
+    })
 }
 
 /// Writes the comparison's result files. `result.json` comes last, so that it exists only if all other files do.

@@ -23,8 +23,8 @@ pub(crate) fn run_explain_command(
 ) -> Result<Exit, Failure> {
     let folder = if options.result.is_dir() { options.result.clone() } else { parent_dir(&options.result) };
     let result_file = folder.join("result.json");
-    let text = read_text(&result_file).map_err(|why| invalid_result_error(&result_file, &why))?;
-    let invalid = |why: &str| invalid_result_error(&folder, why);
+    let text = read_text(&result_file).map_err(|why| unusable_result_path_error(&result_file, &why))?;
+    let invalid = |why: &str| unusable_result_path_error(&folder, why);
     let saved_result: Json = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
     let (file, at) = match saved_result.get("counterexample") {
         Some(Json::Object(_)) => ("counterexample.toml", &saved_result["counterexample"]),
@@ -35,7 +35,7 @@ pub(crate) fn run_explain_command(
         return Err(invalid("result.json lacks the `seed` or `digest` field needed to replay the run"));
     };
     let scenario = scenario::load(&folder.join(file), &[], None)?;
-    let run_options = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
+    let run_options = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.ctrl_c_flag().flag()) };
     let finished =
         review::run(&scenario, seed, run_options).map_err(|error| single_run_error_to_failure(&error, seed))?;
     if finished.outcome.digest != digest {
@@ -76,6 +76,6 @@ fn parent_dir(path: &Path) -> PathBuf {
     path.parent().map_or_else(PathBuf::new, Path::to_owned)
 }
 
-fn invalid_result_error(path: &Path, why: &str) -> Failure {
+fn unusable_result_path_error(path: &Path, why: &str) -> Failure {
     Failure::unusable_path(path, why, "pass an output directory written by `rollproof run` or `rollproof prove`")
 }

@@ -10,9 +10,9 @@ use rollproof::fidelity::{self, FidelityError, FidelityOptions};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-use crate::cli::args::{Args, FidelityArgs};
+use crate::cli::args::{Args, CompareWithRealClusterArgs};
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::output::progress::CountProgressBar;
+use crate::cli::output::progress::TaskCountProgressBar;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, read_text};
@@ -20,7 +20,7 @@ use crate::cli::storage::files::{OutputDir, read_text};
 /// Simulates experiments that were also run on real clusters, then saves and prints how well the results match.
 pub(crate) fn run_fidelity_command(
     args: &Args,
-    options: &FidelityArgs,
+    options: &CompareWithRealClusterArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     if let Some(only) = options.only.as_deref().filter(|only| experiments::find(only).is_none()) {
@@ -41,16 +41,16 @@ pub(crate) fn run_fidelity_command(
         let help = "omit --only, or pass other files with --measured";
         return Err(Failure::with_help("there are no measurements for the selected experiment", help));
     }
-    let progress = CountProgressBar::new("simulating", terminal.shows_progress());
+    let progress = TaskCountProgressBar::new("simulating", terminal.shows_progress());
     let jobs = options.jobs.unwrap_or_default() as usize;
     let on_progress = |done, total| progress.set_progress(done, total);
-    let stop = Some(terminal.interrupt().flag());
+    let stop = Some(terminal.ctrl_c_flag().flag());
     let fidelity_options = FidelityOptions { seeds: options.seeds, jobs, progress: &on_progress, stop };
     // Also compare the simulator with the built-in public reports of real cluster behaviour, unless `--measured` or
     // `--only` is given.
     let includes_published_cases = options.measured.is_empty() && options.only.is_none();
-    let fidelity_report = fidelity::compare(&cases, includes_published_cases, fidelity_options)
-        .map_err(simulation_error_to_cli_failure)?;
+    let fidelity_report =
+        fidelity::compare(&cases, includes_published_cases, fidelity_options).map_err(fidelity_error_to_cli_failure)?;
     drop(progress);
     let written = OutputDir::create_subdir(&options.out, "fidelity").and_then(|folder| {
         write_fidelity_files(&folder, &fidelity_report)?;
@@ -92,7 +92,7 @@ fn bad_measurement_failure(unreadable: &MeasurementErrors) -> Failure {
     Failure::Input(safe.join("\n"))
 }
 
-fn simulation_error_to_cli_failure(failed: FidelityError) -> Failure {
+fn fidelity_error_to_cli_failure(failed: FidelityError) -> Failure {
     match failed {
         FidelityError::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
         FidelityError::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },

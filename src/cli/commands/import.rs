@@ -39,7 +39,7 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
 
 fn kubectl_export_command(flags: &ImportArgs, terminal: &Terminal) -> Result<String, Failure> {
     let Some(context) = &flags.sources.context else { return Ok(EXPORT_COMMAND.to_owned()) };
-    let words = import::gather_command(context, terminal.interrupt().flag());
+    let words = import::gather_command(context, terminal.ctrl_c_flag().flag());
     words.map(|words| reproduce(&words)).map_err(|error| manifests::manifest_read_failure(&error, terminal))
 }
 
@@ -54,7 +54,7 @@ fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported,
     };
     let options = Options { to: flags.to.clone(), strategy: flags.strategy.clone(), wanted };
     let unusable = |unusable: import::UnusableInput| Failure::Input(unusable.to_string());
-    let mut input = manifests::manifest_input(paths, &flags.sources);
+    let mut input = manifests::manifest_import_input_from_args(paths, &flags.sources);
     input.exclude.clone_from(&flags.exclude);
     let files = manifests::read_manifest_files(&input, &bytes, terminal)?;
     import::import(&files, &options).map_err(unusable)

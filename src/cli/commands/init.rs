@@ -55,10 +55,10 @@ pub(crate) fn create_file(file: &Path, text: &str) -> Result<(), Failure> {
         return Err(Failure::Input(format!("error: `{}` is not a valid file name", escaped_path(file))));
     };
     let folder = parent_dir(file);
-    fs::create_dir_all(folder).map_err(|error| Failure::write_failed(folder, &error))?;
+    fs::create_dir_all(folder).map_err(|error| Failure::from_output_write_error(folder, &error))?;
     OutputDir::from_path_unchecked(folder).write_new_file(name, text.as_bytes()).map_err(|failure| match failure {
         // Name the requested file in the error, instead of the temporary file that was written first.
-        Failure::Output { reason, .. } => Failure::write_failed(file, &reason),
+        Failure::Output { reason, .. } => Failure::from_output_write_error(file, &reason),
         other => other,
     })
 }

@@ -10,7 +10,7 @@ use super::{lab_start, lab_status};
 use crate::cli::args::{Args, LabAction, LabArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure, escaped_path, search_error_to_failure};
 use crate::cli::input::lab_folder;
-use crate::cli::input::student_dir::{self, ClaimedLabIdentity, HINTS_USED_COUNT_FILE_NAME};
+use crate::cli::input::student_dir::{self, HINTS_USED_COUNT_FILE_NAME, LabIdInStudentDir};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
@@ -33,24 +33,30 @@ pub(crate) fn run_lab_command(args: &Args, lab_args: &LabArgs, terminal: &mut Te
     Ok(Exit::Success)
 }
 
-struct LabToGrade {
+struct LabExerciseToGrade {
     lab: LabDefinition,
     /// The number or name of the lab that the student's directory identifies, if `--lab` names a different one.
-    conflicting_lab_id: Option<String>,
+    different_lab_in_student_dir: Option<String>,
 }
 
 /// Selects the lab exercise that `--lab` names, or else the one that the files in the student's directory identify.
-fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabToGrade, Failure> {
+fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabExerciseToGrade, Failure> {
     let Some(lab_argument) = lab_argument else {
-        return Ok(LabToGrade { lab: student_dir::lab_named_in_dir(dir)?, conflicting_lab_id: None });
+        return Ok(LabExerciseToGrade {
+            lab: student_dir::load_lab_identified_by_student_dir(dir)?,
+            different_lab_in_student_dir: None,
+        });
     };
-    let lab = lab_folder::single_lab_named_by(lab_argument)?;
+    let lab = lab_folder::load_single_lab_from_cli_argument(lab_argument)?;
     // Ignore errors from reading which lab the student's directory holds, because `--lab` already names the lab.
-    Ok(match ClaimedLabIdentity::read(dir).ok().flatten() {
-        None => LabToGrade { lab, conflicting_lab_id: None },
-        Some(claim) => match claim.definition_if_same_lab(&lab) {
-            Some(lab) => LabToGrade { lab, conflicting_lab_id: None },
-            None => LabToGrade { lab, conflicting_lab_id: Some(claim.lab_number_or_name()) },
+    Ok(match LabIdInStudentDir::read(dir).ok().flatten() {
+        None => LabExerciseToGrade { lab, different_lab_in_student_dir: None },
+        Some(claim) => match claim.lab_definition_if_name_matches(&lab) {
+            Some(lab) => LabExerciseToGrade { lab, different_lab_in_student_dir: None },
+            None => LabExerciseToGrade {
+                lab,
+                different_lab_in_student_dir: Some(claim.builtin_lab_number_or_custom_name()),
+            },
         },
     })
 }
@@ -61,13 +67,14 @@ fn grade_student_dir(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let LabToGrade { lab, conflicting_lab_id } = select_lab_to_grade(dir, lab_argument)?;
+    let LabExerciseToGrade { lab, different_lab_in_student_dir: conflicting_lab_id } =
+        select_lab_to_grade(dir, lab_argument)?;
     let grade = match conflicting_lab_id {
         Some(other) => LabGrade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let submission = student_dir::read_submission(dir, &lab)?;
-            LabGrader::new_explaining_failures(terminal.interrupt().flag()).grade(&lab, &submission)?
+            LabGrader::new_explaining_failures(terminal.ctrl_c_flag().flag()).grade(&lab, &submission)?
         }
     };
     terminal.print(&match format {
@@ -102,7 +109,8 @@ fn show_hint(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let LabToGrade { lab, conflicting_lab_id } = select_lab_to_grade(dir, lab_argument)?;
+    let LabExerciseToGrade { lab, different_lab_in_student_dir: conflicting_lab_id } =
+        select_lab_to_grade(dir, lab_argument)?;
     if let Some(other) = conflicting_lab_id {
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
@@ -123,9 +131,9 @@ fn show_hint(
 /// Tests the labs and prints their reference solutions. Exits 1 if any lab has a defect.
 fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut reviewed = Vec::new();
-    for lab in lab_argument.map_or_else(|| Ok(builtin::all_labs().to_vec()), lab_folder::labs_named_by)? {
+    for lab in lab_argument.map_or_else(|| Ok(builtin::all_labs().to_vec()), lab_folder::load_labs_from_cli_argument)? {
         let mut defects =
-            review::find_lab_defects(&lab, terminal.interrupt().flag()).map_err(search_error_to_failure)?;
+            review::find_lab_defects(&lab, terminal.ctrl_c_flag().flag()).map_err(search_error_to_failure)?;
         if let Some((folder, next)) = lab.folder.as_ref().zip(lab.next_lab.as_ref())
             && !lab_folder::is_lab_folder(&folder.with_file_name(next))
         {
@@ -135,7 +143,7 @@ fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &
     }
     terminal.print(&match format {
         OutputFormat::Text => lab_text::render_lab_solutions(&reviewed, terminal.color_and_width()),
-        OutputFormat::Json => json::render(&lab_json::lab_solutions_json(&reviewed)),
+        OutputFormat::Json => json::render(&lab_json::training_lab_solutions_json(&reviewed)),
     })?;
     Ok(if reviewed.iter().all(|one| one.defects.is_empty()) { Exit::Success } else { Exit::CheckFailed })
 }

@@ -11,10 +11,10 @@ use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
 use rollproof::report::{json, lab_json, lab_readme, lab_text};
 
-use crate::cli::args::{LabStartArgs, OutputFormat};
+use crate::cli::args::{LabStartSubcommandArgs, OutputFormat};
 use crate::cli::exit::Failure;
 use crate::cli::input::lab_folder::{self, all_or_errors, path_error};
-use crate::cli::input::student_dir::ClaimedLabIdentity;
+use crate::cli::input::student_dir::LabIdInStudentDir;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::{OutputDir, path_is_taken};
 
@@ -29,11 +29,11 @@ struct StudentDirSetup {
 /// Creates the starting files of the lab exercises in each student directory. Writes nothing if any directory has
 /// conflicting files.
 pub(super) fn set_up_student_dirs(
-    start: &LabStartArgs,
+    start: &LabStartSubcommandArgs,
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let labs = lab_folder::labs_named_by(start.lab.as_deref().unwrap_or(Path::new("all")))?;
+    let labs = lab_folder::load_labs_from_cli_argument(start.lab.as_deref().unwrap_or(Path::new("all")))?;
     let here = [PathBuf::from(".")];
     let dirs = Some(start.all.as_ref().unwrap_or(&start.dirs).as_slice()).filter(|it| !it.is_empty()).unwrap_or(&here);
     let own_dir = |dir: &PathBuf, lab: &LabDefinition| match labs.len() {
@@ -46,7 +46,7 @@ pub(super) fn set_up_student_dirs(
     planned.iter().try_for_each(|one| write_files(&one.dir, &one.missing_files))?;
     let to_json = |one: &StudentDirSetup| {
         let file = one.dir.join(one.lab.files_to_edit().first().copied().unwrap_or(README_FILE));
-        lab_json::lab_start_json(&one.lab, &file.to_string_lossy())
+        lab_json::lab_start_command_output_json(&one.lab, &file.to_string_lossy())
     };
     match (format, planned.as_slice()) {
         (OutputFormat::Json, [one]) => terminal.print(&json::render(&to_json(one))),
@@ -71,22 +71,25 @@ pub(super) fn set_up_student_dirs(
 
 /// Finds the starting files of a lab exercise that the student's directory `dir` lacks. Existing work is kept.
 fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDirSetup, Failure> {
-    let claim = ClaimedLabIdentity::read(&dir)?;
+    let claim = LabIdInStudentDir::read(&dir)?;
     if let Some(other) = claim.as_ref().filter(|claim| claim.lab != lab.name) {
-        let message =
-            format!("already exists and holds lab {}", rollproof::report::safe::escaped(&other.lab_number_or_name()));
+        let message = format!(
+            "already exists and holds lab {}",
+            rollproof::report::safe::escaped(&other.builtin_lab_number_or_custom_name())
+        );
         return Err(path_error(&dir, &message, "choose another directory"));
     }
-    let resumed = claim.and_then(|claim| claim.definition_if_same_lab(lab));
+    let resumed = claim.and_then(|claim| claim.lab_definition_if_name_matches(lab));
     let (is_resumed, lab) = (resumed.is_some(), resumed.unwrap_or_else(|| lab.clone()));
     let mut missing = lab.starting_files.clone();
     missing.insert(README_FILE.to_owned(), lab_readme::render_lab_readme(&lab));
     missing
         .extend((!lab.questions.is_empty()).then(|| (LAB_ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
-    missing
-        .extend((!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), ClaimedLabIdentity::id_file_text_for(&lab))));
+    missing.extend(
+        (!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), LabIdInStudentDir::id_file_contents_for_lab(&lab))),
+    );
     let has_same_readme =
-        || lab_folder::read_lab_file(&dir.join(README_FILE), "").ok().as_ref() == missing.get(README_FILE);
+        || lab_folder::read_lab_exercise_file(&dir.join(README_FILE), "").ok().as_ref() == missing.get(README_FILE);
     // If the student has already started this lab here, write only the files that are missing. An identical README
     // shows this even if the `lab.id` file was deleted.
     if is_resumed || has_same_readme() {
@@ -110,7 +113,7 @@ fn write_files(dir: &Path, files: &FileSet) -> Result<(), Failure> {
     {
         let (subfolder, name) = name.rsplit_once('/').unwrap_or(("", name));
         let folder = dir.join(subfolder);
-        fs::create_dir_all(&folder).map_err(|error| Failure::write_failed(&folder, &error))?;
+        fs::create_dir_all(&folder).map_err(|error| Failure::from_output_write_error(&folder, &error))?;
         OutputDir::from_path_unchecked(&folder).write_new_file(name, text.as_bytes())?;
     }
     Ok(())

@@ -8,17 +8,17 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
-    LAB_ID_FILE, LabDefinition, LabGrader, LabGradingError, LabProgress, LabState, RUNBOOK_FILE, SCENARIO_FILE,
-    StudentProgressRow,
+    LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabGrader, LabGradingError, LabProgress, LabState,
+    RUNBOOK_FILE, StudentProgressRow,
 };
 use rollproof::prove::SearchFailure;
 use rollproof::report::{class_csv, class_text, json};
 
 use crate::cli::args::OutputFormat;
 use crate::cli::exit::Failure;
-use crate::cli::input::lab_folder::{self, file_name, sorted_visible_paths};
-use crate::cli::input::student_dir::{self, ClaimedLabIdentity};
-use crate::cli::output::progress::CountProgressBar;
+use crate::cli::input::lab_folder::{self, file_name, sorted_non_hidden_dir_entries};
+use crate::cli::input::student_dir::{self, LabIdInStudentDir};
+use crate::cli::output::progress::TaskCountProgressBar;
 use crate::cli::output::terminal::Terminal;
 
 /// Maximum number of directory levels below a student's directory that are searched for lab exercises.
@@ -44,16 +44,17 @@ pub(super) fn print_class_progress(
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
     let labs =
-        lab_folder::all_or_errors(arguments.iter().map(|argument| lab_folder::labs_named_by(argument)))?.concat();
+        lab_folder::all_or_errors(arguments.iter().map(|argument| lab_folder::load_labs_from_cli_argument(argument)))?
+            .concat();
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
-    let bar = CountProgressBar::new("checking lab directories", terminal.shows_progress());
-    let mut grader = LabGrader::new_pass_fail_only(terminal.interrupt().flag());
+    let bar = TaskCountProgressBar::new("checking lab directories", terminal.shows_progress());
+    let mut grader = LabGrader::new_pass_fail_only(terminal.ctrl_c_flag().flag());
     let mut rows = Vec::new();
     for one in &submissions {
         rows.push(match one {
             SubmissionSearchResult::LabDir(folder) => {
-                grade_into_status_row(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?
+                grade_student_and_update_progress_row(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?
             }
             SubmissionSearchResult::Ungradable(path, problem) => {
                 StudentProgressRow { problem: Some(problem.clone()), ..ungraded_status_row(dir, path) }
@@ -72,11 +73,13 @@ pub(super) fn print_class_progress(
 
 /// Finds students' lab exercises under `class_dir`. Every subdirectory and archive yields at least one result.
 fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResult>, Failure> {
-    if ClaimedLabIdentity::read(class_dir).is_ok_and(|claim| claim.is_some()) {
+    if LabIdInStudentDir::read(class_dir).is_ok_and(|claim| claim.is_some()) {
         return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);
     }
     let mut submissions = Vec::new();
-    for path in sorted_visible_paths(class_dir)?.into_iter().filter(|path| !should_skip_when_finding_student_dirs(path))
+    for path in sorted_non_hidden_dir_entries(class_dir)?
+        .into_iter()
+        .filter(|path| !should_skip_when_finding_student_dirs(path))
     {
         let before = submissions.len();
         collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut submissions);
@@ -84,7 +87,7 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
             submissions.push(SubmissionSearchResult::Ungradable(path, "no lab found".to_owned()));
         }
     }
-    if looks_like_lab(class_dir) {
+    if contains_lab_exercise_files(class_dir) {
         submissions.push(SubmissionSearchResult::LabDir(class_dir.to_owned()));
     }
     Ok(submissions)
@@ -107,10 +110,10 @@ fn collect_submissions_under(
     if !fs::canonicalize(path).is_ok_and(|real| visited.insert(real)) {
         return;
     }
-    if looks_like_lab(path) {
+    if contains_lab_exercise_files(path) {
         submissions.push(SubmissionSearchResult::LabDir(path.to_owned()));
     }
-    let Ok(inside) = sorted_visible_paths(path) else {
+    let Ok(inside) = sorted_non_hidden_dir_entries(path) else {
         return submissions
             .push(SubmissionSearchResult::Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
     };
@@ -127,12 +130,12 @@ fn collect_submissions_under(
 
 /// Whether `path` holds results or a teacher's lab folder rather than a student's work.
 fn should_skip_when_finding_student_dirs(path: &Path) -> bool {
-    (path.ends_with(RESULTS_DIR) || lab_folder::is_lab_folder(path)) && !looks_like_lab(path)
+    (path.ends_with(RESULTS_DIR) || lab_folder::is_lab_folder(path)) && !contains_lab_exercise_files(path)
 }
 
-fn looks_like_lab(dir: &Path) -> bool {
-    [LAB_ID_FILE, SCENARIO_FILE, RUNBOOK_FILE].iter().any(|name| dir.join(name).exists())
-        || student_dir::find_misnamed_file(dir, SCENARIO_FILE).is_some()
+fn contains_lab_exercise_files(dir: &Path) -> bool {
+    [LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, RUNBOOK_FILE].iter().any(|name| dir.join(name).exists())
+        || student_dir::find_misnamed_file(dir, LAB_SCENARIO_FILE_NAME).is_some()
 }
 
 /// Returns an ungraded row of the class progress table for `student_path`, which lies in `class_dir`.
@@ -151,7 +154,7 @@ fn ungraded_status_row(class_dir: &Path, student_path: &Path) -> StudentProgress
 }
 
 /// Grades one student's lab exercise. An invalid directory is noted in its status row and stops no other grading.
-fn grade_into_status_row(
+fn grade_student_and_update_progress_row(
     mut row: StudentProgressRow,
     folder: &Path,
     teacher_labs: &[LabDefinition],
@@ -162,7 +165,7 @@ fn grade_into_status_row(
         Ok(row)
     };
     let invalid = |row: StudentProgressRow, failure: Failure| unchecked(row, first_error_on_one_line(&failure));
-    let claim = match ClaimedLabIdentity::read(folder) {
+    let claim = match LabIdInStudentDir::read(folder) {
         Ok(Some(claim)) => claim,
         Ok(None) => return invalid(row, student_dir::unidentified_lab_failure(folder)),
         Err(failure) => return invalid(row, failure),
@@ -170,7 +173,7 @@ fn grade_into_status_row(
     row.name = Some(claim.lab.clone());
     // Look for the lab only among the teacher's `--lab` arguments and the built-in labs. A lab path stored in the
     // student's directory is never loaded, because the student could have changed it.
-    let teachers_lab = teacher_labs.iter().find_map(|lab| claim.definition_if_same_lab(lab));
+    let teachers_lab = teacher_labs.iter().find_map(|lab| claim.lab_definition_if_name_matches(lab));
     let Some(lab) = teachers_lab.or_else(|| claim.builtin_lab_definition()) else {
         return unchecked(row, format!("pass the folder of lab {} with --lab", claim.lab));
     };

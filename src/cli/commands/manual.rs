@@ -28,7 +28,7 @@ pub(crate) fn print_man_page(subcommand: Option<&str>, terminal: &mut Terminal) 
         })?,
     };
     let mut page = Vec::new();
-    Man::new(command).render(&mut page).map_err(|error| Failure::write_failed("<stdout>", &error))?;
+    Man::new(command).render(&mut page).map_err(|error| Failure::from_output_write_error("<stdout>", &error))?;
     terminal.print(&String::from_utf8_lossy(&page))?;
     Ok(Exit::Success)
 }

@@ -25,7 +25,7 @@ const MAX_FILES_IN_PRINTED_COMMAND: usize = 20;
 const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// Prefixes of the fields that kustomize applies after a kustomization's components. They can override a patch, or
 /// rename the objects so that it does not find them.
-const KUSTOMIZE_FIELDS_AFTER_COMPONENTS: [&str; 6] =
+const KUSTOMIZE_FIELDS_RUN_AFTER_COMPONENTS: [&str; 6] =
     ["namePrefix", "nameSuffix", "patches", "replicas", "replacements", "transformers"];
 
 fn patched_manifest_import_error(error: &dyn std::fmt::Display) -> Failure {
@@ -75,10 +75,10 @@ pub(crate) fn simulate_patched_manifests(
 /// Creates `folder` with all the files, or creates nothing if a write fails.
 pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)]) -> Result<(), Failure> {
     let (Some(parent), Some(name)) = (folder.parent(), folder.file_name()) else {
-        return Err(Failure::write_failed(folder, &"the path does not end in a directory name"));
+        return Err(Failure::from_output_write_error(folder, &"the path does not end in a directory name"));
     };
     let temporary = parent.join(format!(".rollproof-patch.{}.tmp", std::process::id()));
-    let error = |reason: &dyn std::fmt::Display| Failure::write_failed(folder, reason);
+    let error = |reason: &dyn std::fmt::Display| Failure::from_output_write_error(folder, reason);
     fs::create_dir_all(parent).and_then(|()| fs::create_dir(&temporary)).map_err(|it| error(&it))?;
     let staging = OutputDir::from_path_unchecked(&temporary);
     let written = files.iter().try_for_each(|(name, text)| staging.write_new_file(name, text.as_bytes()));
@@ -89,7 +89,7 @@ pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)])
     })
 }
 
-fn command_words<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
+fn argv_from_command_and_paths<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
     let paths = paths.into_iter().map(|path| prefix_dot_slash_if_starts_with_dash(path).to_string_lossy().into_owned());
     command_prefix.split(' ').map(str::to_owned).chain(paths).collect_vec()
 }
@@ -110,7 +110,7 @@ pub(crate) fn instructions_to_apply_patch(
         return Vec::new();
     }
     if commands.len() > MAX_PRINTED_KUBECTL_COMMANDS {
-        commands = vec![command_words("sh", [&folder.join(Patch::SCRIPT)])];
+        commands = vec![argv_from_command_and_paths("sh", [&folder.join(Patch::SCRIPT)])];
     }
     let context = scenario_args.sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     commands.iter_mut().for_each(|command| command.extend(context.clone()));
@@ -155,17 +155,17 @@ fn kustomization_or_chart_dir(path: &Path) -> &Path {
 fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<PatchProcedure> {
     let text = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
     let overrides = |line: &str| {
-        KUSTOMIZE_FIELDS_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
+        KUSTOMIZE_FIELDS_RUN_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
     };
     let (base, patch_dir) = (directory.canonicalize().ok()?, patch_dir.canonicalize().ok()?);
     let add = |from: &Path| {
         [
-            command_words("kustomize edit add component", [&relative_path(&patch_dir, from)]),
-            command_words("kubectl apply -k .", []),
+            argv_from_command_and_paths("kustomize edit add component", [&relative_path(&patch_dir, from)]),
+            argv_from_command_and_paths("kubectl apply -k .", []),
         ]
     };
     if !(is_rendered && text.lines().any(overrides)) {
-        let enter = (directory != Path::new(".")).then(|| command_words("cd", [directory]));
+        let enter = (directory != Path::new(".")).then(|| argv_from_command_and_paths("cd", [directory]));
         let commands = enter.into_iter().chain(add(&base)).collect_vec();
         return Some(PatchProcedure::new("Add the patch to your kustomization, and apply it:", commands));
     }
@@ -174,9 +174,9 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     let overlay = overlays.find(|path| path.symlink_metadata().is_err())?;
     let shown = relative_path(&overlay, &Path::new(".").canonicalize().ok()?);
     let create = [
-        command_words("mkdir", [&shown]),
-        command_words("cd", [&shown]),
-        command_words("kustomize create --resources", [&relative_path(&base, &overlay)]),
+        argv_from_command_and_paths("mkdir", [&shown]),
+        argv_from_command_and_paths("cd", [&shown]),
+        argv_from_command_and_paths("kustomize create --resources", [&relative_path(&base, &overlay)]),
     ];
     let purpose =
         "Your kustomization renames or patches objects after its components, so apply the patch in an overlay:";
@@ -200,9 +200,12 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
     }
     let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
     let commands = vec![
-        command_words("kustomize create --resources", [Path::new(&resources)]),
-        command_words("kustomize edit add component", [&relative_path(&patch_dir.canonicalize().ok()?, &current_dir)]),
-        command_words("kubectl apply -k .", []),
+        argv_from_command_and_paths("kustomize create --resources", [Path::new(&resources)]),
+        argv_from_command_and_paths(
+            "kustomize edit add component",
+            [&relative_path(&patch_dir.canonicalize().ok()?, &current_dir)],
+        ),
+        argv_from_command_and_paths("kubectl apply -k .", []),
     ];
     Some(PatchProcedure::new("Apply your manifests with the patch:", commands))
 }

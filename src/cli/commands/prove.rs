@@ -29,26 +29,26 @@ use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
-use crate::cli::output::stages::{JournalWithFailureNotice, ProofProgressBarTotals};
+use crate::cli::output::stages::{CounterexampleAnnouncingJournal, ProofProgressTarget};
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::files::{OutputDir, write_extra_formats};
-use crate::cli::storage::journal::{FileJournal, StoredRunBatch};
-use crate::cli::storage::shard::{self, MergedShards, ResumableSearch};
+use crate::cli::storage::files::{OutputDir, write_requested_report_formats};
+use crate::cli::storage::journal::{RunCheckpointFile, SavedRunBatchResults};
+use crate::cli::storage::shard::{self, MergedShards, ResumableProveOrCompareCommand};
 use crate::cli::storage::{baseline, index};
 
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 
 /// How often a running `rollproof prove` checks its wall-clock time budget and the Ctrl-C flag.
-const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const TIMEOUT_AND_CTRL_C_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.
 pub(crate) fn run_prove_command(
     args: &Args,
     options: &ProveArgs,
-    merged_shards: Option<MergedShards<StoredRunBatch>>,
+    merged_shards: Option<MergedShards<SavedRunBatchResults>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let prove_options = proof_request_from_flags(options)?;
+    let prove_options = prove_options_from_cli_args(options)?;
     let scenario = match &merged_shards {
         Some(merged_shards) => merged_shards.base_scenario_and_variants()?.0,
         None => load_scenario(&options.input, terminal)?,
@@ -60,13 +60,13 @@ pub(crate) fn run_prove_command(
     let is_full_search = options.full_search || options.baseline.is_some() || merged_shards.is_some();
     let screening =
         if is_full_search { SampleFaultsBeforeFullSearch::Disabled } else { SampleFaultsBeforeFullSearch::Allowed };
-    let search = ResumableSearch {
+    let search = ResumableProveOrCompareCommand {
         command: "prove",
-        request_key: &proof_identity_json(&scenario, &prove_options, search_mode_from_flags(options)),
+        cache_key_json: &proof_cache_key_json(&scenario, &prove_options, search_mode_from_flags(options)),
         scenario: &scenario,
         out: &options.out,
         shard: options.shard,
-        resume_note: "resuming an earlier proof; batches of runs already completed",
+        message_on_resume: "resuming an earlier proof; batches of runs already completed",
     };
     let (folder, mut journal) = search.open(merged_shards, terminal)?;
     let folder = folder.and_then(|folder| {
@@ -86,12 +86,12 @@ pub(crate) fn run_prove_command(
     if let Some(counterexample) = proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == 0) {
         let tally = &proof.stages[0].tally;
         let events_per_run = tally.events / tally.runs.max(1);
-        proof.next = advise::suggest_fixes(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
+        proof.next =
+            advise::suggest_fixes_if_run_is_short(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
     }
-    let written = journal
-        .ensure_writes_succeeded()
-        .and(folder)
-        .and_then(|folder| write_result_dir(&folder, &scenario, &prove_options, options, &proof, terminal));
+    let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
+        save_proof_and_get_replay_command(&folder, &scenario, &prove_options, options, &proof, terminal)
+    });
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
     let apply_baseline =
         if options.update_baseline { baseline::update_baseline } else { baseline::compare_with_baseline };
@@ -109,7 +109,7 @@ pub(crate) fn run_prove_command(
 }
 
 /// Writes the result directory of `rollproof prove`, and returns the command that replays the failing run found.
-fn write_result_dir(
+fn save_proof_and_get_replay_command(
     folder: &OutputDir,
     scenario: &Scenario,
     request: &ProveOptions,
@@ -123,7 +123,7 @@ fn write_result_dir(
         path: &source::scenario_path_for_reports(&options.input, folder),
         command: &formats::reproduce(&prove_command_line(&words, options)),
     };
-    write_extra_formats(folder, &options.write, RenderedResult::Proof(proof), origin)?;
+    write_requested_report_formats(folder, &options.write, RenderedResult::Proof(proof), origin)?;
     let plain = Style { color: false, command: command_line_to_replay_counterexample(folder, proof) };
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
@@ -148,7 +148,7 @@ pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'sta
     Ok((!laws.is_empty()).then_some(laws))
 }
 
-fn proof_request_from_flags(options: &ProveArgs) -> Result<ProveOptions, Failure> {
+fn prove_options_from_cli_args(options: &ProveArgs) -> Result<ProveOptions, Failure> {
     let prove_options = ProveOptions {
         faults: options.faults,
         kinds: parse_fault_kinds(&options.kinds)?,
@@ -174,7 +174,7 @@ fn search_mode_from_flags(options: &ProveArgs) -> SearchOptions {
 }
 
 /// Everything that the result of `rollproof prove` depends on, as one line of JSON.
-fn proof_identity_json(scenario: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> String {
+fn proof_cache_key_json(scenario: &Scenario, request: &ProveOptions, search_mode: SearchOptions) -> String {
     let kinds = request.kinds.iter().map(|kind| kind.entry.name).collect_vec();
     json!({
         "scenario": scenario.hash, "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
@@ -204,16 +204,16 @@ fn run_proof_search(
     options: &ProveArgs,
     screening: SampleFaultsBeforeFullSearch,
     terminal: &Terminal,
-    journal: &mut FileJournal<StoredRunBatch>,
+    journal: &mut RunCheckpointFile<SavedRunBatchResults>,
 ) -> Result<Proof, Failure> {
     let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressBarTotals::for_proof(request);
+    let stages = ProofProgressTarget::from_prove_options(request);
     let on_progress = |stage_name: &str, done, total| {
-        let (stage_name, done, total) = stages.adjust_progress_to_runs_needed(stage_name, done, total);
+        let (stage_name, done, total) = stages.progress_toward_required_passing_runs(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
-    let journal = &mut JournalWithFailureNotice { journal, progress_bar: &progress };
-    let (started_at, interrupt) = (Instant::now(), terminal.interrupt());
+    let journal = &mut CounterexampleAnnouncingJournal { journal, progress_bar: &progress };
+    let (started_at, interrupt) = (Instant::now(), terminal.ctrl_c_flag());
     let is_over_budget =
         || !interrupt.is_set() && options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
     let jobs = options.jobs.unwrap_or_default() as usize;
@@ -224,7 +224,7 @@ fn run_proof_search(
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.is_set() || is_over_budget(), Ordering::Relaxed);
-                std::thread::sleep(STOP_POLL_INTERVAL);
+                std::thread::sleep(TIMEOUT_AND_CTRL_C_POLL_INTERVAL);
             }
         });
         let _watched = SetOnDrop(&done);

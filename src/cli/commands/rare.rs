@@ -5,14 +5,18 @@ use rollproof::prove::rare::{RareEvent, RareEventError, RareEventOptions, estima
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
 
-use crate::cli::args::{Args, OutputFormat, RareArgs};
+use crate::cli::args::{Args, OutputFormat, RareFailureEstimationArgs};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::source::load_scenario;
 use crate::cli::output::progress::with_progress_bar;
 use crate::cli::output::terminal::Terminal;
 
 /// Estimates the probability of the requested failure and prints the result.
-pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn estimate_rare_failure(
+    args: &Args,
+    options: &RareFailureEstimationArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     let scenario = load_scenario(&options.input, terminal)?;
     terminal.print_warnings(&scenario);
     if let Some(gap) = scenario.gaps.iter().find(|gap| !gap.accepted) {
@@ -38,7 +42,7 @@ pub(crate) fn estimate_rare_failure(args: &Args, options: &RareArgs, terminal: &
         let message = "`rare` needs a randomly recurring fault, but no fault in this scenario sets `every`";
         return Err(Failure::with_help(message, help));
     }
-    let RareArgs { effort, replicates, confidence, bound, .. } = *options;
+    let RareFailureEstimationArgs { effort, replicates, confidence, bound, .. } = *options;
     let rare_options = RareEventOptions { distance, effort, replicates, confidence, bound };
     let estimated =
         with_progress_bar(terminal, options.jobs, &mut NoJournal, |work| estimate(&scenario, &rare_options, work))

@@ -15,11 +15,11 @@ use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::RunSpinner;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::files::{OutputDir, write_extra_formats};
+use crate::cli::storage::files::{OutputDir, write_requested_report_formats};
 use crate::cli::storage::index;
 
 /// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
-const MAX_PODS_FOR_TRACING: u64 = 500_000;
+const MAX_PODS_TO_RECORD_TRACE_BY_DEFAULT: u64 = 500_000;
 
 pub(crate) fn simulate_and_report_one_seed(
     args: &Args,
@@ -39,9 +39,9 @@ pub(crate) fn simulate_and_report_one_seed(
         terminal.print_note(&format!("threads: 1 ({jobs} requested; a single run always uses one thread)"));
     }
     let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
-    let trace = pods <= MAX_PODS_FOR_TRACING || !run.write.is_empty();
+    let trace = pods <= MAX_PODS_TO_RECORD_TRACE_BY_DEFAULT || !run.write.is_empty();
     if !trace {
-        let most = rollproof::report::figures::format_count(MAX_PODS_FOR_TRACING);
+        let most = rollproof::report::figures::format_count(MAX_PODS_TO_RECORD_TRACE_BY_DEFAULT);
         terminal.print_note(&format!(
             "note: event tracing is off above {most} pods, so the report has no causal chains or charts"
         ));
@@ -50,7 +50,7 @@ pub(crate) fn simulate_and_report_one_seed(
     let progress = RunSpinner::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set_simulated_time(seconds);
     let stage = |what: &str, done, of| progress.set_stage(what, done, of);
-    let run_options = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
+    let run_options = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.ctrl_c_flag().flag()) };
     let mut finished = scenario
         .run_with_options_and_progress(run.seed, run_options, &stage)
         .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
@@ -60,12 +60,13 @@ pub(crate) fn simulate_and_report_one_seed(
             vec![format!("Test and write the fixes: {}", reproduce(&finished.outcome.next_command))];
     }
     drop(progress);
-    let written = (!run.no_out).then(|| write_result_dir(run, &scenario, &finished, terminal)).transpose();
+    let written =
+        (!run.no_out).then(|| save_run_and_get_rerun_command(run, &scenario, &finished, terminal)).transpose();
     let command = written
         .clone()
         .ok()
         .flatten()
-        .unwrap_or_else(|| run_command_line(&source::input_and_override_args(&run.input), run.seed));
+        .unwrap_or_else(|| argv_to_repeat_run(&source::input_and_override_args(&run.input), run.seed));
     if args.verbose {
         let outcome = &finished.outcome;
         terminal.print_note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
@@ -76,7 +77,7 @@ pub(crate) fn simulate_and_report_one_seed(
 }
 
 /// Writes the result directory, including the `--write` formats, and returns the command that repeats the run.
-fn write_result_dir(
+fn save_run_and_get_rerun_command(
     run: &RunArgs,
     scenario: &Scenario,
     finished: &sim::FinishedRun,
@@ -84,10 +85,15 @@ fn write_result_dir(
 ) -> Result<Vec<String>, Failure> {
     let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
     let words = source::scenario_args_for_rerun_command(&run.input, &folder);
-    let command = run_command_line(&words, run.seed);
+    let command = argv_to_repeat_run(&words, run.seed);
     let origin =
         ResultOrigin { path: &source::scenario_path_for_reports(&run.input, &folder), command: &reproduce(&command) };
-    write_extra_formats(&folder, &run.write, RenderedResult::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
+    write_requested_report_formats(
+        &folder,
+        &run.write,
+        RenderedResult::Run(&finished.outcome, finished.trace.as_ref()),
+        origin,
+    )?;
     write_run_reports(&folder, finished, &scenario::document(scenario))?;
     index::update_results_index(&run.out)?;
     terminal.print_written_path(folder.path());
@@ -100,7 +106,7 @@ fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: 
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // In `report.txt`, refer to the saved scenario by a relative path, so that the command to reproduce the run still
     // works if the result directory is moved.
-    let rerun_command = run_command_line(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
+    let rerun_command = argv_to_repeat_run(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
     let page =
         text::render_for(outcome, trace, &Style { color: false, command: rerun_command }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
@@ -114,7 +120,7 @@ fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: 
 }
 
 /// The command that repeats this run. `scenario_args` holds the arguments that select the scenario.
-fn run_command_line(scenario_args: &[String], seed: u64) -> Vec<String> {
+fn argv_to_repeat_run(scenario_args: &[String], seed: u64) -> Vec<String> {
     let (start, seed) = (["rollproof", "run"].map(str::to_owned), ["--seed".to_owned(), seed.to_string()]);
     [&start, scenario_args, &seed].concat()
 }
@@ -122,7 +128,7 @@ fn run_command_line(scenario_args: &[String], seed: u64) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::args::{ManifestSources, ScenarioArgs};
+    use crate::cli::args::{ManifestInputArgs, ScenarioArgs};
 
     #[test]
     fn a_scenario_name_cannot_move_the_result_directory_out_of_the_output_directory() {
@@ -138,7 +144,7 @@ mod tests {
         let rerun_command_for = |scenario: &str| {
             let scenario_args = ScenarioArgs {
                 scenario: Some(scenario.into()),
-                sources: ManifestSources::default(),
+                sources: ManifestInputArgs::default(),
                 more: Vec::new(),
                 to: None,
                 overrides: overrides.clone(),
@@ -149,7 +155,7 @@ mod tests {
                 strict: false,
             };
             let folder = OutputDir::from_path_unchecked("out/x".as_ref());
-            run_command_line(&source::scenario_args_for_rerun_command(&scenario_args, &folder), 7)
+            argv_to_repeat_run(&source::scenario_args_for_rerun_command(&scenario_args, &folder), 7)
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(rerun_command_for("my plan.toml"), [&start[..], &["--seed", "7"]].concat());

@@ -9,27 +9,31 @@ use rollproof::scenario::Extensions;
 use rollproof::{CertificateFile, MODEL_VERSION, Verification};
 use serde_json::json;
 
-use crate::cli::args::{Args, OutputFormat, VerifyArgs};
+use crate::cli::args::{Args, OutputFormat, VerifyCertificateArgs};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::output::progress::StageProgress;
-use crate::cli::output::stages::ProofProgressBarTotals;
+use crate::cli::output::stages::ProofProgressTarget;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
-pub(crate) fn run_verify_command(args: &Args, options: &VerifyArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_verify_command(
+    args: &Args,
+    options: &VerifyCertificateArgs,
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
     let unusable = |why: String| Failure::unusable_path(&options.certificate, &why, help);
     let text = read_text(&options.certificate).map_err(unusable)?;
     let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
     let (scenario, prove_options) =
-        file.recorded_scenario_and_options(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
+        file.recorded_scenario_and_prove_options(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
     let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressBarTotals::for_proof(&prove_options);
+    let stages = ProofProgressTarget::from_prove_options(&prove_options);
     let shown = |stage_name: &str, done, total| {
-        let (stage_name, done, total) = stages.adjust_progress_to_runs_needed(stage_name, done, total);
+        let (stage_name, done, total) = stages.progress_toward_required_passing_runs(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
-    let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
+    let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.ctrl_c_flag().flag());
     let work = ExecOptions { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
     let checked = file
         .verify_with_progress_and_cancel(&scenario, &prove_options, options.every as usize, &work)

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::base::DynSort;
 use rollproof::lab::{
-    self, FileSet, LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_START_FOLDER, LAB_TASK_FILE, LabDefinition, builtin,
-    review,
+    self, FileSet, LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER, LAB_TASK_FILE, LabDefinition,
+    builtin, review,
 };
 use rollproof::report::safe::escaped;
 
@@ -31,7 +31,7 @@ pub(crate) fn builtin_lab_by_number(number: usize) -> Result<&'static LabDefinit
 
 /// Returns the labs that an argument names: a number, a range such as `1-7`, `all`, a lab folder or a folder of those.
 /// A number never means a directory of that name.
-pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failure> {
+pub(crate) fn load_labs_from_cli_argument(argument: &Path) -> Result<Vec<LabDefinition>, Failure> {
     let text = argument.to_str().unwrap_or_default();
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     if let (Ok(first), Ok(last)) = (first.parse::<usize>(), last.parse::<usize>()) {
@@ -46,7 +46,7 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     if is_lab_folder(argument) {
         return Ok(vec![load_lab_folder(argument)?]);
     }
-    let children = if argument.is_dir() { sorted_visible_paths(argument)? } else { Vec::new() };
+    let children = if argument.is_dir() { sorted_non_hidden_dir_entries(argument)? } else { Vec::new() };
     let labs = all_or_errors(children.iter().filter(|path| is_lab_folder(path)).map(|path| load_lab_folder(path)))?;
     if labs.is_empty() {
         let help = format!("`rollproof lab` lists the numbers, and\n        {LAB_FOLDER_FORMAT_HELP}");
@@ -56,10 +56,10 @@ pub(crate) fn labs_named_by(argument: &Path) -> Result<Vec<LabDefinition>, Failu
     ensure_distinct_lab_names(&labs).map(|()| labs)
 }
 
-/// Returns the lab exercise that `argument` names, like [`labs_named_by`], but fails unless it names exactly one.
-pub(crate) fn single_lab_named_by(argument: &Path) -> Result<LabDefinition, Failure> {
+/// Returns the lab exercise that `argument` names, like [`load_labs_from_cli_argument`], but fails unless it names exactly one.
+pub(crate) fn load_single_lab_from_cli_argument(argument: &Path) -> Result<LabDefinition, Failure> {
     let several = |_| path_error(argument, "names several labs", "pass one lab number or one lab folder");
-    <[LabDefinition; 1]>::try_from(labs_named_by(argument)?).map(|[lab]| lab).map_err(several)
+    <[LabDefinition; 1]>::try_from(load_labs_from_cli_argument(argument)?).map(|[lab]| lab).map_err(several)
 }
 
 /// Fails if two labs share a name, because students' directories identify their lab by it.
@@ -79,13 +79,18 @@ pub(crate) fn is_lab_folder(path: &Path) -> bool {
 pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
     let mut names = vec![LAB_SETTINGS_FILE.to_owned()];
     names.extend(folder.join(LAB_TASK_FILE).exists().then(|| LAB_TASK_FILE.to_owned()));
-    for subfolder in [LAB_START_FOLDER, LAB_SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists()) {
+    for subfolder in
+        [LAB_STARTER_FILES_FOLDER, LAB_SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists())
+    {
         // List the subfolder's files except `output`, a directory that `rollproof run` creates if someone runs it
         // there.
-        let files = sorted_visible_paths(&folder.join(subfolder))?.into_iter().filter(|path| !path.ends_with("output"));
+        let files = sorted_non_hidden_dir_entries(&folder.join(subfolder))?
+            .into_iter()
+            .filter(|path| !path.ends_with("output"));
         names.extend(files.map(|path| format!("{subfolder}/{}", file_name(&path))));
     }
-    let texts = all_or_errors(names.iter().map(|name| read_lab_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
+    let texts =
+        all_or_errors(names.iter().map(|name| read_lab_exercise_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
     let files: FileSet = names.into_iter().zip(texts).collect_map();
     let lab = lab::parse_lab_folder(folder.to_string_lossy().trim_end_matches('/'), &files).map_err(Failure::Input)?;
     if let Some(errors) = review::starting_file_errors(&lab, folder) {
@@ -97,17 +102,17 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
 }
 
 /// Reads a small, regular text file, and normalises its line endings.
-pub(crate) fn read_lab_file(path: &Path, help: &str) -> Result<String, Failure> {
-    let metadata = fs::metadata(path).map_err(|error| cannot_read_failure(path, &error.to_string(), help))?;
+pub(crate) fn read_lab_exercise_file(path: &Path, help_on_error: &str) -> Result<String, Failure> {
+    let metadata = fs::metadata(path).map_err(|error| cannot_read_failure(path, &error.to_string(), help_on_error))?;
     // Reject anything but a regular file before opening it, because opening a named pipe (FIFO) would block.
     if !metadata.is_file() {
-        return Err(cannot_read_failure(path, "not a regular file", help));
+        return Err(cannot_read_failure(path, "not a regular file", help_on_error));
     }
     if metadata.len() > MAX_LAB_FILE_BYTES {
         let why = format!("a lab's files may have up to {} KiB", MAX_LAB_FILE_BYTES >> 10);
-        return Err(cannot_read_failure(path, &why, help));
+        return Err(cannot_read_failure(path, &why, help_on_error));
     }
-    read_text(path).map(|text| lab::unix_newlines(&text)).map_err(|why| cannot_read_failure(path, &why, help))
+    read_text(path).map(|text| lab::unix_newlines(&text)).map_err(|why| cannot_read_failure(path, &why, help_on_error))
 }
 
 fn cannot_read_failure(path: &Path, why: &str, help: &str) -> Failure {
@@ -115,7 +120,7 @@ fn cannot_read_failure(path: &Path, why: &str, help: &str) -> Failure {
 }
 
 /// Lists a directory in name order, without hidden entries.
-pub(crate) fn sorted_visible_paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+pub(crate) fn sorted_non_hidden_dir_entries(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let listed = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut paths: Vec<PathBuf> =
         listed.map_err(|error| cannot_read_failure(dir, &error.to_string(), "pass a directory that you may read"))?;

@@ -6,12 +6,12 @@ use crate::base::Collect;
 use rollproof::import::{Input, InputFiles, UnusableInput};
 use rollproof::report::safe::escaped;
 
-use crate::cli::args::ManifestSources;
+use crate::cli::args::ManifestInputArgs;
 use crate::cli::exit::Failure;
 use crate::cli::output::terminal::Terminal;
 
 /// Describes the manifests to read, given the path arguments and the options in `sources`.
-pub(crate) fn manifest_input(paths: Vec<PathBuf>, sources: &ManifestSources) -> Input {
+pub(crate) fn manifest_import_input_from_args(paths: Vec<PathBuf>, sources: &ManifestInputArgs) -> Input {
     let mut input = Input::default();
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
     input.facts.clone_from(&sources.facts);
@@ -27,8 +27,9 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
     if let Some(context) = &input.context {
         terminal.print_note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
     }
-    let files =
-        input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| manifest_read_failure(&error, terminal))?;
+    let files = input
+        .read(&mut stdin, terminal.ctrl_c_flag().flag())
+        .map_err(|error| manifest_read_failure(&error, terminal))?;
     if let Some(role) = files.cluster_role() {
         let role = role.lines().map(escaped).collect_vec();
         terminal.print_note(&format!(
@@ -42,14 +43,14 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
 /// Converts an error from reading manifests into a command failure. Ctrl-C also kills kubectl, kustomize and helm, so
 /// an error after Ctrl-C is reported as an interruption.
 pub(crate) fn manifest_read_failure(error: &UnusableInput, terminal: &Terminal) -> Failure {
-    match terminal.interrupt().is_set() {
+    match terminal.ctrl_c_flag().is_set() {
         true => Failure::Interrupted("stopped while reading the input".to_owned()),
         false => Failure::Input(error.to_string()),
     }
 }
 
 /// Returns the command-line options, such as `--context`, that make another command read the same manifests.
-pub(crate) fn sources_as_cli_args(sources: &ManifestSources) -> Vec<String> {
+pub(crate) fn manifest_input_flags_as_argv(sources: &ManifestInputArgs) -> Vec<String> {
     let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     let option = |name: &str, path: &PathBuf| [name.to_owned(), path.to_string_lossy().into_owned()];
     let facts = sources.facts.iter().flat_map(|path| option("--facts", path));

@@ -69,7 +69,9 @@ pub(crate) fn input_is_scenario(scenario_args: &ScenarioArgs) -> bool {
 /// Fails if `--context`, `--render` or `--facts` is given. Called when the input is a scenario, because those options
 /// apply only to Kubernetes manifests.
 fn reject_manifest_only_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
-    let Some(option) = manifests::sources_as_cli_args(&scenario_args.sources).into_iter().next() else { return Ok(()) };
+    let Some(option) = manifests::manifest_input_flags_as_argv(&scenario_args.sources).into_iter().next() else {
+        return Ok(());
+    };
     let message = format!("{option} applies to Kubernetes manifests, but the input is a scenario");
     Err(Failure::with_help(&message, &format!("omit either {option} or the scenario")))
 }
@@ -109,8 +111,10 @@ impl ScenarioSource {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
-        let input =
-            manifests::manifest_input(input_paths(scenario_args).cloned().collect_vec(), &scenario_args.sources);
+        let input = manifests::manifest_import_input_from_args(
+            input_paths(scenario_args).cloned().collect_vec(),
+            &scenario_args.sources,
+        );
         let files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
@@ -262,7 +266,7 @@ pub(crate) fn scenario_path_for_reports(scenario_args: &ScenarioArgs, folder: &O
 fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     input_paths(scenario_args)
         .map(|path| path.to_string_lossy().into_owned())
-        .chain(manifests::sources_as_cli_args(&scenario_args.sources))
+        .chain(manifests::manifest_input_flags_as_argv(&scenario_args.sources))
         .collect_vec()
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn read_stdin(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
         match receiver.recv_timeout(CTRL_C_POLL_INTERVAL) {
             Ok(Ok(bytes)) => return Ok(bytes),
             Ok(Err(error)) => return Err(stdin_read_failure(&error)),
-            Err(RecvTimeoutError::Timeout) if !terminal.interrupt().is_set() => {}
+            Err(RecvTimeoutError::Timeout) if !terminal.ctrl_c_flag().is_set() => {}
             Err(_) => return Err(Failure::Interrupted("stopped while reading standard input".to_owned())),
         }
     }

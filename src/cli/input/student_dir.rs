@@ -6,22 +6,25 @@ use std::path::{Path, PathBuf};
 
 use crate::base::Collect;
 use rollproof::lab::{
-    self, LAB_ANSWERS_FILE, LAB_ID_FILE, LabDefinition, LabSubmission, SCENARIO_FILE, builtin, is_yaml_file_name,
+    self, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabSubmission, builtin,
+    is_yaml_file_name,
 };
 use rollproof::report::safe::escaped;
 use serde::{Deserialize, Serialize};
 
-use super::lab_folder::{self, all_or_errors, file_name, path_error, read_lab_file, sorted_visible_paths};
+use super::lab_folder::{
+    self, all_or_errors, file_name, path_error, read_lab_exercise_file, sorted_non_hidden_dir_entries,
+};
 use crate::cli::exit::Failure;
 
 pub(crate) const HINTS_USED_COUNT_FILE_NAME: &str = ".hints";
 
-const RUN_LAB_START_HINT: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
+const RECREATE_MISSING_LAB_FILES_HELP: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
 
 /// The lab exercise that a student's directory holds, according to the directory's own files.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ClaimedLabIdentity {
+pub(crate) struct LabIdInStudentDir {
     pub(crate) lab: String,
     /// The folder of the teacher's lab that `rollproof lab start` copied for the student. `None` for a built-in lab.
     pub(crate) folder: Option<PathBuf>,
@@ -30,19 +33,20 @@ pub(crate) struct ClaimedLabIdentity {
     is_first_edition: bool,
 }
 
-impl ClaimedLabIdentity {
+impl LabIdInStudentDir {
     /// Reads which lab exercise a student's directory holds. `None` if the directory has neither a `lab.id` file nor
     /// the scenario of a lab from release 0.2 or earlier.
-    pub(crate) fn read(dir: &Path) -> Result<Option<ClaimedLabIdentity>, Failure> {
+    pub(crate) fn read(dir: &Path) -> Result<Option<LabIdInStudentDir>, Failure> {
         let path = dir.join(LAB_ID_FILE);
         if path.exists() {
-            let help = format!("delete it, then {RUN_LAB_START_HINT}");
+            let help = format!("delete it, then {RECREATE_MISSING_LAB_FILES_HELP}");
             let invalid =
                 |error: toml::de::Error| path_error(&path, &format!("is invalid: {}", escaped(error.message())), &help);
-            return toml::from_str(&read_lab_file(&path, &help)?).map(Some).map_err(invalid);
+            return toml::from_str(&read_lab_exercise_file(&path, &help)?).map(Some).map_err(invalid);
         }
-        let scenario = read_lab_file(&dir.join(SCENARIO_FILE), RUN_LAB_START_HINT).unwrap_or_default();
-        Ok(lab::of_text(&scenario).map(|(_, lab)| ClaimedLabIdentity {
+        let scenario = read_lab_exercise_file(&dir.join(LAB_SCENARIO_FILE_NAME), RECREATE_MISSING_LAB_FILES_HELP)
+            .unwrap_or_default();
+        Ok(lab::of_text(&scenario).map(|(_, lab)| LabIdInStudentDir {
             lab: lab.slug.to_owned(),
             folder: None,
             is_first_edition: true,
@@ -50,9 +54,9 @@ impl ClaimedLabIdentity {
     }
 
     /// Returns the contents of the `lab.id` file, which records the lab exercise that a student's directory holds.
-    pub(crate) fn id_file_text_for(lab: &LabDefinition) -> String {
+    pub(crate) fn id_file_contents_for_lab(lab: &LabDefinition) -> String {
         let folder = lab.folder.as_ref().map(|folder| folder.to_string_lossy().into_owned().into());
-        let claim = ClaimedLabIdentity { lab: lab.name.clone(), folder, is_first_edition: false };
+        let claim = LabIdInStudentDir { lab: lab.name.clone(), folder, is_first_edition: false };
         let keys = toml::to_string(&claim).expect("a lab's name and folder are strings");
         format!("# Tells `rollproof lab check` which lab this directory holds. Do not edit.\n{keys}")
     }
@@ -65,7 +69,9 @@ impl ClaimedLabIdentity {
         match lab::find(number).filter(|_| self.is_first_edition) {
             // The student started this lab with rollproof 0.2 or earlier, and its starting scenario has changed since.
             // Use the old definition, which matches the student's files.
-            Some(old_lab) if current.starting_files.get(SCENARIO_FILE).is_none_or(|start| start != old_lab.start) => {
+            Some(old_lab)
+                if current.starting_files.get(LAB_SCENARIO_FILE_NAME).is_none_or(|start| start != old_lab.start) =>
+            {
                 Some(old_lab.to_numbered_definition(number))
             }
             Some(_) | None => Some(current.clone()),
@@ -74,7 +80,7 @@ impl ClaimedLabIdentity {
 
     /// Returns the version of the exercise `lab` that the student's directory was created from, or `None` if the
     /// directory holds a different exercise.
-    pub(crate) fn definition_if_same_lab(&self, lab: &LabDefinition) -> Option<LabDefinition> {
+    pub(crate) fn lab_definition_if_name_matches(&self, lab: &LabDefinition) -> Option<LabDefinition> {
         match lab.folder {
             _ if self.lab != lab.name => None,
             Some(_) => Some(lab.clone()),
@@ -82,15 +88,15 @@ impl ClaimedLabIdentity {
         }
     }
 
-    pub(crate) fn lab_number_or_name(&self) -> String {
+    pub(crate) fn builtin_lab_number_or_custom_name(&self) -> String {
         self.builtin_lab_definition().map_or_else(|| self.lab.clone(), |lab| lab.id())
     }
 }
 
 /// Loads the lab exercise that the files in `dir` identify. A student can edit those files, so only commands that the
 /// student runs may rely on the result.
-pub(crate) fn lab_named_in_dir(dir: &Path) -> Result<LabDefinition, Failure> {
-    let Some(claim) = ClaimedLabIdentity::read(dir)? else { return Err(unidentified_lab_failure(dir)) };
+pub(crate) fn load_lab_identified_by_student_dir(dir: &Path) -> Result<LabDefinition, Failure> {
+    let Some(claim) = LabIdInStudentDir::read(dir)? else { return Err(unidentified_lab_failure(dir)) };
     let Some(folder) = &claim.folder else {
         let help = "restore that file, or name the lab with --lab";
         return claim
@@ -109,8 +115,8 @@ pub(crate) fn lab_named_in_dir(dir: &Path) -> Result<LabDefinition, Failure> {
 }
 
 pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
-    let path = dir.join(SCENARIO_FILE);
-    match read_student_file(dir, SCENARIO_FILE) {
+    let path = dir.join(LAB_SCENARIO_FILE_NAME);
+    match read_student_file(dir, LAB_SCENARIO_FILE_NAME) {
         Ok(text) => match lab::answer_syntax_errors(&path.to_string_lossy(), &text) {
             Some(syntax_errors) => Failure::Input(syntax_errors),
             None => {
@@ -118,8 +124,12 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
                 path_error(&path, "does not match any lab", &help)
             }
         },
-        Err(failure) if path.exists() || find_misnamed_file(dir, SCENARIO_FILE).is_some() => failure,
-        Err(_) => path_error(dir, &format!("is not a lab directory: it has no {LAB_ID_FILE}"), RUN_LAB_START_HINT),
+        Err(failure) if path.exists() || find_misnamed_file(dir, LAB_SCENARIO_FILE_NAME).is_some() => failure,
+        Err(_) => path_error(
+            dir,
+            &format!("is not a lab directory: it has no {LAB_ID_FILE}"),
+            RECREATE_MISSING_LAB_FILES_HELP,
+        ),
     }
 }
 
@@ -136,7 +146,7 @@ fn read_student_file(dir: &Path, name: &str) -> Result<String, Failure> {
     let path = dir.join(name);
     match find_misnamed_file(dir, name) {
         Some(copy) => Err(path_error(&path, "is missing", &format!("rename `{}` to `{name}`", escaped(&copy)))),
-        None => read_lab_file(&path, RUN_LAB_START_HINT),
+        None => read_lab_exercise_file(&path, RECREATE_MISSING_LAB_FILES_HELP),
     }
 }
 
@@ -147,20 +157,21 @@ pub(crate) fn find_misnamed_file(dir: &Path, expected_name: &str) -> Option<Stri
         return None;
     }
     let lowercase = expected_name.to_lowercase();
-    let paths = sorted_visible_paths(dir).ok()?;
+    let paths = sorted_non_hidden_dir_entries(dir).ok()?;
     paths.iter().map(|path| file_name(path)).find(|other| other.to_lowercase().starts_with(&lowercase))
 }
 
 /// The names of the manifests and scripts in the directory that are not part of the lab, and so are not graded.
 pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Vec<String> {
-    let names = sorted_visible_paths(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
+    let names = sorted_non_hidden_dir_entries(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
     names
         .filter(|name| (is_yaml_file_name(name) || name.ends_with(".sh")) && !lab.starting_files.contains_key(name))
         .collect_vec()
 }
 
 pub(crate) fn hints_used(dir: &Path, lab: &LabDefinition) -> usize {
-    let count =
-        read_lab_file(&dir.join(HINTS_USED_COUNT_FILE_NAME), "").ok().and_then(|count| count.trim().parse().ok());
+    let count = read_lab_exercise_file(&dir.join(HINTS_USED_COUNT_FILE_NAME), "")
+        .ok()
+        .and_then(|count| count.trim().parse().ok());
     count.unwrap_or(0).min(lab.hints.len())
 }

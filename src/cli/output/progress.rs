@@ -36,21 +36,21 @@ pub(crate) fn with_progress_bar<R>(
 ) -> R {
     let bar = StageProgress::new(terminal.shows_progress());
     let progress = |stage: &str, done, total| bar.set_stage_progress(stage, done, total);
-    let (jobs, stop) = (jobs.unwrap_or_default() as usize, terminal.interrupt().flag());
+    let (jobs, stop) = (jobs.unwrap_or_default() as usize, terminal.ctrl_c_flag().flag());
     search(&mut ExecOptions { jobs, progress: &progress, stop, over: &|| false, journal })
 }
 
 /// A progress bar for a known number of tasks, such as simulation runs. Any thread can update it.
-pub(crate) struct CountProgressBar {
+pub(crate) struct TaskCountProgressBar {
     bar: ProgressBar,
 }
 
-impl CountProgressBar {
-    pub(crate) fn new(label: &'static str, is_visible: bool) -> CountProgressBar {
+impl TaskCountProgressBar {
+    pub(crate) fn new(label: &'static str, is_visible: bool) -> TaskCountProgressBar {
         let bar = if is_visible { bar_on_stderr() } else { ProgressBar::hidden() };
         set_template(&bar, "{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)");
         bar.set_message(label);
-        CountProgressBar { bar }
+        TaskCountProgressBar { bar }
     }
 
     pub(crate) fn set_progress(&self, done: u64, total: u64) {
@@ -59,7 +59,7 @@ impl CountProgressBar {
     }
 }
 
-impl Drop for CountProgressBar {
+impl Drop for TaskCountProgressBar {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
     }

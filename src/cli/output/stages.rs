@@ -8,18 +8,18 @@ use rollproof::statistics::sequential::{RateTest, TrialCounts};
 
 use super::progress::StageProgress;
 
-pub(crate) struct ProofProgressBarTotals {
+pub(crate) struct ProofProgressTarget {
     /// How many random seeds must pass before `rollproof prove` stops sampling. 0 means unknown, as with
     /// `--faults-per-hour`, where sampling continues after a failure.
     passing_runs_needed: u64,
 }
 
-impl ProofProgressBarTotals {
+impl ProofProgressTarget {
     /// Computes, by binary search, how many passing runs show that the failure rate is below `options.bound` with
     /// `options.confidence`.
-    pub(crate) fn for_proof(options: &ProveOptions) -> ProofProgressBarTotals {
+    pub(crate) fn from_prove_options(options: &ProveOptions) -> ProofProgressTarget {
         if options.faults_per_hour.is_some() {
-            return ProofProgressBarTotals { passing_runs_needed: 0 };
+            return ProofProgressTarget { passing_runs_needed: 0 };
         }
         let test = RateTest { bound: options.bound, risk: 1.0 - options.confidence };
         let (mut low, mut high) = (0, options.seeds);
@@ -30,12 +30,12 @@ impl ProofProgressBarTotals {
                 None => low = middle + 1,
             }
         }
-        ProofProgressBarTotals { passing_runs_needed: high }
+        ProofProgressTarget { passing_runs_needed: high }
     }
 
     /// Returns the `(stage name, done, total)` that the progress bar shows. While `rollproof prove` runs random seeds,
     /// `total` becomes the number of runs that must pass for a verdict.
-    pub(crate) fn adjust_progress_to_runs_needed<'w>(
+    pub(crate) fn progress_toward_required_passing_runs<'w>(
         &self,
         stage_name: &'w str,
         done: u64,
@@ -52,28 +52,28 @@ impl ProofProgressBarTotals {
 
 /// Wraps the file in which `rollproof prove` saves completed runs. Shows a message below the progress bar as soon as a
 /// failing run is saved.
-pub(crate) struct JournalWithFailureNotice<'a> {
+pub(crate) struct CounterexampleAnnouncingJournal<'a> {
     pub(crate) journal: &'a mut dyn Journal,
     pub(crate) progress_bar: &'a StageProgress,
 }
 
-impl JournalWithFailureNotice<'_> {
-    fn notify_if_refuted(&self, tally: &RunTotals) {
-        if let Some(first) = &tally.first {
+impl CounterexampleAnnouncingJournal<'_> {
+    fn announce_counterexample_if_found(&self, run_totals: &RunTotals) {
+        if let Some(first) = &run_totals.first {
             self.progress_bar.show_message_below_bar_once(|| counterexample_notice(first));
         }
     }
 }
 
-impl Journal for JournalWithFailureNotice<'_> {
+impl Journal for CounterexampleAnnouncingJournal<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         let known = self.journal.known(batch);
-        known.iter().for_each(|tally| self.notify_if_refuted(tally));
+        known.iter().for_each(|tally| self.announce_counterexample_if_found(tally));
         known
     }
 
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
-        self.notify_if_refuted(tally);
+        self.announce_counterexample_if_found(tally);
         self.journal.keep(batch, tally)
     }
 
@@ -82,7 +82,7 @@ impl Journal for JournalWithFailureNotice<'_> {
     }
 
     fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
-        self.notify_if_refuted(tally);
+        self.announce_counterexample_if_found(tally);
         self.journal.keep_with_violations(batch, tally, violations)
     }
 }
@@ -114,13 +114,16 @@ mod tests {
         let needed = (0..90)
             .find(|&runs| test.decide(TrialCounts { failed: 0, runs }).is_some())
             .expect("under 90 runs suffice");
-        let totals = ProofProgressBarTotals::for_proof(&prove_options);
+        let totals = ProofProgressTarget::from_prove_options(&prove_options);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
-                assert_eq!(totals.adjust_progress_to_runs_needed(name, done, 90), (name, done.min(needed), needed));
+                assert_eq!(
+                    totals.progress_toward_required_passing_runs(name, done, 90),
+                    (name, done.min(needed), needed)
+                );
             }
             for name in ["injecting fault pairs", "injecting single faults"] {
-                assert_eq!(totals.adjust_progress_to_runs_needed(name, done, 90), (name, done, 90));
+                assert_eq!(totals.progress_toward_required_passing_runs(name, done, 90), (name, done, 90));
             }
         }
     }

@@ -35,7 +35,7 @@ impl Terminal {
         Terminal { stdout, color, quiet: is_quiet, interrupt: Interrupt::install() }
     }
 
-    pub(crate) const fn interrupt(&self) -> &Interrupt {
+    pub(crate) const fn ctrl_c_flag(&self) -> &Interrupt {
         &self.interrupt
     }
 
@@ -66,7 +66,7 @@ impl Terminal {
     }
 
     pub(crate) fn print(&mut self, text: &str) -> Result<(), Failure> {
-        self.stdout.print(text).map_err(|error| Failure::write_failed("<stdout>", &error))
+        self.stdout.print(text).map_err(|error| Failure::from_output_write_error("<stdout>", &error))
     }
 
     /// Prints a line on stderr, ignoring write errors.

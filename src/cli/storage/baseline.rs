@@ -36,7 +36,10 @@ pub(crate) fn check_baseline_usable(
     if options.update_baseline {
         let folder = parent_dir(file);
         if !folder.is_dir() {
-            return Err(Failure::write_failed(file, &format!("directory `{}` does not exist", folder.display())));
+            return Err(Failure::from_output_write_error(
+                file,
+                &format!("directory `{}` does not exist", folder.display()),
+            ));
         }
         return if file.exists() { read_baseline(file).map(|_| ()) } else { Ok(()) };
     }
@@ -64,7 +67,7 @@ pub(crate) fn compare_with_baseline(file: &Path, proof: &Proof) -> Result<Baseli
 pub(crate) fn update_baseline(file: &Path, proof: &Proof) -> Result<BaselineComparisonReport, Failure> {
     let folder = parent_dir(file);
     // Hold a lock on the baseline file until this function returns, so that concurrent `prove` commands lose no update.
-    let _lock = lock_baseline(file).map_err(|error| Failure::write_failed(file, &error))?;
+    let _lock = lock_baseline(file).map_err(|error| Failure::from_output_write_error(file, &error))?;
     let mut baseline = if file.exists() { read_baseline(file)? } else { BaselineFile::default() };
     let line = match AcceptedResult::of(proof).unfinished {
         true => "result saved as the baseline, marked as incomplete because the time budget ran out",

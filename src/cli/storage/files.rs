@@ -54,16 +54,16 @@ impl OutputDir {
 
     /// Creates the nested `folders`, rejecting symbolic links, and returns the innermost after a test write.
     fn create_nested(out: &Path, folders: &[&PathBuf]) -> Result<OutputDir, Failure> {
-        fs::create_dir_all(out).map_err(|error| Failure::write_failed(out, &error))?;
+        fs::create_dir_all(out).map_err(|error| Failure::from_output_write_error(out, &error))?;
         for folder in folders {
             reject_symlink(folder)?;
-            fs::create_dir_all(folder).map_err(|error| Failure::write_failed(*folder, &error))?;
+            fs::create_dir_all(folder).map_err(|error| Failure::from_output_write_error(*folder, &error))?;
         }
         let path = folders.last().map_or_else(|| out.to_owned(), |last| last.to_path_buf());
         let folder = OutputDir { path };
         let (temp, file) = folder.create_temp_file("result.json")?;
         drop(file);
-        fs::remove_file(&temp).map_err(|error| Failure::write_failed(temp, &error))?;
+        fs::remove_file(&temp).map_err(|error| Failure::from_output_write_error(temp, &error))?;
         Ok(folder)
     }
 
@@ -112,7 +112,7 @@ impl OutputDir {
         written.map_err(|error| {
             // Try to remove the temporary file. If that fails too, its `.tmp` suffix marks it as a leftover.
             let _ = fs::remove_file(&temp);
-            Failure::write_failed(target, &error)
+            Failure::from_output_write_error(target, &error)
         })
     }
 
@@ -127,7 +127,7 @@ impl OutputDir {
             }
             other => other,
         };
-        let file = file.map_err(|error| Failure::write_failed(&temp, &error))?;
+        let file = file.map_err(|error| Failure::from_output_write_error(&temp, &error))?;
         Ok((temp, file))
     }
 }
@@ -144,7 +144,7 @@ fn rename_exclusively(source: &Path, target: &Path) -> io::Result<()> {
 
 pub(crate) fn reject_symlink(path: &Path) -> Result<(), Failure> {
     let reason = "the path is a symbolic link, which rollproof does not follow";
-    if path.is_symlink() { Err(Failure::write_failed(path, &reason)) } else { Ok(()) }
+    if path.is_symlink() { Err(Failure::from_output_write_error(path, &reason)) } else { Ok(()) }
 }
 
 /// The directory that contains `path`. It is `.` for a bare file name.
@@ -217,7 +217,7 @@ pub(crate) fn scenario_slug(name: &str) -> String {
 }
 
 /// Writes the report formats requested with `--write`.
-pub(crate) fn write_extra_formats(
+pub(crate) fn write_requested_report_formats(
     folder: &OutputDir,
     requested: &[&'static Format],
     run_or_proof: RenderedResult<'_>,

@@ -12,7 +12,7 @@ use crate::cli::exit::Failure;
 
 const RESULTS_INDEX_FILE: &str = "index.md";
 /// The text report in each result directory. Its first line is copied into `index.md`, the list of all results.
-const REPORT_FILE: &str = "report.txt";
+const TEXT_REPORT_FILE_NAME: &str = "report.txt";
 
 /// First line of the generated `index.md`, which lists all saved results. A file that starts differently was written by
 /// the user and is left unchanged.
@@ -30,8 +30,9 @@ pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
     }
     let mut text = format!("{RESULTS_INDEX_HEADING}\n| result | summary |\n|---|---|\n");
     for scenario in subdirectories(output_dir) {
-        for result in subdirectories(&scenario).into_iter().filter(|folder| is_result_dir(folder)) {
-            let Some(found) = first_line(&result.join(REPORT_FILE)) else { continue };
+        for result in subdirectories(&scenario).into_iter().filter(|folder| dir_name_starts_with_scenario_hash(folder))
+        {
+            let Some(found) = first_line(&result.join(TEXT_REPORT_FILE_NAME)) else { continue };
             let relative_path = result.strip_prefix(output_dir).unwrap_or(&result).to_string_lossy().replace('\\', "/");
             text.push_str(&format!("| [{relative_path}]({relative_path}/) | {} |\n", escape_markdown_cell(&found)));
         }
@@ -48,7 +49,7 @@ fn subdirectories(parent: &Path) -> Vec<PathBuf> {
 }
 
 /// Whether a directory's name is that of a result directory: 12 hex digits of the scenario hash, a dash and a suffix.
-fn is_result_dir(folder: &Path) -> bool {
+fn dir_name_starts_with_scenario_hash(folder: &Path) -> bool {
     let name = folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name.split_once('-').is_some_and(|(hash, _)| hash.len() == 12 && hash.chars().all(|c| c.is_ascii_hexdigit()))
 }
@@ -84,7 +85,7 @@ mod tests {
         ] {
             let folder = out.path().join(folder);
             fs::create_dir_all(&folder).expect("the directory is created");
-            fs::write(folder.join(REPORT_FILE), report).expect("the file is written");
+            fs::write(folder.join(TEXT_REPORT_FILE_NAME), report).expect("the file is written");
         }
         fs::create_dir_all(out.path().join("c/empty")).expect("the directory is created");
         update_results_index(out.path()).expect("the file is written");

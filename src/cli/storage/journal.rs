@@ -19,8 +19,8 @@ use super::files::reject_symlink;
 use crate::cli::exit::{Failure, JOURNAL_FILE};
 
 /// An append-only file of completed simulation runs, from which an interrupted `prove` or `compare` resumes.
-pub(crate) struct FileJournal<T> {
-    completed: BTreeMap<String, T>,
+pub(crate) struct RunCheckpointFile<T> {
+    completed_runs: BTreeMap<String, T>,
     /// The results that separate `--shard` processes computed, keyed by the name of the run or batch of runs.
     shard_results: BTreeMap<String, T>,
     /// The open journal file and its path, or the error that stopped writes to it. After an error, simulation continues
@@ -30,7 +30,7 @@ pub(crate) struct FileJournal<T> {
     must_be_writable: bool,
 }
 
-impl<T: DeserializeOwned + Serialize> FileJournal<T> {
+impl<T: DeserializeOwned + Serialize> RunCheckpointFile<T> {
     /// Opens or creates the file of completed runs in `folder`. `request_key` is one line that identifies the search.
     ///
     /// # Errors
@@ -39,7 +39,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         folder: Result<&Path, &Failure>,
         request_key: &str,
         must_be_writable: bool,
-    ) -> Result<FileJournal<T>, Failure> {
+    ) -> Result<RunCheckpointFile<T>, Failure> {
         let mut known = BTreeMap::new();
         let file = folder.map_err(Failure::clone).and_then(|folder| {
             let path = folder.join(JOURNAL_FILE);
@@ -47,12 +47,14 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
             let valid_len;
             (known, valid_len) = parse_journal(&std::fs::read_to_string(&path).unwrap_or_default(), request_key);
             let file = open_journal_truncated(&path, valid_len, request_key)
-                .map_err(|error| Failure::write_failed(&path, &error))?;
+                .map_err(|error| Failure::from_output_write_error(&path, &error))?;
             Ok((file, path))
         });
         match file {
             Err(failure) if must_be_writable => Err(failure),
-            file => Ok(FileJournal { completed: known, shard_results: BTreeMap::new(), file, must_be_writable }),
+            file => {
+                Ok(RunCheckpointFile { completed_runs: known, shard_results: BTreeMap::new(), file, must_be_writable })
+            }
         }
     }
 
@@ -68,7 +70,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         let Ok((file, path)) = &self.file else { return Ok(()) };
         match append_journal_entry(file, name, entry) {
             Err(error) if self.must_be_writable => return Err(format!("cannot write `{}`: {error}", path.display())),
-            Err(error) => self.file = Err(Failure::write_failed(path, &error)),
+            Err(error) => self.file = Err(Failure::from_output_write_error(path, &error)),
             Ok(()) => {}
         }
         Ok(())
@@ -81,7 +83,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
 
     /// The number of saved results (single runs or batches of runs) that were read when the journal file was opened.
     pub(crate) fn restored_entry_count(&self) -> usize {
-        self.completed.len()
+        self.completed_runs.len()
     }
 }
 
@@ -145,12 +147,12 @@ fn open_journal_truncated(path: &Path, valid_len: usize, request: &str) -> std::
 
 /// The stored results of one completed batch of simulation runs of `rollproof prove`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct StoredRunBatch {
+pub(crate) struct SavedRunBatchResults {
     tally: RunTotals,
     violations: Option<Violations>,
 }
 
-impl Journal for FileJournal<StoredRunBatch> {
+impl Journal for RunCheckpointFile<SavedRunBatchResults> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         let import_from_shard = || {
             let stored = self.shard_results.get(batch)?;
@@ -159,23 +161,23 @@ impl Journal for FileJournal<StoredRunBatch> {
             let _ = self.file.as_ref().map(|(file, _)| append_journal_entry(file, batch, stored));
             Some(stored)
         };
-        self.completed.get(batch).or_else(import_from_shard).map(|stored| stored.tally.clone())
+        self.completed_runs.get(batch).or_else(import_from_shard).map(|stored| stored.tally.clone())
     }
 
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
-        self.add_entry(batch, &StoredRunBatch { tally: tally.clone(), violations: None })
+        self.add_entry(batch, &SavedRunBatchResults { tally: tally.clone(), violations: None })
     }
 
     fn known_violations(&self, batch: &str) -> Option<Violations> {
-        self.completed.get(batch).or_else(|| self.shard_results.get(batch))?.violations.clone()
+        self.completed_runs.get(batch).or_else(|| self.shard_results.get(batch))?.violations.clone()
     }
 
     fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
-        self.add_entry(batch, &StoredRunBatch { tally: tally.clone(), violations: Some(violations.clone()) })
+        self.add_entry(batch, &SavedRunBatchResults { tally: tally.clone(), violations: Some(violations.clone()) })
     }
 }
 
-impl Journal for FileJournal<RunMetrics> {
+impl Journal for RunCheckpointFile<RunMetrics> {
     /// Always returns `None`, because `rollproof compare` stores individual runs and never batches of runs.
     fn known(&self, _: &str) -> Option<RunTotals> {
         None
@@ -186,11 +188,11 @@ impl Journal for FileJournal<RunMetrics> {
     }
 
     fn known_run(&self, run: &str) -> Option<RunMetrics> {
-        self.completed.get(run).or_else(|| self.shard_results.get(run)).cloned()
+        self.completed_runs.get(run).or_else(|| self.shard_results.get(run)).cloned()
     }
 
     fn keep_run(&mut self, run: &str, drawn: &RunMetrics) -> Result<(), String> {
-        match self.completed.contains_key(run) {
+        match self.completed_runs.contains_key(run) {
             true => Ok(()),
             false => self.add_entry(run, drawn),
         }
@@ -201,8 +203,9 @@ impl Journal for FileJournal<RunMetrics> {
 mod tests {
     use super::*;
 
-    fn append_journal_batch(folder: &Path, runs: u64) {
-        let mut journal = FileJournal::<StoredRunBatch>::open(Ok(folder), "{}", true).expect("the journal opens");
+    fn append_test_batch_to_journal(folder: &Path, runs: u64) {
+        let mut journal =
+            RunCheckpointFile::<SavedRunBatchResults>::open(Ok(folder), "{}", true).expect("the journal opens");
         journal
             .keep(&format!("batch/{runs}"), &RunTotals { runs, ..RunTotals::default() })
             .expect("the batch is saved");
@@ -211,25 +214,26 @@ mod tests {
     #[test]
     fn reopened_journal_restores_batches_and_drops_a_truncated_line() {
         let folder = tempfile::tempdir().expect("a temporary directory is created");
-        append_journal_batch(folder.path(), 1);
-        append_journal_batch(folder.path(), 2);
+        append_test_batch_to_journal(folder.path(), 1);
+        append_test_batch_to_journal(folder.path(), 2);
         let path = folder.path().join(JOURNAL_FILE);
         let whole = std::fs::read(&path).expect("the journal is readable");
         std::fs::write(&path, &whole[..whole.len() - 3]).expect("the file is truncated");
-        let journal = FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{}", true).expect("the journal opens");
+        let journal =
+            RunCheckpointFile::<SavedRunBatchResults>::open(Ok(folder.path()), "{}", true).expect("the journal opens");
         assert_eq!(journal.known("batch/1").map(|tally| tally.runs), Some(1));
         assert_eq!(journal.known("batch/2"), None);
         drop(journal);
-        append_journal_batch(folder.path(), 2);
+        append_test_batch_to_journal(folder.path(), 2);
         assert_eq!(std::fs::read(&path).expect("the journal is readable"), whole);
     }
 
     #[test]
     fn different_proof_options_start_an_empty_journal() {
         let folder = tempfile::tempdir().expect("a temporary directory is created");
-        append_journal_batch(folder.path(), 1);
-        let other =
-            FileJournal::<StoredRunBatch>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("the journal opens");
+        append_test_batch_to_journal(folder.path(), 1);
+        let other = RunCheckpointFile::<SavedRunBatchResults>::open(Ok(folder.path()), "{\"faults\":2}", true)
+            .expect("the journal opens");
         assert_eq!(other.restored_entry_count(), 0);
     }
 }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::files::OutputDir;
-use super::journal::{self, FileJournal};
+use super::journal::{self, RunCheckpointFile};
 use crate::cli::exit::{Exit, Failure, escaped_path};
 use crate::cli::output::terminal::Terminal;
 
@@ -34,7 +34,7 @@ pub(crate) struct ShardMetadata {
     pub(crate) words: Vec<String>,
     /// The scenario of `rollproof prove`, or the base scenario of `rollproof compare` followed by its variants.
     #[serde(default)]
-    pub(crate) plans: Vec<StoredScenario>,
+    pub(crate) plans: Vec<SerializedScenario>,
     /// The settings that `rollproof compare` varied, with their values. Absent for `prove` and in older releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) grid: Option<Grid>,
@@ -42,14 +42,14 @@ pub(crate) struct ShardMetadata {
 
 impl ShardMetadata {
     pub(crate) fn new(shard: Shard, command_args: Vec<String>, plans: &[&Scenario]) -> ShardMetadata {
-        let plans = plans.iter().map(|scenario| StoredScenario::from_scenario(scenario)).collect_vec();
+        let plans = plans.iter().map(|scenario| SerializedScenario::from_scenario(scenario)).collect_vec();
         ShardMetadata { part: shard.number, of: shard.of, words: command_args, plans, grid: None }
     }
 }
 
 /// A copy of a scenario in the output of a `--shard` process, because the original files may be on another machine.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct StoredScenario {
+pub(crate) struct SerializedScenario {
     /// The scenario's name, used if its TOML has no `name` key. It is stored separately, because adding that key would
     /// change the scenario's hash.
     name: String,
@@ -59,9 +59,9 @@ pub(crate) struct StoredScenario {
     locations: BTreeMap<String, String>,
 }
 
-impl StoredScenario {
-    fn from_scenario(scenario: &Scenario) -> StoredScenario {
-        StoredScenario {
+impl SerializedScenario {
+    fn from_scenario(scenario: &Scenario) -> SerializedScenario {
+        SerializedScenario {
             name: scenario.name.clone(),
             toml: printed::document(&scenario.table),
             locations: scenario.locations(),
@@ -83,32 +83,39 @@ pub(crate) struct CompletedShard {
 }
 
 /// A `prove` or `compare` command, which can reuse the runs saved by an interrupted attempt or by `--shard` processes.
-pub(crate) struct ResumableSearch<'a> {
+pub(crate) struct ResumableProveOrCompareCommand<'a> {
     /// The subcommand's name, which starts the name of the result directory.
     pub(crate) command: &'static str,
     /// One line of JSON with everything that the results depend on. Its hash is in the result directory's name.
-    pub(crate) request_key: &'a str,
+    pub(crate) cache_key_json: &'a str,
     pub(crate) scenario: &'a Scenario,
     pub(crate) out: &'a Path,
     pub(crate) shard: Option<Shard>,
     /// The message that is printed when the command resumes from saved runs. The number of saved results is appended.
-    pub(crate) resume_note: &'static str,
+    pub(crate) message_on_resume: &'static str,
 }
 
-impl ResumableSearch<'_> {
+impl ResumableProveOrCompareCommand<'_> {
     /// Creates the result directory and opens the file of completed runs in it. An unwritable directory is an error
     /// only with `--shard`.
     pub(crate) fn open<T: DeserializeOwned + Serialize>(
         &self,
         merged_shards: Option<MergedShards<T>>,
         terminal: &Terminal,
-    ) -> Result<(Result<OutputDir, Failure>, FileJournal<T>), Failure> {
-        let ResumableSearch { command, request_key, scenario, out, shard, resume_note } = *self;
+    ) -> Result<(Result<OutputDir, Failure>, RunCheckpointFile<T>), Failure> {
+        let ResumableProveOrCompareCommand {
+            command,
+            cache_key_json: request_key,
+            scenario,
+            out,
+            shard,
+            message_on_resume: resume_note,
+        } = *self;
         let shard_results = merged_shards.map(|shards| shards.into_results(request_key, terminal)).transpose()?;
         let mut name = format!("{command}-{}", &blake3::hash(request_key.as_bytes()).to_hex()[..8]);
         name.extend(shard.map(|shard| format!("-part-{}-of-{}", shard.number, shard.of)));
         let folder = OutputDir::create_for_result(out, &scenario.name, &scenario.hash, &name);
-        let mut journal = FileJournal::open(folder.as_ref().map(OutputDir::path), request_key, shard.is_some())?;
+        let mut journal = RunCheckpointFile::open(folder.as_ref().map(OutputDir::path), request_key, shard.is_some())?;
         if let Err(Failure::Output { path, .. }) = journal.ensure_writes_succeeded() {
             let path = escaped_path(&path);
             terminal.print_note(&format!("warning: cannot write `{path}`; the result will be printed but not saved"));
@@ -212,7 +219,7 @@ impl<T> MergedShards<T> {
             return Ok(self.results);
         }
         if let Some(ProgramAndModelVersion { model, program }) =
-            older_version_of_same_command(&self.request_key, request_key)
+            stored_version_if_older_but_same_request(&self.request_key, request_key)
         {
             let program = program.map(|number| number.to_string()).join(".");
             terminal.print_note(&format!(
@@ -241,7 +248,10 @@ struct ProgramAndModelVersion {
 
 /// Compares two JSON descriptions of a command. If they differ only in that `stored_request` comes from an older
 /// rollproof version, returns that version.
-fn older_version_of_same_command(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
+fn stored_version_if_older_but_same_request(
+    stored_request: &str,
+    current_request: &str,
+) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
         let model = fields.remove("model")?.as_str()?.parse().ok()?;

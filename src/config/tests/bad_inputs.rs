@@ -61,8 +61,8 @@ fn format_problems(sources: &Sources, problems: &Diagnostics) -> Vec<String> {
     problems.sorted().into_iter().map(one).collect()
 }
 
-fn diagnostics_for_cluster_line(line: &str) -> Vec<String> {
-    diagnostics_for_toml(&format!("[cluster]\n{line}"))
+fn diagnostics_for_line_in_cluster_table(toml_line: &str) -> Vec<String> {
+    diagnostics_for_toml(&format!("[cluster]\n{toml_line}"))
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn stray_characters_are_reported_at_their_location() {
         ["3:1 E0103 unexpected byte order mark (U+FEFF) | remove the byte order mark; it is allowed only at the \
              start of a file"]
     );
-    let cr = diagnostics_for_cluster_line("p = 1\r surge = 1");
+    let cr = diagnostics_for_line_in_cluster_table("p = 1\r surge = 1");
     assert_eq!(
         cr,
         ["2:6 E0103 carriage return must be followed by newline, expected newline | end each line of the file with \
@@ -91,13 +91,13 @@ fn stray_characters_are_reported_at_their_location() {
             "{place} E0103 control character in a string | write the control character as an escape sequence, such as \
                  \"\\u001b\""
         );
-        assert_eq!(diagnostics_for_cluster_line(text), [wanted]);
+        assert_eq!(diagnostics_for_line_in_cluster_table(text), [wanted]);
     }
     assert_eq!(
-        diagnostics_for_cluster_line("name = \"a\\u0000\"")[0].split(" | ").next(),
+        diagnostics_for_line_in_cluster_table("name = \"a\\u0000\"")[0].split(" | ").next(),
         Some("2:8 E0202 `cluster.name` is not a valid name: \"a\0\"")
     );
-    assert_eq!(diagnostics_for_cluster_line("about = \"\\u001b[2J\u{202e}\""), Vec::<String>::new());
+    assert_eq!(diagnostics_for_line_in_cluster_table("about = \"\\u001b[2J\u{202e}\""), Vec::<String>::new());
     assert_eq!(diagnostics_for_toml("\u{feff}[cluster]\r\np = 1\r\n"), Vec::<String>::new());
 }
 
@@ -114,49 +114,62 @@ fn a_count_of_the_wrong_type_or_size_says_what_was_found() {
         ("{}", "E0201", "a table"),
     ] {
         let wanted = format!("2:12 {code} `cluster.replicas` must be a whole number from 0 to 100000, found {found}");
-        let said = diagnostics_for_cluster_line(&format!("replicas = {value}"));
+        let said = diagnostics_for_line_in_cluster_table(&format!("replicas = {value}"));
         assert!(said.len() == 1 && said[0].split(" | ").next() == Some(wanted.as_str()), "{said:?}");
     }
-    assert!(diagnostics_for_cluster_line("replicas = \"3\"")[0].ends_with(" | write the value without quotes: 3"));
+    assert!(
+        diagnostics_for_line_in_cluster_table("replicas = \"3\"")[0].ends_with(" | write the value without quotes: 3")
+    );
     let huge = "`18446744073709551615` does not fit in a 64-bit integer";
-    assert_eq!(diagnostics_for_cluster_line("replicas = 18446744073709551615"), [format!("2:12 E0105 {huge}")]);
+    assert_eq!(
+        diagnostics_for_line_in_cluster_table("replicas = 18446744073709551615"),
+        [format!("2:12 E0105 {huge}")]
+    );
 }
 
 #[test]
 fn non_finite_numbers_are_rejected_everywhere() {
-    assert_eq!(diagnostics_for_cluster_line("rps = nan"), ["2:7 E0105 `nan` is not accepted: numbers must be finite"]);
     assert_eq!(
-        diagnostics_for_cluster_line("rps = -inf"),
+        diagnostics_for_line_in_cluster_table("rps = nan"),
+        ["2:7 E0105 `nan` is not accepted: numbers must be finite"]
+    );
+    assert_eq!(
+        diagnostics_for_line_in_cluster_table("rps = -inf"),
         ["2:7 E0105 `-inf` is not accepted: numbers must be finite"]
     );
     assert_eq!(
-        diagnostics_for_cluster_line("rps = 1e400"),
+        diagnostics_for_line_in_cluster_table("rps = 1e400"),
         ["2:7 E0105 `1e400` is too large for a floating-point number"]
     );
     assert_eq!(
-        diagnostics_for_cluster_line("list = [1, { a = nan }]"),
+        diagnostics_for_line_in_cluster_table("list = [1, { a = nan }]"),
         ["2:18 E0105 `nan` is not accepted: numbers must be finite"]
     );
-    assert_eq!(diagnostics_for_cluster_line("rps = -0.0"), Vec::<String>::new());
-    assert!(diagnostics_for_cluster_line("rps = -1")[0].starts_with("2:7 E0202 `cluster.rps`: `-1` is out of range"));
-    assert!(diagnostics_for_cluster_line("rps = 2000000000")[0].contains("a rate must be from 0 to 1000000000"));
+    assert_eq!(diagnostics_for_line_in_cluster_table("rps = -0.0"), Vec::<String>::new());
+    assert!(
+        diagnostics_for_line_in_cluster_table("rps = -1")[0]
+            .starts_with("2:7 E0202 `cluster.rps`: `-1` is out of range")
+    );
+    assert!(
+        diagnostics_for_line_in_cluster_table("rps = 2000000000")[0].contains("a rate must be from 0 to 1000000000")
+    );
 }
 
 #[test]
 fn a_ratio_must_be_between_zero_and_one() {
     for wrong in ["1.0000001", "-0.1", "2", "-1"] {
-        let said = diagnostics_for_cluster_line(&format!("p = {wrong}"));
+        let said = diagnostics_for_line_in_cluster_table(&format!("p = {wrong}"));
         assert_eq!(said.len(), 1);
         assert!(said[0].starts_with(&format!("2:5 E0202 `cluster.p`: `{wrong}` is out of range")), "{said:?}");
         assert!(said[0].contains("[0, 1]"));
     }
-    assert_eq!(diagnostics_for_cluster_line("p = \"25%\""), Vec::<String>::new());
+    assert_eq!(diagnostics_for_line_in_cluster_table("p = \"25%\""), Vec::<String>::new());
 }
 
 #[test]
 fn a_duplicate_key_reports_both_locations() {
     assert_eq!(
-        diagnostics_for_cluster_line("p = 1\nwait = \"1s\"\np = 0"),
+        diagnostics_for_line_in_cluster_table("p = 1\nwait = \"1s\"\np = 0"),
         ["4:1 E0104 duplicate key `p` + 2:1 first defined here"]
     );
     assert_eq!(
@@ -175,12 +188,12 @@ fn a_duplicate_key_reports_both_locations() {
 #[test]
 fn an_unknown_key_suggests_the_closest_key_or_lists_all() {
     assert_eq!(
-        diagnostics_for_cluster_line("replicsa = 3"),
+        diagnostics_for_line_in_cluster_table("replicsa = 3"),
         ["2:1 E0204 unknown key `replicsa` in `cluster` | did you mean `replicas`?"]
     );
     let all = "version, replicas, name, about, rps, p, wait, period, delay, surge, on, mode, list";
     assert_eq!(
-        diagnostics_for_cluster_line("foo = 3"),
+        diagnostics_for_line_in_cluster_table("foo = 3"),
         [format!("2:1 E0204 unknown key `foo` in `cluster` | known keys: {all}")]
     );
     assert_eq!(diagnostics_for_toml("[clutser]\n"), ["1:2 E0204 unknown key `clutser` | did you mean `cluster`?"]);
@@ -189,11 +202,11 @@ fn an_unknown_key_suggests_the_closest_key_or_lists_all() {
 #[test]
 fn dates_that_do_not_exist_are_refused() {
     assert_eq!(
-        diagnostics_for_cluster_line("about = 2026-02-30"),
+        diagnostics_for_line_in_cluster_table("about = 2026-02-30"),
         ["2:9 E0103 invalid date, expected day between 01 and 28"]
     );
     let leap = "2:9 E0105 `2026-06-30T23:59:60Z` is a leap second, which is not accepted";
-    assert_eq!(diagnostics_for_cluster_line("about = 2026-06-30T23:59:60Z"), [leap]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("about = 2026-06-30T23:59:60Z"), [leap]);
 }
 
 #[test]
@@ -208,30 +221,30 @@ fn a_duration_needs_a_number_a_known_unit_and_a_range() {
             "E0202 `cluster.wait`: `18446744073709551615s` exceeds the maximum duration of 100 years",
         ),
     ] {
-        assert_eq!(diagnostics_for_cluster_line(&format!("wait = {value}")), [format!("2:8 {said}")]);
+        assert_eq!(diagnostics_for_line_in_cluster_table(&format!("wait = {value}")), [format!("2:8 {said}")]);
     }
-    assert!(diagnostics_for_cluster_line("wait = \"10 parsecs\"")[0].contains("unknown time unit `parsecs`"));
-    assert!(diagnostics_for_cluster_line("wait = \"1e30s\"")[0].contains("unknown time unit `e`"));
+    assert!(diagnostics_for_line_in_cluster_table("wait = \"10 parsecs\"")[0].contains("unknown time unit `parsecs`"));
+    assert!(diagnostics_for_line_in_cluster_table("wait = \"1e30s\"")[0].contains("unknown time unit `e`"));
     let zero = "2:10 E0202 `cluster.period` must be a duration of at least 1ms, found the string \"0s\"";
-    assert_eq!(diagnostics_for_cluster_line("period = \"0s\""), [zero]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("period = \"0s\""), [zero]);
 }
 
 #[test]
 fn invalid_choice_version_and_percentage_errors_show_the_expected_format() {
     let near = "2:8 E0205 `cluster.mode` cannot be \"kop\" | did you mean \"kops\"? Valid values: `kops`, `kubeadm`";
-    assert_eq!(diagnostics_for_cluster_line("mode = \"kop\""), [near]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("mode = \"kop\""), [near]);
     let far = "2:8 E0205 `cluster.mode` cannot be \"terraform\" | valid values: `kops`, `kubeadm`";
-    assert_eq!(diagnostics_for_cluster_line("mode = \"terraform\""), [far]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("mode = \"terraform\""), [far]);
     let short = "2:11 E0202 `cluster.version`: `1.x` is not a valid version; use two or three numbers, \
                  such as \"1.34\" or \"1.14.10\"";
-    assert_eq!(diagnostics_for_cluster_line("version = \"1.x\""), [short]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("version = \"1.x\""), [short]);
     let float = "2:11 E0201 `cluster.version` must be a version in quotes, such as \"1.14.10\", found the float 1.14";
-    assert_eq!(diagnostics_for_cluster_line("version = 1.14"), [float]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("version = 1.14"), [float]);
     assert_eq!(
-        diagnostics_for_cluster_line("surge = \"150%\""),
+        diagnostics_for_line_in_cluster_table("surge = \"150%\""),
         ["2:9 E0202 `cluster.surge`: `150%` exceeds the maximum of \"100%\""]
     );
-    assert!(diagnostics_for_cluster_line("surge = 1.5")[0].ends_with("found the float 1.5"));
+    assert!(diagnostics_for_line_in_cluster_table("surge = 1.5")[0].ends_with("found the float 1.5"));
 }
 
 #[test]
@@ -256,17 +269,17 @@ fn a_distribution_must_have_exactly_one_valid_form() {
         ),
         ("{ exponential = { base = \"1s\" } }", "2:25 E0203 `cluster.delay.exponential.mean` is missing"),
     ] {
-        assert_eq!(diagnostics_for_cluster_line(&format!("delay = {value}")), [said]);
+        assert_eq!(diagnostics_for_line_in_cluster_table(&format!("delay = {value}")), [said]);
     }
     assert!(
-        diagnostics_for_cluster_line("delay = { fixed = \"1s\", uniform = [\"1s\", \"2s\"] }")[0]
+        diagnostics_for_line_in_cluster_table("delay = { fixed = \"1s\", uniform = [\"1s\", \"2s\"] }")[0]
             .starts_with("2:35 E0202 `fixed` and `uniform` are mutually exclusive")
     );
 }
 
 #[test]
 fn all_syntax_errors_are_reported_in_one_pass_without_duplicates() {
-    let said = diagnostics_for_cluster_line(
+    let said = diagnostics_for_line_in_cluster_table(
         "wait = 10s\non = yes\nreplicas: 3\nperiod == \"1s\"\nrps = \nabout = \"x\nmode = 'kops\nname = \"A\"\n",
     );
     let wanted = [
@@ -285,41 +298,41 @@ fn all_syntax_errors_are_reported_in_one_pass_without_duplicates() {
 
 #[test]
 fn an_unclosed_bracket_is_reported_where_it_opens_without_cascading_errors() {
-    let said = diagnostics_for_cluster_line("list = [1, 2\np = 1\nwait = \"1s\"\n");
+    let said = diagnostics_for_line_in_cluster_table("list = [1, 2\np = 1\nwait = \"1s\"\n");
     assert_eq!(said, ["2:8 E0103 `[` is never closed + 4:12 still open here"]);
-    let said = diagnostics_for_cluster_line("delay = { uniform = [\"1s\", \"2s\"\nwait = \"1s\"\n");
+    let said = diagnostics_for_line_in_cluster_table("delay = { uniform = [\"1s\", \"2s\"\nwait = \"1s\"\n");
     assert_eq!(said, ["2:21 E0103 `[` is never closed + 3:12 still open here"]);
 }
 
 #[test]
 fn an_unquoted_string_error_suggests_adding_quotes() {
     assert_eq!(
-        diagnostics_for_cluster_line("mode = kops"),
+        diagnostics_for_line_in_cluster_table("mode = kops"),
         ["2:8 E0103 `kops` is not a valid TOML value | put strings in quotes: \"kops\""]
     );
     let version = "2:15 E0103 invalid float | put strings, including versions, in quotes: \"1.14.10\"";
-    assert_eq!(diagnostics_for_cluster_line("version = 1.14.10"), [version]);
+    assert_eq!(diagnostics_for_line_in_cluster_table("version = 1.14.10"), [version]);
     let space = "2:7 E0103 non-ASCII space (U+00A0) is not allowed in TOML";
     assert!(
-        diagnostics_for_cluster_line("mode =\u{a0}\"kops\"")[0].starts_with(space),
+        diagnostics_for_line_in_cluster_table("mode =\u{a0}\"kops\"")[0].starts_with(space),
         "{:?}",
-        diagnostics_for_cluster_line("mode =\u{a0}\"kops\"")
+        diagnostics_for_line_in_cluster_table("mode =\u{a0}\"kops\"")
     );
     let fence = diagnostics_for_toml("```toml\n[cluster]\n```\n");
     assert!(fence[0].contains("a Markdown code fence") && fence[0].contains("the TOML between them"), "{fence:?}");
     let curly = "2:8 E0103 `\u{201c}kops\u{201d}` uses curly (typographic) quotes, which TOML does not accept";
     assert_eq!(
-        diagnostics_for_cluster_line("mode = \u{201c}kops\u{201d}"),
+        diagnostics_for_line_in_cluster_table("mode = \u{201c}kops\u{201d}"),
         [format!("{curly} | use straight quotes: \"kops\"")]
     );
     assert_eq!(
-        diagnostics_for_cluster_line("on = True"),
+        diagnostics_for_line_in_cluster_table("on = True"),
         ["2:6 E0103 `True` is not a valid TOML value | write `true`"]
     );
     // A word that starts like `true`, `nan` or `inf` must get the same error message as any other unquoted word.
     for word in ["three", "none", "infinite", "x"] {
         let said = format!("2:6 E0103 `{word}` is not a valid TOML value | put strings in quotes: \"{word}\"");
-        assert_eq!(diagnostics_for_cluster_line(&format!("on = {word}")), [said]);
+        assert_eq!(diagnostics_for_line_in_cluster_table(&format!("on = {word}")), [said]);
     }
 }
 

@@ -1,24 +1,24 @@
 //! Converts the parameters common to all real-cluster experiments, such as the replica count, into scenario overrides.
 
-use super::EXPERIMENT_ACTION_TIME;
+use super::EXPERIMENT_DISRUPTION_START_TIME;
 use crate::base::{Span, Time, Version};
 use crate::fidelity::line::Measurement;
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::requests::{CLIENT_WARM_UP_DURATION, ClientRequestLoad, ClientRequestStats};
 
-pub(super) const CONTROL_PLANE_NODE_COUNT: u32 = 3;
+pub(super) const EXPERIMENT_CONTROL_PLANE_NODE_COUNT: u32 = 3;
 /// Upper bound on the time that the slowest pods take to terminate after the last pod deletion.
 pub(super) const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
 /// Returns the time from the start of a simulated run until the experiment's action (its signal, cordon or restart).
-pub(super) fn time_until_experiment_action() -> Span {
-    EXPERIMENT_ACTION_TIME.since(Time::ZERO)
+pub(super) fn time_until_experiment_disruption() -> Span {
+    EXPERIMENT_DISRUPTION_START_TIME.since(Time::ZERO)
 }
 
-/// Returns an override that ends the run once `time_after_action` has passed since the experiment's action (its signal,
+/// Returns an override that ends the run once `time_after_disruption` has passed since the experiment's action (its signal,
 /// cordon or restart).
-pub(super) fn run_time_limit_override(time_after_action: Span) -> String {
-    duration_override("limits.horizon", time_until_experiment_action() + time_after_action)
+pub(super) fn override_ending_run_after_disruption(time_after_disruption: Span) -> String {
+    duration_override("limits.horizon", time_until_experiment_disruption() + time_after_disruption)
 }
 
 /// Returns an override that sets the scenario key at `path` to `duration`, rounded down to milliseconds.
@@ -32,7 +32,7 @@ pub(super) fn duration_override(path: &str, duration: Span) -> String {
 ///   server, which in this version waits for such clients.
 /// - A restarted kubelet renews its Lease after 3 s.
 /// - containerd 2.1 takes longer than 1.6 to remove a sandbox.
-/// - The workload responds more slowly while containers start and stop (`K8S_1_36_BUSY_LATENCY_OVERRIDE`).
+/// - The workload responds more slowly while containers start and stop (`K8S_1_36_POD_CHURN_LATENCY_OVERRIDE`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
 const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
@@ -40,17 +40,17 @@ const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
 ];
-const K8S_1_36_BUSY_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
+const K8S_1_36_POD_CHURN_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
 /// Whether the measurement is from Kubernetes 1.34 or 1.36. Measurements from the 1.20.2 cluster have no `version`.
-fn measurement_names_k8s_version(params: &ParamReader<'_>) -> bool {
+fn has_k8s_version_param(params: &ParamReader<'_>) -> bool {
     params.has("version")
 }
 
 /// Returns a scenario override that makes each drain command take 40 to 80 ms, as on the real Kubernetes 1.36.2
 /// cluster. It was calibrated from the time until the first pod deletion. `None` if the measurement names no version.
 pub(super) fn drain_command_latency_override(params: &ParamReader<'_>) -> Option<String> {
-    measurement_names_k8s_version(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
+    has_k8s_version_param(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
@@ -66,7 +66,7 @@ pub(in crate::fidelity) fn k8s_and_etcd_version_overrides(params: &ParamReader<'
             Err(error) => params.reject_text(key, text, &error.to_string()),
         }
     }
-    if measurement_names_k8s_version(params) {
+    if has_k8s_version_param(params) {
         overrides.extend(K8S_1_36_SCENARIO_OVERRIDES.map(str::to_owned));
     }
     // Accept the parameters `proxy` and `ctflush` without using them. iptables and nftables program the same rules at
@@ -78,7 +78,7 @@ pub(in crate::fidelity) fn k8s_and_etcd_version_overrides(params: &ParamReader<'
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
 /// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
-fn web_workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
+fn web_app_overrides_from_experiment_params(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {
         overrides.push(format!("app.web.replicas={}", params.count("replicas", 1, 1, 100)));
@@ -92,8 +92,8 @@ fn web_workload_overrides(params: &ParamReader<'_>) -> Vec<String> {
     }
     // Measurements with `prestop` = 0 had no preStop hook. A hook of zero length simulates that closely enough.
     overrides.push(duration_override("app.web.pre_stop", params.duration("prestop", Span::ZERO)));
-    if measurement_names_k8s_version(params) {
-        overrides.push(K8S_1_36_BUSY_LATENCY_OVERRIDE.to_owned());
+    if has_k8s_version_param(params) {
+        overrides.push(K8S_1_36_POD_CHURN_LATENCY_OVERRIDE.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
@@ -142,8 +142,8 @@ pub(super) fn workload_and_client_overrides(
     let default_duration = stats.map_or(Span::ZERO, |stats| Span::millis(stats.sent.min(1_000_000_000) * 1000 / rps));
     let duration = params.duration("secs", default_duration).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
     let load = ClientRequestLoad { rps, duration, uses_keep_alive };
-    let mut overrides = web_workload_overrides(params);
-    overrides.extend(load.client_group_overrides("app.web.traffic.load", time_until_experiment_action()));
+    let mut overrides = web_app_overrides_from_experiment_params(params);
+    overrides.extend(load.overrides_to_simulate_this_load("app.web.traffic.load", time_until_experiment_disruption()));
     (overrides, duration.saturating_sub(CLIENT_WARM_UP_DURATION))
 }
 

@@ -4,7 +4,8 @@
 use serde::Deserialize;
 
 use super::{
-    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
+    web_workload,
 };
 use crate::base::{Collect, Span, Time};
 use crate::fidelity::line::{Measurement, MeasurementError};
@@ -33,7 +34,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
-const FAILED_WRITE_ATTRIBUTION_MARGIN_SECS: f64 = 1.0;
+const SECS_BEFORE_RESTART_TO_COUNT_FAILURES: f64 = 1.0;
 /// Latency in seconds above which a write to the Kubernetes API counts as slow.
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
@@ -45,11 +46,11 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
     // If `staged` is set, each restart on the real cluster waited twice: for the other processes to exit, and then for
     // etcd.
-    let total_restart_time =
-        (down.max(exit_wait * (1 + u64::from(staged))) + pause) * u64::from(cluster::CONTROL_PLANE_NODE_COUNT);
+    let total_restart_time = (down.max(exit_wait * (1 + u64::from(staged))) + pause)
+        * u64::from(cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT);
     let (from, until) = (
-        cluster::time_until_experiment_action().saturating_sub(CLIENT_WARM_UP_DURATION),
-        cluster::time_until_experiment_action() + total_restart_time,
+        cluster::time_until_experiment_disruption().saturating_sub(CLIENT_WARM_UP_DURATION),
+        cluster::time_until_experiment_disruption() + total_restart_time,
     );
     overrides.extend([
         cluster::duration_override("strategy.master_down", down),
@@ -63,7 +64,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
             cluster::whole_millis(from),
             cluster::whole_millis(until)
         ),
-        cluster::run_time_limit_override((total_restart_time + Span::secs(10)).max(client_stop)),
+        cluster::override_ending_run_after_disruption((total_restart_time + Span::secs(10)).max(client_stop)),
         "limits.tail=\"10m\"".to_owned(),
     ]);
     ExperimentScenario {
@@ -75,10 +76,10 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 }
 
 /// A failed API write: when it was sent and how long it took to fail, both in seconds.
-type FailedApiWrite = (f64, f64);
+type FailedWriteSendTimeAndLatencySecs = (f64, f64);
 
 #[derive(Clone, Debug, Deserialize)]
-struct NodeRestartTiming {
+struct MeasuredControlPlaneRestartSecs {
     /// When the node's restart began, in seconds after the experiment started.
     at: f64,
     /// Seconds from the start of the restart until each process exited, by name. Killed processes are absent.
@@ -87,7 +88,7 @@ struct NodeRestartTiming {
     down: f64,
 }
 
-impl NodeRestartTiming {
+impl MeasuredControlPlaneRestartSecs {
     /// Returns the seconds until the node's API server exited or, if it had to be killed, the node's downtime.
     fn api_server_exit_secs(&self) -> f64 {
         self.exited.get("api").copied().unwrap_or(self.down)
@@ -109,7 +110,7 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
         deserialize_measured_result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")?
     {
         let failed = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect_vec();
-        let exits = deserialize_measured_result_field::<Vec<NodeRestartTiming>>(measurement, "exits")?;
+        let exits = deserialize_measured_result_field::<Vec<MeasuredControlPlaneRestartSecs>>(measurement, "exits")?;
         let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect_vec());
         append_failed_write_metrics(
             &failed,
@@ -149,7 +150,9 @@ fn node_restart_interval_secs(measurement: &Measurement) -> f64 {
 }
 
 fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
-    (0..cluster::CONTROL_PLANE_NODE_COUNT).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
+    (0..cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT)
+        .map(|restart_index| f64::from(restart_index) * interval_secs)
+        .collect_vec()
 }
 
 fn api_server_exit_metric_name(restart_index: usize) -> String {
@@ -158,17 +161,21 @@ fn api_server_exit_metric_name(restart_index: usize) -> String {
 
 /// Appends metrics on failed API writes. For each node's restart, these are the number of failed writes and the send
 /// times of the first and the last. One more metric gives the longest time that any write took to fail.
-fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64], rows: &mut Metrics) {
+fn append_failed_write_metrics(
+    failed: &[FailedWriteSendTimeAndLatencySecs],
+    restart_starts: &[f64],
+    rows: &mut Metrics,
+) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
         // A restart's failed writes end where those of the next restart begin. The last restart has no such bound.
         let end = restart_starts
             .get(restart_index + 1)
-            .map_or(f64::INFINITY, |next| next - FAILED_WRITE_ATTRIBUTION_MARGIN_SECS);
+            .map_or(f64::INFINITY, |next| next - SECS_BEFORE_RESTART_TO_COUNT_FAILURES);
         let sent = || {
             let within = failed
                 .iter()
                 .map(|(sent, _)| *sent)
-                .filter(|sent| (begin - FAILED_WRITE_ATTRIBUTION_MARGIN_SECS..end).contains(sent));
+                .filter(|sent| (begin - SECS_BEFORE_RESTART_TO_COUNT_FAILURES..end).contains(sent));
             within.map(|sent| sent - begin)
         };
         let of = format!("m{}: ", restart_index + 1);
@@ -182,14 +189,14 @@ fn append_failed_write_metrics(failed: &[FailedApiWrite], restart_starts: &[f64]
 fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metrics {
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
-    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedApiWrite>::new());
+    let (mut sent, mut slow, mut failed) = (0, 0, Vec::<FailedWriteSendTimeAndLatencySecs>::new());
     for record in &trace.records {
         if let Fact::Probed { sent: at, result, took, .. } = record.fact {
             let took = took.as_secs_f64();
             sent += 1;
             match result {
                 Ok(()) => slow += u64::from(took > SLOW_API_WRITE_LATENCY_SECS),
-                Err(_) => failed.push((at.secs_f64() - EXPERIMENT_ACTION_TIME.secs_f64(), took)),
+                Err(_) => failed.push((at.secs_f64() - EXPERIMENT_DISRUPTION_START_TIME.secs_f64(), took)),
             }
         }
     }
@@ -209,7 +216,7 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
         );
     }
     let own = begins.iter().enumerate().filter(|(restart_index, begin)| {
-        etcd_leader_at(trace, EXPERIMENT_ACTION_TIME + Span::nanos((**begin * 1e9) as u64))
+        etcd_leader_at(trace, EXPERIMENT_DISRUPTION_START_TIME + Span::nanos((**begin * 1e9) as u64))
             == Some(MasterId(*restart_index as u32))
     });
     rows.count(MetricCategory::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
@@ -219,12 +226,12 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
 /// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
 fn control_plane_restart_start_secs(finished: &FinishedRun) -> Vec<f64> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
-    steps.map(|step| step.start_s - EXPERIMENT_ACTION_TIME.secs_f64()).collect_vec()
+    steps.map(|step| step.start_s - EXPERIMENT_DISRUPTION_START_TIME.secs_f64()).collect_vec()
 }
 
 /// Returns the seconds from `start_secs` until the API server of this control-plane node stopped.
 fn api_server_exit_delay(trace: &Trace, control_plane_node: MasterId, start_secs: f64) -> Option<f64> {
-    let after = |at: Time| at.secs_f64() - EXPERIMENT_ACTION_TIME.secs_f64() - start_secs;
+    let after = |at: Time| at.secs_f64() - EXPERIMENT_DISRUPTION_START_TIME.secs_f64() - start_secs;
     let stopped = trace.records.iter().find(|record| match record.fact {
         Fact::ServerStopped { master: stopped } => stopped == control_plane_node && after(record.at) >= 0.0,
         _ => false,

@@ -31,7 +31,7 @@ const DNS_CLIENT_GROUP_NAMES: [&str; 2] = ["fresh", "reused"];
 const SOFTWARE_VERSION_PARAMS: [&str; 4] = ["coredns", "kubelet", "kube_proxy", "containerd"];
 
 /// The CoreDNS experiment's parameters for which the scenario supports only one value, each with that value.
-fn coredns_params_with_required_values() -> [(&'static str, Value); 14] {
+fn fixed_coredns_experiment_params() -> [(&'static str, Value); 14] {
     [
         ("replicas", json!(2)),
         ("pdb", json!("")),
@@ -51,7 +51,7 @@ fn coredns_params_with_required_values() -> [(&'static str, Value); 14] {
 }
 
 fn scenario_for_measurement(params: &ParamReader<'_>, line: &Measurement) -> ExperimentScenario {
-    for (key, only) in coredns_params_with_required_values().into_iter().filter(|(key, _)| params.has(key)) {
+    for (key, only) in fixed_coredns_experiment_params().into_iter().filter(|(key, _)| params.has(key)) {
         if let Some(value) = line.params.get(key).filter(|value| **value != only) {
             params.reject(key, value, format!("this experiment is simulated only with {only}"));
         }

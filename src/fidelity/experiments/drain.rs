@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::EXPERIMENT_ACTION_TIME;
+use super::EXPERIMENT_DISRUPTION_START_TIME;
 use crate::base::{Collect, Time};
 use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Trace;
@@ -12,7 +12,7 @@ use crate::world::messages::fact::Fact;
 /// The statistics of one drain, in the format of the `drain` field of a measured result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
-pub(super) struct DrainStats {
+pub(super) struct NodeDrainStats {
     /// Seconds from the cordon until the last pod was removed.
     pub(super) secs: Option<f64>,
     /// Number of pods evicted.
@@ -21,7 +21,7 @@ pub(super) struct DrainStats {
     pub(super) retries429: Option<u64>,
 }
 
-impl DrainStats {
+impl NodeDrainStats {
     pub(super) fn append_metrics(&self, name_prefix: &str, rows: &mut Metrics) {
         if let Some(secs) = self.secs {
             rows.seconds(MetricCategory::Course, format!("{name_prefix}drain"), Some(secs));
@@ -39,7 +39,7 @@ pub(super) struct SimulatedDrain {
     pub(super) node_name: String,
     /// When the drain started, in seconds after the experiment's first cordon or restart.
     pub(super) start_secs: f64,
-    pub(super) stats: DrainStats,
+    pub(super) stats: NodeDrainStats,
 }
 
 pub(super) fn simulated_drains(finished: &FinishedRun, trace: &Trace) -> Vec<SimulatedDrain> {
@@ -50,14 +50,14 @@ pub(super) fn simulated_drains(finished: &FinishedRun, trace: &Trace) -> Vec<Sim
         let count = |wanted: fn(&Fact) -> bool| {
             trace.records.iter().filter(|record| within(record.at) && wanted(&record.fact)).count() as u64
         };
-        let drain = DrainStats {
+        let drain = NodeDrainStats {
             secs: step.end_s.map(|end| end - step.start_s),
             pods: Some(count(|fact| matches!(fact, Fact::Evicted { .. }))),
             retries429: Some(count(|fact| matches!(fact, Fact::EvictionRefused { .. }))),
         };
         SimulatedDrain {
             node_name: step.unit.clone(),
-            start_secs: step.start_s - EXPERIMENT_ACTION_TIME.secs_f64(),
+            start_secs: step.start_s - EXPERIMENT_DISRUPTION_START_TIME.secs_f64(),
             stats: drain,
         }
     };

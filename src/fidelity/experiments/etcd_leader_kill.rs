@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
+use super::{
+    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
+};
 use crate::base::Collect;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -32,11 +34,11 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     let signal = params.choice("sig", &["kill", "term"]);
-    let at = cluster::whole_millis(cluster::time_until_experiment_action());
+    let at = cluster::whole_millis(cluster::time_until_experiment_disruption());
     let mut faults = vec![format!(
         "{{kind=\"etcd-member-stop\",target=\"etcd-leader\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}"
     )];
-    for master in 1..=cluster::CONTROL_PLANE_NODE_COUNT {
+    for master in 1..=cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT {
         faults.push(format!("{{kind=\"api-server-crash\",target=\"master-{master}\",at=\"1s\",lasting=\"never\"}}"));
     }
     let puts = "probe=[{name=\"puts\",kind=\"etcd-put\",target=\"each-member\",interval=\"20ms\",\
@@ -49,7 +51,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 /// The write statistics of the client of one surviving etcd member.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
-struct EtcdMemberWriteStats {
+struct MeasuredEtcdClientWriteStats {
     longest_ok_gap: Option<(f64, f64)>,
     failed: u64,
     failed_sent: Option<(f64, f64)>,
@@ -57,10 +59,10 @@ struct EtcdMemberWriteStats {
     slow: u64,
 }
 
-impl From<&ProbeFigures> for EtcdMemberWriteStats {
-    fn from(figures: &ProbeFigures) -> EtcdMemberWriteStats {
-        let from_act = |at: f64| at - EXPERIMENT_ACTION_TIME.secs_f64();
-        EtcdMemberWriteStats {
+impl From<&ProbeFigures> for MeasuredEtcdClientWriteStats {
+    fn from(figures: &ProbeFigures) -> MeasuredEtcdClientWriteStats {
+        let from_act = |at: f64| at - EXPERIMENT_DISRUPTION_START_TIME.secs_f64();
+        MeasuredEtcdClientWriteStats {
             longest_ok_gap: figures.longest_ok_gap_s.map(|[length, start]| (length, from_act(start))),
             failed: figures.failed,
             failed_sent: figures.failed_sent_s.map(|[first, last]| (from_act(first), from_act(last))),
@@ -71,26 +73,27 @@ impl From<&ProbeFigures> for EtcdMemberWriteStats {
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
-    let members = deserialize_measured_result_field::<BTreeMap<String, EtcdMemberWriteStats>>(measurement, "members")?;
+    let members =
+        deserialize_measured_result_field::<BTreeMap<String, MeasuredEtcdClientWriteStats>>(measurement, "members")?;
     Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect_vec())).unwrap_or_default())
 }
 
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let stopped = trace.records.iter().find_map(|record| match record.fact {
-        Fact::MemberStopped { member } if record.at >= EXPERIMENT_ACTION_TIME => {
+        Fact::MemberStopped { member } if record.at >= EXPERIMENT_DISRUPTION_START_TIME => {
             Some(format!("master-{}", member.0 + 1))
         }
         _ => None,
     });
     let probed = finished.outcome.probes.values().flatten();
     let survivors = probed.filter(|(label, _)| Some(*label) != stopped.as_ref());
-    etcd_member_write_metrics(&survivors.map(|(_, figures)| EtcdMemberWriteStats::from(figures)).collect_vec())
+    etcd_member_write_metrics(&survivors.map(|(_, figures)| MeasuredEtcdClientWriteStats::from(figures)).collect_vec())
 }
 
-fn etcd_member_write_metrics(members: &[EtcdMemberWriteStats]) -> Metrics {
+fn etcd_member_write_metrics(members: &[MeasuredEtcdClientWriteStats]) -> Metrics {
     let mut rows = Metrics::default();
-    let mean = |of: fn(&EtcdMemberWriteStats) -> u64| {
+    let mean = |of: fn(&MeasuredEtcdClientWriteStats) -> u64| {
         let sum: u64 = members.iter().map(of).sum();
         (!members.is_empty()).then(|| sum as f64 / members.len() as f64)
     };

@@ -1,6 +1,6 @@
 //! Experiment: two nodes of a three-member etcd StatefulSet are drained at once.
 
-use super::drain::{self, DrainStats};
+use super::drain::{self, NodeDrainStats};
 use super::{Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
 use crate::base::{Collect, Span};
 use crate::fidelity::line::{Measurement, MeasurementError};
@@ -23,7 +23,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 /// The shortest interval between successful etcd writes that counts as an outage, in seconds: the client's timeout.
-const MIN_ETCD_WRITE_OUTAGE_SECS: f64 = 1.0;
+const MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE: f64 = 1.0;
 
 /// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
 /// values.
@@ -69,7 +69,7 @@ fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     {
         append_etcd_write_metrics(gap, failed, &mut rows);
     }
-    if let Some(drains) = deserialize_measured_result_field::<Vec<DrainStats>>(line, "steps")? {
+    if let Some(drains) = deserialize_measured_result_field::<Vec<NodeDrainStats>>(line, "steps")? {
         append_drain_metrics(&drains, drains.iter().filter_map(|drain| drain.retries429).sum(), &mut rows);
     }
     Ok(rows)
@@ -90,12 +90,12 @@ fn append_etcd_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Metr
     rows.seconds(
         MetricCategory::Writes,
         "outage",
-        Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_OUTAGE_SECS),
+        Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE),
     );
     rows.count(MetricCategory::Writes, "writes failed", failed);
 }
 
-fn append_drain_metrics(drains: &[DrainStats], refused: u64, rows: &mut Metrics) {
+fn append_drain_metrics(drains: &[NodeDrainStats], refused: u64, rows: &mut Metrics) {
     let lengths = || drains.iter().filter_map(|drain| drain.secs);
     rows.seconds(MetricCategory::Course, "shorter drain", least(lengths()));
     rows.seconds(MetricCategory::Course, "longer drain", most(lengths()));

@@ -28,7 +28,7 @@ pub use self::ExperimentScenario as Plan;
 ///
 /// The cluster has been in steady state for a minute by then. Probes, leases and heartbeats have independent phases, so
 /// the action falls at a random point in each of their cycles.
-const EXPERIMENT_ACTION_TIME: Time = Time::from_nanos(60_000_000_000);
+const EXPERIMENT_DISRUPTION_START_TIME: Time = Time::from_nanos(60_000_000_000);
 
 pub(super) use cluster::k8s_and_etcd_version_overrides;
 

@@ -1,7 +1,8 @@
 //! Experiment: a worker node's network link goes down while its pods keep running.
 
 use super::{
-    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
+    web_workload,
 };
 use crate::base::{Span, Time};
 use crate::fidelity::line::{Measurement, MeasurementError};
@@ -31,7 +32,7 @@ const ENDPOINT_CHANGE_METRICS: [&str; 2] = ["first endpoint change", "second end
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
-    overrides.push(cluster::run_time_limit_override(client_stop.max(MIN_RUN_TIME_AFTER_NODE_LINK_DOWN)));
+    overrides.push(cluster::override_ending_run_after_disruption(client_stop.max(MIN_RUN_TIME_AFTER_NODE_LINK_DOWN)));
     let text = include_str!("../../../scenarios/measured/nodekill.toml");
     ExperimentScenario { name: "nodekill", text, overrides, ..ExperimentScenario::default() }
 }
@@ -76,23 +77,26 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
-    rows.seconds(MetricCategory::Course, "node not ready", trace_event_secs(trace, unknown).next());
+    rows.seconds(MetricCategory::Course, "node not ready", event_secs_since_node_disconnect(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });
-    let mut changes = trace_event_secs(trace, left);
+    let mut changes = event_secs_since_node_disconnect(trace, left);
     for name in ENDPOINT_CHANGE_METRICS {
         rows.seconds(MetricCategory::Pods, name, changes.next());
     }
     let deleting = |fact: &Fact| matches!(fact, Fact::PodDeleting { .. });
-    rows.seconds(MetricCategory::Pods, "first eviction", trace_event_secs(trace, deleting).next());
+    rows.seconds(MetricCategory::Pods, "first eviction", event_secs_since_node_disconnect(trace, deleting).next());
     rows
 }
 
 /// Returns the times of the matching trace events, in seconds after the link failure.
-fn trace_event_secs<'t>(trace: &'t Trace, wanted: impl Fn(&Fact) -> bool + 't) -> impl Iterator<Item = f64> + 't {
-    let after = |at: Time| at.since(EXPERIMENT_ACTION_TIME).as_secs_f64();
+fn event_secs_since_node_disconnect<'t>(
+    trace: &'t Trace,
+    wanted: impl Fn(&Fact) -> bool + 't,
+) -> impl Iterator<Item = f64> + 't {
+    let after = |at: Time| at.since(EXPERIMENT_DISRUPTION_START_TIME).as_secs_f64();
     trace
         .records
         .iter()
-        .filter(move |record| record.at >= EXPERIMENT_ACTION_TIME && wanted(&record.fact))
+        .filter(move |record| record.at >= EXPERIMENT_DISRUPTION_START_TIME && wanted(&record.fact))
         .map(move |r| after(r.at))
 }

@@ -1,7 +1,8 @@
 //! Experiment: `kubectl rollout restart` of the workload's Deployment.
 
 use super::{
-    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
+    web_workload,
 };
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -37,7 +38,7 @@ const ROLLOUT_MAX_SURGE: usize = 1;
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
     let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
-    overrides.push(cluster::run_time_limit_override(client_stop + cluster::MAX_POD_TERMINATION_TIME));
+    overrides.push(cluster::override_ending_run_after_disruption(client_stop + cluster::MAX_POD_TERMINATION_TIME));
     let text = include_str!("../../../scenarios/measured/rollout.toml");
     ExperimentScenario { name: "rollout", text, overrides, ..ExperimentScenario::default() }
 }
@@ -57,7 +58,7 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
-    let times = pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME);
+    let times = pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME);
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
     rows.seconds(MetricCategory::Course, "rollout complete", complete);
     rows.seconds(MetricCategory::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));

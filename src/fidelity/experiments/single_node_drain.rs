@@ -1,8 +1,9 @@
 //! Experiment: `kubectl drain` of one worker node.
 
-use super::drain::{self, DrainStats};
+use super::drain::{self, NodeDrainStats};
 use super::{
-    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
+    web_workload,
 };
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -49,14 +50,14 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     // The simulation continues for `limits.tail` after the drain ends. Make that long enough for the client to finish
     // sending.
     overrides.push(cluster::duration_override("limits.tail", client_stop));
-    overrides.push(cluster::run_time_limit_override(client_stop + cluster::MAX_POD_TERMINATION_TIME));
+    overrides.push(cluster::override_ending_run_after_disruption(client_stop + cluster::MAX_POD_TERMINATION_TIME));
     let text = include_str!("../../../scenarios/measured/drainone.toml");
     ExperimentScenario { name: "drainone", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(drain) = deserialize_measured_result_field::<DrainStats>(measurement, "drain")? {
+    if let Some(drain) = deserialize_measured_result_field::<NodeDrainStats>(measurement, "drain")? {
         drain.append_metrics("", &mut rows);
     }
     web_workload::append_measured_pod_metrics(measurement, 0, &mut rows)?;
@@ -69,6 +70,10 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     if let Some(drained) = drain::simulated_drains(finished, trace).first() {
         drained.stats.append_metrics("", &mut rows);
     }
-    pods::append_pod_lifecycle_metrics(&pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME), 0, &mut rows);
+    pods::append_pod_lifecycle_metrics(
+        &pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME),
+        0,
+        &mut rows,
+    );
     rows
 }

@@ -1,9 +1,9 @@
 //! The request and pod metrics of the experiments in which a client sends requests to the `web` workload.
 
-use super::{EXPERIMENT_ACTION_TIME, deserialize_measured_result_field};
+use super::{EXPERIMENT_DISRUPTION_START_TIME, deserialize_measured_result_field};
 use crate::base::Collect;
 use crate::fidelity::line::{Measurement, MeasurementError};
-use crate::fidelity::pods::{self, PodLifecycleTimes};
+use crate::fidelity::pods::{self, PodLifecycleEventSecs};
 use crate::fidelity::requests::{self, ClientRequestStats};
 use crate::fidelity::row::Metrics;
 use crate::observe::trace::Trace;
@@ -19,7 +19,7 @@ pub(super) fn measured_request_metrics(measurement: &Measurement) -> Result<Metr
 
 pub(super) fn simulated_request_metrics(finished: &FinishedRun, trace: &Trace) -> Metrics {
     let mut rows = Metrics::default();
-    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_ACTION_TIME, &mut rows);
+    requests::append_simulated_request_metrics(&finished.outcome, trace, EXPERIMENT_DISRUPTION_START_TIME, &mut rows);
     rows
 }
 
@@ -28,8 +28,8 @@ pub(super) fn append_measured_pod_metrics(
     surge_pods: usize,
     rows: &mut Metrics,
 ) -> Result<(), MeasurementError> {
-    if let Some(times) = deserialize_measured_result_field::<Vec<PodLifecycleTimes>>(measurement, "pods")? {
-        let times = times.into_iter().map(PodLifecycleTimes::clear_startup_times_of_existing_pod).collect_vec();
+    if let Some(times) = deserialize_measured_result_field::<Vec<PodLifecycleEventSecs>>(measurement, "pods")? {
+        let times = times.into_iter().map(PodLifecycleEventSecs::clear_startup_times_if_already_running).collect_vec();
         pods::append_pod_lifecycle_metrics(&times, surge_pods, rows);
     }
     Ok(())

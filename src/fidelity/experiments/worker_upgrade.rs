@@ -2,9 +2,10 @@
 
 use serde::Deserialize;
 
-use super::drain::{self, DrainStats};
+use super::drain::{self, NodeDrainStats};
 use super::{
-    EXPERIMENT_ACTION_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field, web_workload,
+    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
+    web_workload,
 };
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
@@ -34,10 +35,10 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-struct WorkerUpgradeTiming {
+struct MeasuredWorkerNodeUpgradeTimes {
     node: String,
     start: Option<f64>,
-    drain: Option<DrainStats>,
+    drain: Option<NodeDrainStats>,
     ready_after: Option<f64>,
 }
 
@@ -46,7 +47,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     let down = params.duration("down", Span::secs(5));
     overrides.push(cluster::duration_override("strategy.worker_down", down));
     overrides.push(cluster::duration_override("limits.tail", client_stop));
-    overrides.push(cluster::run_time_limit_override(client_stop + cluster::MAX_POD_TERMINATION_TIME * 3));
+    overrides.push(cluster::override_ending_run_after_disruption(client_stop + cluster::MAX_POD_TERMINATION_TIME * 3));
     let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
     ExperimentScenario { name: "upgradeworkers", text, overrides, ..ExperimentScenario::default() }
 }
@@ -56,7 +57,8 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
     if let Some(seconds) = deserialize_measured_result_field(measurement, "secs")? {
         rows.seconds(MetricCategory::Course, "whole upgrade", Some(seconds));
     }
-    for step in deserialize_measured_result_field::<Vec<WorkerUpgradeTiming>>(measurement, "steps")?.unwrap_or_default()
+    for step in deserialize_measured_result_field::<Vec<MeasuredWorkerNodeUpgradeTimes>>(measurement, "steps")?
+        .unwrap_or_default()
     {
         let of = format!("{}: ", step.node);
         if let Some(start) = step.start {
@@ -76,7 +78,11 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let steps = &finished.outcome.upgrade.steps;
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
-    rows.seconds(MetricCategory::Course, "whole upgrade", end.map(|end| end - EXPERIMENT_ACTION_TIME.secs_f64()));
+    rows.seconds(
+        MetricCategory::Course,
+        "whole upgrade",
+        end.map(|end| end - EXPERIMENT_DISRUPTION_START_TIME.secs_f64()),
+    );
     for drained in drain::simulated_drains(finished, trace) {
         let of = format!("{}: ", cluster::node_name_in_measurement_files(&drained.node_name));
         rows.seconds(MetricCategory::Course, format!("{of}begins"), Some(drained.start_secs));
@@ -87,6 +93,10 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
         let lasted = joining.and_then(|step| Some(step.end_s? - step.start_s));
         rows.seconds(MetricCategory::Course, format!("{of}ready after start"), lasted);
     }
-    pods::append_pod_lifecycle_metrics(&pods::simulated_pod_times(trace, EXPERIMENT_ACTION_TIME), 0, &mut rows);
+    pods::append_pod_lifecycle_metrics(
+        &pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME),
+        0,
+        &mut rows,
+    );
     rows
 }

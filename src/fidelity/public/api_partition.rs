@@ -10,7 +10,7 @@ use crate::world::store::{Component, NodeReady};
 
 const API_PARTITION_SCENARIO_FILE: (&str, &str) =
     ("public/api-cut.toml", include_str!("../../../scenarios/public/api-cut.toml"));
-const NETWORK_PARTITION_SECS: f64 = 40.0;
+const ETCD_OUTAGE_DURATION_SECS: f64 = 40.0;
 
 /// A published incident: an etcd outage that is shorter than the leader election renew deadline.
 pub(super) const ETCD_OUTAGE_LONG_LEADER_LEASE_CASE: PublishedCase = PublishedCase {
@@ -51,7 +51,7 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublishedCase = PublishedCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: judge_leader_exit_without_unready_nodes,
+    judge: check_kcm_exits_and_nodes_stay_ready,
     ..ETCD_OUTAGE_LONG_LEADER_LEASE_CASE
 };
 
@@ -71,7 +71,7 @@ pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: judge_api_client_partition,
+    judge: check_kcm_stays_leader_and_nodes_unready,
     ..ETCD_OUTAGE_LONG_LEADER_LEASE_CASE
 };
 
@@ -95,7 +95,7 @@ fn describe_unready_nodes(sample: &RunFigures) -> String {
     format!(
         "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
         sample.variant,
-        sample.count_above(0, 0.0),
+        sample.count_runs_with_metric_above(0, 0.0),
         sample.runs.len()
     )
 }
@@ -104,13 +104,15 @@ fn judge_40s_vs_50s_node_monitor_grace(samples: &[RunFigures]) -> PublishedCompa
     let (short, long) = (&samples[0], &samples[1]);
     PublishedComparison {
         simulated: format!("{}; {}", describe_unready_nodes(short), describe_unready_nodes(long)),
-        fits: short.count_above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
+        fits: short.count_runs_with_metric_above(0, 0.0) == short.runs.len()
+            && !short.runs.is_empty()
+            && long.all_within(0, 0.0, 0.0),
         why: "nodes become NotReady in every run with a 40 s node monitor grace period, and in no run with 50 s"
             .to_owned(),
     }
 }
 
-fn judge_leader_exit_without_unready_nodes(samples: &[RunFigures]) -> PublishedComparison {
+fn check_kcm_exits_and_nodes_stay_ready(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let (soonest, latest) = sample.min_and_max_over_runs(1);
     PublishedComparison {
@@ -118,14 +120,14 @@ fn judge_leader_exit_without_unready_nodes(samples: &[RunFigures]) -> PublishedC
             "{}; the kube-controller-manager leader exits after {soonest:.1} to {latest:.1} s",
             describe_unready_nodes(sample)
         ),
-        fits: sample.all_within(0, 0.0, 0.0) && sample.all_within(1, 1.0, NETWORK_PARTITION_SECS),
+        fits: sample.all_within(0, 0.0, 0.0) && sample.all_within(1, 1.0, ETCD_OUTAGE_DURATION_SECS),
         why: "in every run, the kube-controller-manager leader exits during the etcd outage and no node becomes \
              NotReady"
             .to_owned(),
     }
 }
 
-fn judge_api_client_partition(samples: &[RunFigures]) -> PublishedComparison {
+fn check_kcm_stays_leader_and_nodes_unready(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let stays = sample.sorted_values(1).is_empty();
     PublishedComparison {
@@ -138,7 +140,7 @@ fn judge_api_client_partition(samples: &[RunFigures]) -> PublishedComparison {
                 "the kube-controller-manager leader exits"
             }
         ),
-        fits: sample.count_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
+        fits: sample.count_runs_with_metric_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
         why: "in every run, kube-controller-manager remains the leader and some nodes become NotReady".to_owned(),
     }
 }

@@ -6,7 +6,7 @@ use crate::sim::FinishedRun;
 
 const LB_POD_RESTART_SCENARIO: (&str, &str) =
     ("public/balancer-restart.toml", include_str!("../../../scenarios/public/balancer-restart.toml"));
-const LOCAL_TRAFFIC_SCENARIO: (&str, &str) =
+const EXTERNAL_TRAFFIC_LOCAL_SCENARIO_FILE: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
 pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
@@ -60,7 +60,13 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        judge_within_factor_two(&samples[0], OUTAGE_SECS_METRIC_INDEX, 15.0, 20.0, "of HTTP 502 responses")
+        check_median_within_2x_of_published(
+            &samples[0],
+            METRIC_VEC_INDEX_LONGEST_OUTAGE_SECS,
+            15.0,
+            20.0,
+            "of HTTP 502 responses",
+        )
     },
 };
 
@@ -74,7 +80,7 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
          marking a node unhealthy took three health checks, 8 s apart)",
     assumed: "the simulation assumes that the other replica keeps serving, and the replacement pod does not become \
               Ready during this time",
-    scenario: LOCAL_TRAFFIC_SCENARIO,
+    scenario: EXTERNAL_TRAFFIC_LOCAL_SCENARIO_FILE,
     variants: &[PublishedVariant {
         name: "2020",
         overrides: &[
@@ -84,7 +90,13 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        judge_within_factor_two(&samples[0], REQUEST_LOSS_RISK_SECS_METRIC_INDEX, 17.0, 17.0, "of connection failures")
+        check_median_within_2x_of_published(
+            &samples[0],
+            METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK,
+            17.0,
+            17.0,
+            "of connection failures",
+        )
     },
 };
 
@@ -96,7 +108,7 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
     source: "kubernetes issue 108112",
     assumed: "the simulation assumes three worker nodes and two replicas, with a pod rescheduled each time its node is \
          drained",
-    scenario: LOCAL_TRAFFIC_SCENARIO,
+    scenario: EXTERNAL_TRAFFIC_LOCAL_SCENARIO_FILE,
     variants: &[PublishedVariant {
         name: "plain",
         overrides: &[
@@ -111,14 +123,20 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        judge_within_factor_two(&samples[0], CLIENT_FAILURES_METRIC_INDEX, 13.0, 13.0, "of failed requests")
+        check_median_within_2x_of_published(
+            &samples[0],
+            METRIC_VEC_INDEX_FAILURES_AT_1_RPS,
+            13.0,
+            13.0,
+            "of failed requests",
+        )
     },
 };
 
-const LOST_REQUESTS_METRIC_INDEX: usize = 0;
-const REQUEST_LOSS_RISK_SECS_METRIC_INDEX: usize = 1;
-const OUTAGE_SECS_METRIC_INDEX: usize = 2;
-const CLIENT_FAILURES_METRIC_INDEX: usize = 3;
+const METRIC_VEC_INDEX_LOST_REQUESTS: usize = 0;
+const METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK: usize = 1;
+const METRIC_VEC_INDEX_LONGEST_OUTAGE_SECS: usize = 2;
+const METRIC_VEC_INDEX_FAILURES_AT_1_RPS: usize = 3;
 
 /// Returns the number of requests lost, the seconds during which requests could have failed, the longest outage in
 /// seconds, and the failures that a client sending one request per second would count.
@@ -137,20 +155,20 @@ fn judge_short_vs_long_prestop(samples: &[RunFigures]) -> PublishedComparison {
             "with a {} preStop hook, {:.0} requests are lost over {:.0} s (medians); with a {} hook, {:.0} are lost \
              across all runs",
             short.variant,
-            short.median(LOST_REQUESTS_METRIC_INDEX),
-            short.median(REQUEST_LOSS_RISK_SECS_METRIC_INDEX),
+            short.median(METRIC_VEC_INDEX_LOST_REQUESTS),
+            short.median(METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK),
             long.variant,
-            long.sum_over_runs(LOST_REQUESTS_METRIC_INDEX)
+            long.sum_over_runs(METRIC_VEC_INDEX_LOST_REQUESTS)
         ),
-        fits: short.count_above(LOST_REQUESTS_METRIC_INDEX, 0.0) == short.runs.len()
-            && long.sum_over_runs(LOST_REQUESTS_METRIC_INDEX) == 0.0,
+        fits: short.count_runs_with_metric_above(METRIC_VEC_INDEX_LOST_REQUESTS, 0.0) == short.runs.len()
+            && long.sum_over_runs(METRIC_VEC_INDEX_LOST_REQUESTS) == 0.0,
         why: "every run loses requests with the shorter preStop hook, and no run does with the longer hook".to_owned(),
     }
 }
 
 /// Passes if the simulated median of the metric at index `metric_index` is within a factor of two of the published
 /// range.
-fn judge_within_factor_two(
+fn check_median_within_2x_of_published(
     sample: &RunFigures,
     metric_index: usize,
     published_min: f64,
@@ -175,8 +193,14 @@ mod tests {
     #[test]
     fn a_simulated_median_over_twice_the_published_value_fails() {
         let sample = |value| RunFigures { variant: "plain", runs: vec![vec![value]] };
-        assert!(judge_within_factor_two(&sample(26.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
-        assert!(!judge_within_factor_two(&sample(27.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
-        assert!(!judge_within_factor_two(&sample(6.0), LOST_REQUESTS_METRIC_INDEX, 13.0, 13.0, "").fits);
+        assert!(
+            check_median_within_2x_of_published(&sample(26.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits
+        );
+        assert!(
+            !check_median_within_2x_of_published(&sample(27.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits
+        );
+        assert!(
+            !check_median_within_2x_of_published(&sample(6.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits
+        );
     }
 }

@@ -30,7 +30,7 @@ pub(super) const CORDONED_INGRESS_NODES_CASE: PublishedCase = PublishedCase {
     ],
     seeds: 10,
     figures: outage_after_cordon_metrics,
-    judge: compare_with_published_report,
+    judge: check_cordon_outage_matches_published,
 };
 
 /// Returns the seconds from the last cordon to the first request lost for lack of a target, the seconds from then to
@@ -50,7 +50,7 @@ fn outage_after_cordon_metrics(finished: &FinishedRun) -> Vec<f64> {
     vec![first - cordoned, end - first, requests.longest_outage_s, requests.lost as f64]
 }
 
-fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
+fn check_cordon_outage_matches_published(samples: &[RunFigures]) -> PublishedComparison {
     let (old, new) = (&samples[0], &samples[1]);
     let (soonest, latest) = old.min_and_max_over_runs(0);
     let pairs = old.runs.iter().map(|run| (run[1], run[2]));
@@ -64,7 +64,7 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
         ),
         fits: old.all_within(0, 0.0, MAX_CORDON_TO_OUTAGE_SECS)
             && whole
-            && old.count_above(3, 0.0) == old.runs.len()
+            && old.count_runs_with_metric_above(3, 0.0) == old.runs.len()
             && new.runs.iter().all(|run| run[3] == 0.0),
         why: format!(
             "on 1.18, requests start failing within {MAX_CORDON_TO_OUTAGE_SECS:.0} s of the last cordon and none \

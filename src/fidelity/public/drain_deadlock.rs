@@ -1,7 +1,7 @@
 //! Reproduces a published incident: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
 
 use super::trace_search::trace_records;
-use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::UpgradeResult;
 use crate::world::messages::fact::Fact;
@@ -20,7 +20,7 @@ pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublishedCase = PublishedCase {
               nodes at once and evicts pods node by node; in the reported incident, pods were evicted from all nodes \
               concurrently",
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
-    variants: UNMODIFIED_SCENARIO_VARIANTS,
+    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
     seeds: 10,
     figures: stalled_drain_metrics,
     judge: compare_with_published_report,

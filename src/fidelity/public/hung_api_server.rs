@@ -2,19 +2,19 @@
 //! HTTP/2 pings.
 
 use super::trace_search::{first_fault_time_secs, last_event_time_secs, trace_records};
-use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::base::Collect;
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 use crate::world::store::NodeReady;
 
-const WORKER_NODE_COUNT: f64 = 30.0;
+const SCENARIO_WORKER_NODE_COUNT: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
-const ACCEPTED_NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
+const EXPECTED_NOT_READY_NODE_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
-const ACCEPTED_NODE_RECOVERY_MINUTES: (f64, f64) = (13.0, 17.0);
+const EXPECTED_NODE_RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
 
-pub(super) const HUNG_API_SERVER_CASE: PublishedCase = PublishedCase {
+pub(super) const HUNG_API_SERVER_TEST_CASE: PublishedCase = PublishedCase {
     name: "pinned-master",
     about: "One of three control-plane nodes that clients find through DNS stops responding, and the clients send no \
          HTTP/2 pings (Kubernetes 1.8)",
@@ -23,10 +23,10 @@ pub(super) const HUNG_API_SERVER_CASE: PublishedCase = PublishedCase {
     source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
     assumed: "",
     scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
-    variants: UNMODIFIED_SCENARIO_VARIANTS,
+    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
     seeds: 20,
     figures: not_ready_worker_metrics,
-    judge: compare_with_published_report,
+    judge: check_not_ready_nodes_match_report,
 };
 
 /// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last worker was Ready
@@ -39,10 +39,10 @@ fn not_ready_worker_metrics(finished: &FinishedRun) -> Vec<f64> {
     });
     let lost = lost.collect_set();
     let back = last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::True, .. }));
-    vec![lost.len() as f64 / WORKER_NODE_COUNT, (back - first_fault_time_secs(finished)) / 60.0]
+    vec![lost.len() as f64 / SCENARIO_WORKER_NODE_COUNT, (back - first_fault_time_secs(finished)) / 60.0]
 }
 
-fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
+fn check_not_ready_nodes_match_report(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let share = sample.sum_over_runs(0) / sample.runs.len() as f64;
     let ((least, most), (soonest, latest)) = (sample.min_and_max_over_runs(0), sample.min_and_max_over_runs(1));
@@ -54,15 +54,15 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
             least * 100.0,
             most * 100.0
         ),
-        fits: (ACCEPTED_NOT_READY_FRACTION_RANGE.0..=ACCEPTED_NOT_READY_FRACTION_RANGE.1).contains(&share)
-            && sample.all_within(1, ACCEPTED_NODE_RECOVERY_MINUTES.0, ACCEPTED_NODE_RECOVERY_MINUTES.1),
+        fits: (EXPECTED_NOT_READY_NODE_FRACTION_RANGE.0..=EXPECTED_NOT_READY_NODE_FRACTION_RANGE.1).contains(&share)
+            && sample.all_within(1, EXPECTED_NODE_RECOVERY_MINUTES_RANGE.0, EXPECTED_NODE_RECOVERY_MINUTES_RANGE.1),
         why: format!(
             "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
              to {:.0} min",
-            ACCEPTED_NOT_READY_FRACTION_RANGE.0 * 100.0,
-            ACCEPTED_NOT_READY_FRACTION_RANGE.1 * 100.0,
-            ACCEPTED_NODE_RECOVERY_MINUTES.0,
-            ACCEPTED_NODE_RECOVERY_MINUTES.1
+            EXPECTED_NOT_READY_NODE_FRACTION_RANGE.0 * 100.0,
+            EXPECTED_NOT_READY_NODE_FRACTION_RANGE.1 * 100.0,
+            EXPECTED_NODE_RECOVERY_MINUTES_RANGE.0,
+            EXPECTED_NODE_RECOVERY_MINUTES_RANGE.1
         ),
     }
 }

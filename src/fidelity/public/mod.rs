@@ -34,14 +34,14 @@ pub use self::{
 
 /// All published reports that the simulator is checked against, in report order.
 pub static PUBLIC: &[&PublishedCase] = &[
-    &node_loss::POD_EVICTION_TIMEOUT_CASE,
-    &node_loss::TAINT_EVICTION_CASE,
-    &node_loss::TAINT_EVICTION_1_32_CASE,
-    &sandbox_crash::POD_SANDBOX_CRASH_CASE,
-    &keep_alive_exit::KEEP_ALIVE_RESET_ON_EXIT_CASE,
+    &node_loss::POD_EVICTION_TIMEOUT_TEST_CASE,
+    &node_loss::TAINT_EVICTION_K8S_1_31_TEST_CASE,
+    &node_loss::TAINT_EVICTION_K8S_1_32_TEST_CASE,
+    &sandbox_crash::POD_SANDBOX_CRASH_TEST_CASE,
+    &keep_alive_exit::KEEP_ALIVE_RESET_ON_POD_EXIT_TEST_CASE,
     &endpoint_lag::ENDPOINT_PROPAGATION_LAG_CASE,
     &prestop_grace::PRESTOP_VS_GRACE_PERIOD_CASE,
-    &hung_api_server::HUNG_API_SERVER_CASE,
+    &hung_api_server::HUNG_API_SERVER_TEST_CASE,
     &cordon_ingress::CORDONED_INGRESS_NODES_CASE,
     &cloud_balancers::AWS_ALB_ROLLING_RESTART_CASE,
     &cloud_balancers::AWS_NLB_ROLLING_RESTART_CASE,
@@ -159,7 +159,7 @@ impl PublishedCase {
 }
 
 /// A single configuration without overrides, for reproducing a published report with an unmodified scenario.
-const UNMODIFIED_SCENARIO_VARIANTS: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];
+const SINGLE_VARIANT_WITHOUT_OVERRIDES: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];
 
 fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]

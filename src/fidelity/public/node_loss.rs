@@ -2,34 +2,34 @@
 //! up to Kubernetes 1.12 and by taint from 1.13. From 1.32, the node monitor grace period is 10 s longer.
 
 use super::trace_search::{belongs_to_workload, first_event_time_secs, first_fault_time_secs};
-use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 const NODE_LOSS_SCENARIO_FILE: (&str, &str) =
     ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
-const NODE_FAILURE_OUTAGE_SOURCE: &str =
+const NODE_FAILURE_OUTAGE_CITATION: &str =
     "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
 const POD_STARTUP_ASSUMPTION_TEXT: &str = "the simulation assumes that the replacement pod's image is already on its \
     node and that its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
 const OUTAGE_DURATION_RELATIVE_TOLERANCE: f64 = 0.05;
 
-pub(super) const POD_EVICTION_TIMEOUT_CASE: PublishedCase = PublishedCase {
+pub(super) const POD_EVICTION_TIMEOUT_TEST_CASE: PublishedCase = PublishedCase {
     name: "node-loss-timeout",
     about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
          (Kubernetes 1.12)",
     expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
-    source: NODE_FAILURE_OUTAGE_SOURCE,
+    source: NODE_FAILURE_OUTAGE_CITATION,
     assumed: POD_STARTUP_ASSUMPTION_TEXT,
     scenario: NODE_LOSS_SCENARIO_FILE,
-    variants: UNMODIFIED_SCENARIO_VARIANTS,
+    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
     seeds: 20,
-    figures: pod_replacement_time_metrics,
+    figures: seconds_until_replacement_pod_ready,
     judge: |samples| compare_with_published_outage(samples, 300.9, 300.9),
 };
 
-pub(super) const TAINT_EVICTION_CASE: PublishedCase = PublishedCase {
+pub(super) const TAINT_EVICTION_K8S_1_31_TEST_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
          expires (Kubernetes 1.31)",
@@ -41,10 +41,10 @@ pub(super) const TAINT_EVICTION_CASE: PublishedCase = PublishedCase {
         overrides: &["cluster.version.from=\"1.31.2\"", "cluster.version.to=\"1.31.2\""],
     }],
     judge: |samples| compare_with_published_outage(samples, 340.0, 350.0),
-    ..POD_EVICTION_TIMEOUT_CASE
+    ..POD_EVICTION_TIMEOUT_TEST_CASE
 };
 
-pub(super) const TAINT_EVICTION_1_32_CASE: PublishedCase = PublishedCase {
+pub(super) const TAINT_EVICTION_K8S_1_32_TEST_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
          Kubernetes 1.32",
@@ -56,11 +56,11 @@ pub(super) const TAINT_EVICTION_1_32_CASE: PublishedCase = PublishedCase {
         overrides: &["cluster.version.from=\"1.32.2\"", "cluster.version.to=\"1.32.2\""],
     }],
     judge: |samples| compare_with_published_outage(samples, 350.0, 360.0),
-    ..POD_EVICTION_TIMEOUT_CASE
+    ..POD_EVICTION_TIMEOUT_TEST_CASE
 };
 
 /// Returns the seconds from the power loss until a replacement pod is Ready.
-fn pod_replacement_time_metrics(finished: &FinishedRun) -> Vec<f64> {
+fn seconds_until_replacement_pod_ready(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
     let from = first_fault_time_secs(finished);
     let back = first_event_time_secs(

@@ -19,10 +19,10 @@ pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
     ],
     seeds: 20,
     figures: sent_and_lost_request_counts,
-    judge: compare_with_published_report,
+    judge: check_only_short_grace_loses_requests,
 };
 
-fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
+fn check_only_short_grace_loses_requests(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
     PublishedComparison {
         simulated: format!(
@@ -30,7 +30,7 @@ fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison 
              50 s, {:.0} of {:.0} are lost",
             short.sum_over_runs(1),
             short.sum_over_runs(0),
-            short.count_above(1, 0.0),
+            short.count_runs_with_metric_above(1, 0.0),
             short.runs.len(),
             long.sum_over_runs(1),
             long.sum_over_runs(0)

@@ -1,14 +1,14 @@
 //! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
 use super::trace_search::{first_event_time_secs, first_fault_time_secs};
-use super::{PublishedCase, PublishedComparison, RunFigures, UNMODIFIED_SCENARIO_VARIANTS};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
 use crate::world::messages::fact::Fact;
 
 /// The published outage duration after a pod sandbox crash, and how far a simulated run may deviate, in seconds.
-const REPORTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
+const EXPECTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
 
-pub(super) const POD_SANDBOX_CRASH_CASE: PublishedCase = PublishedCase {
+pub(super) const POD_SANDBOX_CRASH_TEST_CASE: PublishedCase = PublishedCase {
     name: "sigterm-ignored",
     about: "The pod sandbox of the only replica crashes; the process ignores SIGTERM and the termination grace period \
          is 30 s",
@@ -18,10 +18,10 @@ pub(super) const POD_SANDBOX_CRASH_CASE: PublishedCase = PublishedCase {
     assumed: "the simulation assumes that the process ignores SIGTERM, as the length of the reported outage suggests, \
               and that its image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
-    variants: UNMODIFIED_SCENARIO_VARIANTS,
+    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
     seeds: 20,
     figures: crash_recovery_time_metrics,
-    judge: compare_with_published_report,
+    judge: check_outage_duration_matches_report,
 };
 
 /// Returns the seconds from the crash until the pod becomes unready, and until it is Ready again.
@@ -32,8 +32,8 @@ fn crash_recovery_time_metrics(finished: &FinishedRun) -> Vec<f64> {
     vec![unready - from, ready - from]
 }
 
-fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
-    let (sample, (measured, off)) = (&samples[0], REPORTED_OUTAGE_AND_TOLERANCE_SECS);
+fn check_outage_duration_matches_report(samples: &[RunFigures]) -> PublishedComparison {
+    let (sample, (measured, off)) = (&samples[0], EXPECTED_OUTAGE_AND_TOLERANCE_SECS);
     let (low, high) = sample.min_and_max_over_runs(1);
     PublishedComparison {
         simulated: format!(

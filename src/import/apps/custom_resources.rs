@@ -6,37 +6,43 @@ use super::App;
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{Gap, UnsimulatedSubject};
+use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::syntax::tree::YamlRef;
 
 /// Custom resource fields that operators use for a pod count.
-const OPERATOR_POD_COUNT_FIELDS: [&str; 6] =
+const CUSTOM_RESOURCE_POD_COUNT_FIELDS: [&str; 6] =
     ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
 /// Custom resource fields that operators use for a pod template or a list of pod groups.
 const OPERATOR_POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
 /// How many levels below a custom resource's `spec` are searched for fields that declare pods; an estimate. This
 /// reaches `template.spec.containers`, but not the deeper `containers` fields in admission policy rules.
-const MAX_POD_FIELD_SEARCH_DEPTH: usize = 3;
+const CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH: usize = 3;
 /// API groups in which `replicas` counts nodes instead of pods.
-const NODE_MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
+const API_GROUPS_WHOSE_REPLICAS_ARE_NODES: [&str; 3] =
+    ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
-pub(crate) fn report_missing_operator_pods(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
+pub(crate) fn report_missing_operator_pods(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<UnsimulatedInput> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
-        let at = find_field_declaring_pods(object.yaml.field("spec")?, MAX_POD_FIELD_SEARCH_DEPTH).or_else(|| {
-            (super::operator_workloads::is_custom_resource_with_pods(object) || is_flagger_canary(object))
-                .then_some(object.yaml)
-        })?;
+        let at =
+            find_field_declaring_pods(object.yaml.field("spec")?, CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH).or_else(|| {
+                (super::operator_workloads::is_custom_resource_with_pods(object) || is_flagger_canary(object))
+                    .then_some(object.yaml)
+            })?;
         let message = format!(
             "an operator runs pods for {}, but its pods, Services and PodDisruptionBudgets are not in the input",
             object.display_name()
         );
         let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
-        Some(Gap::for_object(UnsimulatedSubject::OperatorPods, object, message, fix).with_location(at.location()))
+        Some(
+            UnsimulatedInput::for_object(UnsimulatedInputKind::OperatorPods, object, message, fix)
+                .with_location(at.location()),
+        )
     };
     let is_unknown = |it: &&Object<'_>| {
-        it.kind == Kind::Other && !NODE_MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))
+        it.kind == Kind::Other
+            && !API_GROUPS_WHOSE_REPLICAS_ARE_NODES.iter().any(|group| it.api_version.contains(group))
     };
     let owns_nothing = |object: &&Object<'_>| !owners.contains(&OwnerReferenceKey::from_object(object));
     objects.iter().filter(is_unknown).filter(owns_nothing).filter_map(gap).collect_vec()
@@ -52,14 +58,15 @@ fn is_flagger_canary(object: &Object<'_>) -> bool {
 fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<YamlRef<'_>> {
     let max_depth = max_depth.checked_sub(1)?;
     let mut fields = yaml.map_entries().chain(yaml.list_items().flat_map(YamlRef::map_entries));
-    let is_stopped =
-        yaml.map_entries().any(|(key, value)| OPERATOR_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
+    let is_stopped = yaml
+        .map_entries()
+        .any(|(key, value)| CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
     fields
         .find_map(|(key, value)| {
             // A field named `count` is a pod count only directly below a field of `spec`, as in Rook's
             // `spec.mon.count`.
-            let is_count = OPERATOR_POD_COUNT_FIELDS.contains(&key)
-                || key == "count" && max_depth == MAX_POD_FIELD_SEARCH_DEPTH - 2;
+            let is_count = CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key)
+                || key == "count" && max_depth == CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH - 2;
             let declares = is_count && value.as_int() > Some(0)
                 || OPERATOR_POD_TEMPLATE_FIELDS.contains(&key)
                 || key == "containers" && value.list_items().any(|container| container.field("image").is_some());

@@ -17,7 +17,7 @@ pub(super) mod workloads;
 use super::objects::kinds::Kind;
 use super::objects::selector::Selector;
 use super::objects::{Labels, Object};
-use super::output::tables::{ScenarioTable, Sourced};
+use super::output::tables::{ScenarioTable, ValueWithOrigin};
 use super::syntax::tree::YamlRef;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub(super) struct App<'a> {
     /// The pod spec. For a custom resource, its own `spec`.
     pub(super) pod_spec: YamlRef<'a>,
     pub(super) labels: Labels<'a>,
-    pub(super) replicas: Sourced<u32>,
+    pub(super) replicas: ValueWithOrigin<u32>,
     /// The PodDisruptionBudget that selects the workload's pods and no others.
     pub(super) pdb: Option<Object<'a>>,
     /// The workload's Pod objects in the input, except terminating and finished ones.
@@ -63,7 +63,12 @@ pub(super) struct App<'a> {
 
 impl<'a> App<'a> {
     /// Creates a workload without a name, labels or pods.
-    fn new(object: Object<'a>, workload_kind: WorkloadKind, pod_spec: YamlRef<'a>, replicas: Sourced<u32>) -> App<'a> {
+    fn new(
+        object: Object<'a>,
+        workload_kind: WorkloadKind,
+        pod_spec: YamlRef<'a>,
+        replicas: ValueWithOrigin<u32>,
+    ) -> App<'a> {
         let (name, table) = (String::new(), ScenarioTable::default());
         App { name, object, workload_kind, pod_spec, labels: Vec::new(), replicas, pdb: None, pods: Vec::new(), table }
     }

@@ -6,14 +6,14 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 
 /// The custom resource fields that operators use for the pod count.
-const OPERATOR_POD_COUNT_PATHS: [&str; 5] =
+const CUSTOM_RESOURCE_POD_COUNT_PATHS: [&str; 5] =
     ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
 
 /// `spec` fields that suggest that an operator creates pods for a resource: requests, storage, an image or a template.
-const POD_CREATING_CR_SPEC_FIELDS: [&str; 13] = [
+const CR_SPEC_FIELDS_THAT_IMPLY_PODS: [&str; 13] = [
     "resources",
     "storage",
     "image",
@@ -34,12 +34,12 @@ pub(crate) fn is_custom_resource_with_pods(object: &Object<'_>) -> bool {
     let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
-        && spec.is_some_and(|spec| POD_CREATING_CR_SPEC_FIELDS.iter().any(|mark| spec.field(mark).is_some()))
+        && spec.is_some_and(|spec| CR_SPEC_FIELDS_THAT_IMPLY_PODS.iter().any(|mark| spec.field(mark).is_some()))
 }
 
-fn declared_pod_count(object: &Object<'_>) -> Option<Sourced<u32>> {
-    let counts = OPERATOR_POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
-    counts.filter_map(|at| Some(Sourced::from_input(at.as_u32()?, at.location()))).next()
+fn declared_pod_count(object: &Object<'_>) -> Option<ValueWithOrigin<u32>> {
+    let counts = CUSTOM_RESOURCE_POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
+    counts.filter_map(|at| Some(ValueWithOrigin::from_input(at.as_u32()?, at.location()))).next()
 }
 
 /// Creates a workload for each custom resource that declares pods but owns no live pod or workload in the input.

@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
@@ -46,7 +46,7 @@ impl PdbLimit {
 
     /// Converts a PDB's `minAvailable` count over `selected_pod_count` of a workload's pods into the `maxUnavailable`
     /// that allows as many evictions. Other limits are returned unchanged.
-    fn equivalent_for_whole_workload(self, selected_pod_count: usize) -> PdbLimit {
+    fn min_available_to_max_unavailable(self, selected_pod_count: usize) -> PdbLimit {
         match self.value.parse::<usize>() {
             Ok(least) if self.key == MIN_AVAILABLE_KEY => PdbLimit {
                 key: MAX_UNAVAILABLE_KEY,
@@ -90,7 +90,7 @@ fn workloads_selected_by_pdb(
 /// Reports as not simulated a PodDisruptionBudget whose selector matches a workload, if only one of the two sets
 /// `metadata.namespace` and their namespaces therefore differ. `kubectl apply --namespace`, Helm and kustomize would
 /// put both in the same namespace.
-fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
+fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<UnsimulatedInput> {
     let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector)?;
     let has_namespace = |object: &Object<'_>| object.yaml.get("metadata.namespace").is_some();
     let mut others = apps.iter().filter(|app| has_namespace(&app.object) != has_namespace(pdb));
@@ -100,7 +100,7 @@ fn pdb_missing_namespace_report(pdb: &Object<'_>, apps: &[App<'_>]) -> Option<Ga
         pdb.display_name(),
         app.object.display_name()
     );
-    Some(Gap::for_field("namespace", pdb, message, "set `metadata.namespace` on both objects"))
+    Some(UnsimulatedInput::for_unsupported_field("namespace", pdb, message, "set `metadata.namespace` on both objects"))
 }
 
 /// Returns the limit to simulate for a PodDisruptionBudget, or the reason why it cannot be simulated.
@@ -108,9 +108,14 @@ fn pdb_limit_to_simulate(
     pdb: &Object<'_>,
     selected_workloads: &[(usize, SelectedPodCount)],
     apps: &[App<'_>],
-) -> Result<PdbLimit, Gap> {
+) -> Result<PdbLimit, UnsimulatedInput> {
     let gap = |field, problem: &str, fix| {
-        Gap::for_field(field, pdb, format!("{} is not simulated: it {problem}", pdb.display_name()), fix)
+        UnsimulatedInput::for_unsupported_field(
+            field,
+            pdb,
+            format!("{} is not simulated: it {problem}", pdb.display_name()),
+            fix,
+        )
     };
     let rule = PdbLimit::from_pdb(pdb)
         .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
@@ -120,7 +125,7 @@ fn pdb_limit_to_simulate(
         [(index, SelectedPodCount::Some(count))]
             if pdb.owner_kind_and_name().is_none() && !apps[*index].table.has_key("pdb") =>
         {
-            Ok(rule.equivalent_for_whole_workload(*count))
+            Ok(rule.min_available_to_max_unavailable(*count))
         }
         _ if selected_workloads.iter().all(|(_, selection)| *selection == SelectedPodCount::All) => Ok(rule),
         _ => {

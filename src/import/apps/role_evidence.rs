@@ -51,7 +51,7 @@ const NON_DATA_STORE_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql pgb
     express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect connector \
     consumer producer bridge registry rest api backup";
 /// Applications that keep their state in the process or in an embedded database unless they are set up for clustering.
-const SINGLE_INSTANCE_APP_NAMES: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
+const SINGLE_REPLICA_SOFTWARE_NAMES: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
     alertmanager pushgateway zipkin jaeger mailhog";
 /// Words in workload names that suggest a controller or scheduler, whose work a second replica would duplicate.
 const CONTROLLER_NAME_KEYWORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
@@ -81,7 +81,7 @@ pub(crate) fn add_inferred_workload_roles(apps: &mut [App<'_>], services: &[Serv
     }
     for (app, purposes) in apps.iter_mut().zip(purposes) {
         if let Some(InferredWorkloadRole { role, reason }) = infer_role(app, &purposes, lookup) {
-            app.table.add_assumed("role", toml_string(role.name()), reason);
+            app.table.add_line_with_assumed_value("role", toml_string(role.name()), reason);
         }
     }
 }
@@ -211,7 +211,7 @@ fn reason_cannot_run_two_replicas(app: &App<'_>, is_behind_service: bool) -> Opt
         && !names().any(|name| name_contains_listed_word(name, MULTI_REPLICA_CONTROLLER_KEYWORDS))
         && !app.table.has_key("router");
     let single_instance = names().find(|name| {
-        name_contains_listed_word(name, SINGLE_INSTANCE_APP_NAMES)
+        name_contains_listed_word(name, SINGLE_REPLICA_SOFTWARE_NAMES)
             && !name_contains_listed_word(name, NON_DATA_STORE_NAME_KEYWORDS)
     });
     let election = leader_election_enabled(app);

@@ -11,7 +11,7 @@ use super::network::services::Service;
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::{Sourced, UnsupportedField, toml_string};
+use crate::import::output::tables::{UnsupportedField, ValueWithOrigin, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 /// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject
@@ -73,14 +73,14 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     // Simulate at least one replica: a workload that can scale to zero has one as soon as it has work.
     let min = count(min_path).unwrap_or(1).max(1);
     let max = count(max_path).unwrap_or(KEDA_DEFAULT_MAX_REPLICAS).max(min);
-    let at_min = Sourced::from_input(min, scaler.yaml.get(min_path).unwrap_or(scaler.yaml).location());
+    let at_min = ValueWithOrigin::from_input(min, scaler.yaml.get(min_path).unwrap_or(scaler.yaml).location());
     let is_live = app.object.is_exported_from_cluster() || app.object.yaml.get("status.replicas").is_some();
     let target = cpu_and_rps_targets(scaler);
     let has_no_cpu = app.table.lines.iter().any(|row| row.key == "cpu" && row.value == "0");
     let lacks_requests = has_no_cpu && target.as_ref().is_some_and(|(_, rate)| rate.is_none());
     let paused_at = scaler.annotation("autoscaling.keda.sh/paused-replicas").and_then(|count| count.parse().ok());
     if let Some(count) = paused_at.filter(|_| !is_live) {
-        app.replicas = Sourced::from_input(count, scaler.yaml.location());
+        app.replicas = ValueWithOrigin::from_input(count, scaler.yaml.location());
     }
     // The autoscaler is inactive if it is paused or the workload has zero replicas. The exception is a KEDA
     // ScaledObject whose workload is not deployed yet: it is assumed to scale up from zero, which an HPA never does.
@@ -95,7 +95,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         }
     } else if app.object.kind != Kind::Pod && app.object.yaml.get("spec.replicas").is_none() {
         let status = app.object.yaml.get("status.replicas");
-        let current = status.and_then(|at| Some(Sourced::from_input(at.as_u32()?, at.location())));
+        let current = status.and_then(|at| Some(ValueWithOrigin::from_input(at.as_u32()?, at.location())));
         app.replicas = current.filter(|count| count.value >= min).unwrap_or(at_min);
     } else if app.object.kind != Kind::Pod && app.replicas.value < min {
         // The live replica count is below the autoscaler's minimum, so the autoscaler will raise it at its next sync.

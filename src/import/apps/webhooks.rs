@@ -14,7 +14,7 @@ use crate::import::syntax::tree::YamlRef;
 
 /// The (API group, resource) pairs that are written through the API server during an upgrade, and that admission
 /// webhooks can therefore intercept.
-const RESOURCES_WRITTEN_BY_UPGRADE: [(&str, &str); 11] = [
+const API_RESOURCES_WRITTEN_DURING_UPGRADE: [(&str, &str); 11] = [
     ("", "pods"),
     ("", "pods/eviction"),
     ("", "pods/binding"),
@@ -116,7 +116,7 @@ fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> V
             Some("Cluster") => resource.starts_with("nodes"),
             Some(_) | None => true,
         };
-        for (group, resource) in RESOURCES_WRITTEN_BY_UPGRADE {
+        for (group, resource) in API_RESOURCES_WRITTEN_DURING_UPGRADE {
             if !has("apiGroups", group) || !matches(resource) || !scoped(resource) || resource == "leases" && !leases {
                 continue;
             }

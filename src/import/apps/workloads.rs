@@ -10,7 +10,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, labels_at, template_lacks_containers};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::tree::YamlRef;
 
 /// The workloads, sorted by namespace and name, and a warning for each one that is skipped.
@@ -20,7 +20,7 @@ pub(crate) fn find_workloads<'a>(
 ) -> (Vec<App<'a>>, Vec<Message>) {
     let (mut apps, mut messages) = (Vec::new(), Vec::new());
     for object in objects {
-        let Some(workload_kind) = kind_to_simulate(object, objects) else { continue };
+        let Some(workload_kind) = workload_kind_to_simulate(object, objects) else { continue };
         match app_from_template(object, workload_kind) {
             Ok(app) => apps.push(app),
             Err(why) => {
@@ -42,7 +42,7 @@ pub(crate) fn find_workloads<'a>(
 
 /// Returns the controller kind to simulate for an object. `None` if it runs no pods, or if its owner is imported
 /// instead.
-fn kind_to_simulate(object: &Object<'_>, objects: &[Object<'_>]) -> Option<WorkloadKind> {
+fn workload_kind_to_simulate(object: &Object<'_>, objects: &[Object<'_>]) -> Option<WorkloadKind> {
     match object.kind {
         Kind::Deployment => Some(WorkloadKind::Deployment),
         Kind::ReplicaSet if object.owner_kind_and_name().is_none() => Some(WorkloadKind::Deployment),
@@ -76,15 +76,15 @@ fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Re
     Ok(App { labels, ..App::new(*object, workload_kind, pod, declared_replicas(object, workload_kind)) })
 }
 
-fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> Sourced<u32> {
+fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> ValueWithOrigin<u32> {
     let path = if workload_kind == WorkloadKind::Job { "spec.parallelism" } else { "spec.replicas" };
     let Some(given) = object.yaml.get(path) else {
-        return Sourced::from_input(1, object.yaml.get("spec").unwrap_or(object.yaml).location());
+        return ValueWithOrigin::from_input(1, object.yaml.get("spec").unwrap_or(object.yaml).location());
     };
     let Some(count) = given.as_u32() else {
-        return Sourced::assumed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
+        return ValueWithOrigin::assumed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
     };
-    Sourced::from_input(count, given.location())
+    ValueWithOrigin::from_input(count, given.location())
 }
 
 /// The selector of a workload. Before apps/v1 it could be a plain map of labels, or default to the template's.
@@ -161,7 +161,7 @@ fn app_from_pods<'a>(owner_kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -
     let kind_name = if owner_kind.is_empty() { "Pod" } else { owner_kind };
     let object = Object { name, kind_name, ..first };
     let pod = first.yaml.field("spec")?;
-    let replicas = Sourced::from_input(count, first.yaml.location());
+    let replicas = ValueWithOrigin::from_input(count, first.yaml.location());
     let pods = pods.iter().map(|pod| **pod).collect_vec();
     Some(App { labels: first.labels(), pods, ..App::new(object, workload_kind, pod, replicas) })
 }

@@ -30,15 +30,15 @@ const UPGRADE_RELEVANT_BUILT_IN_KINDS: [(&str, &str); 11] = [
 ];
 
 /// The kinds of the API groups `apps` and `policy` that are not in [`UPGRADE_RELEVANT_BUILT_IN_KINDS`].
-const OTHER_APPS_AND_POLICY_API_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
+const IGNORED_KINDS_IN_APPS_AND_POLICY_GROUPS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
 
-const MISSING_FIELD_HELP_TEXT: &str = "add the missing field, or restore the file if it is truncated";
+const MISSING_REQUIRED_FIELD_FIX_HINT: &str = "add the missing field, or restore the file if it is truncated";
 
 /// Reports the documents of one file that have a missing or wrong `apiVersion`, `kind` or name.
 pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files: &InputFiles) -> Vec<Message> {
     let has_objects = !file.objects.is_empty();
     let fragments = file.untyped_documents.iter().filter_map(|at| {
-        let text = truncated_document_problem(*at, has_objects)?;
+        let text = describe_if_truncated_manifest(*at, has_objects)?;
         let help = "every object needs `apiVersion`, `kind` and `metadata` once, spelled in this case; check for a \
                     truncated file or a misplaced `---`";
         Some((*at, Message::error(code::DAMAGED, files.format_location(*at), text).with_help(help)))
@@ -47,7 +47,7 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
         let place = || files.format_location(object.yaml);
         if lacks_required_name(object) {
             let text = format!("this `{}` object has no `metadata.name`", object.kind_name);
-            let error = Message::error(code::DAMAGED, place(), text).with_help(MISSING_FIELD_HELP_TEXT);
+            let error = Message::error(code::DAMAGED, place(), text).with_help(MISSING_REQUIRED_FIELD_FIX_HINT);
             return Some((object.yaml, error));
         }
         let help = suggest_api_version_or_kind_fix(object)?;
@@ -60,7 +60,7 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
 }
 
 /// Describes what is wrong with a document that is not a Kubernetes object, if it looks like a truncated one.
-fn truncated_document_problem(yaml: YamlRef<'_>, file_has_objects: bool) -> Option<&'static str> {
+fn describe_if_truncated_manifest(yaml: YamlRef<'_>, file_has_objects: bool) -> Option<&'static str> {
     if let Some(text) = yaml.text() {
         let is_header = is_truncated_manifest_header(text) || text.contains("apiVersion");
         return is_header.then_some("this document is plain text, not a Kubernetes object");
@@ -114,7 +114,7 @@ fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
         UPGRADE_RELEVANT_BUILT_IN_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
     let Some((kind, api)) = meant else {
         let is_unknown = matches!(object.api_group(), "apps" | "policy")
-            && !OTHER_APPS_AND_POLICY_API_KINDS.contains(&object.kind_name);
+            && !IGNORED_KINDS_IN_APPS_AND_POLICY_GROUPS.contains(&object.kind_name);
         return is_unknown.then(|| "check the spelling of `kind`".to_owned());
     };
     // The group of a custom resource always contains a dot, and it may reuse a name such as `Service`.
@@ -147,8 +147,9 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &I
                 }
             } else if let Some(field) = missing {
                 let text = format!("{} is incomplete: it has no {field}", object.display_name());
-                let help =
-                    format!("{MISSING_FIELD_HELP_TEXT}; if it is a kustomize patch, build the kustomization first");
+                let help = format!(
+                    "{MISSING_REQUIRED_FIELD_FIX_HINT}; if it is a kustomize patch, build the kustomization first"
+                );
                 messages.push(Message::error(code::DAMAGED, files.format_location(object.yaml), text).with_help(help));
             } else {
                 kept.push(*object);
@@ -179,7 +180,7 @@ fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Opti
     }
     // The fields checked below are not needed for the simulation. Require them only if the object is the last in its
     // file, where a missing field suggests that the file was truncated.
-    let last_value = last_leaf_value(yaml);
+    let last_value = last_yaml_leaf(yaml);
     let end = files.end_of_block_yaml_file(yaml).filter(|end| end.line <= last_value.node.line)?;
     if object.kind == Kind::Pdb {
         // A PodDisruptionBudget is valid without a selector, `minAvailable` or `maxUnavailable`, so treat a missing
@@ -193,7 +194,7 @@ fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Opti
     }
     let last_container = pod_spec_containers(object)
         .last()
-        .filter(|container| last_leaf_value(*container).location() == last_value.location())?;
+        .filter(|container| last_yaml_leaf(*container).location() == last_value.location())?;
     // A DeploymentConfig needs no `image`, because OpenShift fills it in from a trigger.
     (last_container.field("image").is_none() && object.kind_name != "DeploymentConfig")
         .then_some("`image` in its last container")
@@ -215,13 +216,13 @@ fn pod_spec_containers<'a>(object: &Object<'a>) -> impl Iterator<Item = YamlRef<
 }
 
 /// Returns the last scalar or empty collection in a YAML tree.
-fn last_leaf_value(yaml: YamlRef<'_>) -> YamlRef<'_> {
+fn last_yaml_leaf(yaml: YamlRef<'_>) -> YamlRef<'_> {
     let last = match yaml.node.value {
         YamlValue::Scalar { .. } => None,
         YamlValue::List(_) => yaml.list_items().last(),
         YamlValue::Map(_) => yaml.map_entries().last().map(|(_, value)| value),
     };
-    last.map_or(yaml, last_leaf_value)
+    last.map_or(yaml, last_yaml_leaf)
 }
 
 /// Whether an object looks like a strategic merge patch, because it lacks fields such as a selector or an image.

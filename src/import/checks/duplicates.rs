@@ -14,7 +14,7 @@ use crate::import::sources::kustomize::KustomizeRole;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 /// Fields that change between two exports of the same live object although the object does not.
-const VOLATILE_OBJECT_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
+const FIELDS_IGNORED_WHEN_COMPARING_OBJECTS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
 
 /// Keeps one definition of each object. Objects with the same [`Object::identity`] must be adjacent.
 pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
@@ -80,12 +80,12 @@ fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
 }
 
 fn have_equal_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored_keys: &[&str]) -> bool {
-    let (a, b) = (comparable_fields(a, ignored_keys), comparable_fields(b, ignored_keys));
+    let (a, b) = (non_null_fields_to_compare(a, ignored_keys), non_null_fields_to_compare(b, ignored_keys));
     a.len() == b.len() && a.iter().zip(&b).all(|(a, b)| a.0 == b.0 && are_equal_values(*a.1, *b.1))
 }
 
-fn comparable_fields<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
-    let is_compared = |key: &str| !ignored_keys.contains(&key) && !VOLATILE_OBJECT_FIELDS.contains(&key);
+fn non_null_fields_to_compare<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
+    let is_compared = |key: &str| !ignored_keys.contains(&key) && !FIELDS_IGNORED_WHEN_COMPARING_OBJECTS.contains(&key);
     yaml.map_entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }
 

@@ -70,9 +70,9 @@ mod tests {
     use crate::import::sources::files::InputFiles;
     use crate::import::sources::read::filtered_sorted_objects;
 
-    const POD_MANIFEST: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, \
+    const SAMPLE_RUNNING_POD_YAML: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, \
                                 spec: {containers: [{name: c, image: i}]}, status: {phase: Running}}";
-    const PRIORITY_CLASS_MANIFEST: &str =
+    const SAMPLE_PRIORITY_CLASS_YAML: &str =
         "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: c}, value: 1}";
 
     fn api_service_manifest(group: &str) -> String {
@@ -80,7 +80,7 @@ mod tests {
         format!("{{{head}, metadata: {{name: v1.{group}}}, spec: {{group: {group}}}}}")
     }
 
-    fn missing_kind_warning_texts(manifests: &[&str]) -> String {
+    fn warning_text_for_kinds_missing_from_dump(manifests: &[&str]) -> String {
         let list = format!("apiVersion: v1\nkind: List\nitems: [{}]\n", manifests.join(", "));
         let files = InputFiles::of_text("dump.yaml", &list).unwrap();
         let objects = filtered_sorted_objects(&files, &ObjectFilter::default());
@@ -89,9 +89,11 @@ mod tests {
 
     #[test]
     fn missing_pdbs_are_reported_only_if_the_export_did_not_ask_for_them() {
-        assert!(missing_kind_warning_texts(&[POD_MANIFEST]).contains("no PodDisruptionBudgets"));
-        let full_export = [POD_MANIFEST, PRIORITY_CLASS_MANIFEST, &api_service_manifest("apps")];
-        assert_eq!(missing_kind_warning_texts(&full_export), "");
+        assert!(
+            warning_text_for_kinds_missing_from_dump(&[SAMPLE_RUNNING_POD_YAML]).contains("no PodDisruptionBudgets")
+        );
+        let full_export = [SAMPLE_RUNNING_POD_YAML, SAMPLE_PRIORITY_CLASS_YAML, &api_service_manifest("apps")];
+        assert_eq!(warning_text_for_kinds_missing_from_dump(&full_export), "");
     }
 
     #[test]
@@ -106,8 +108,8 @@ mod tests {
         for (sign, custom, asked) in
             [(node, pool, "no NodePool"), (&gateway_api, route, "no Gateway API routes"), (set, rollout, "no Rollout")]
         {
-            assert!(missing_kind_warning_texts(&[sign]).contains(asked), "{asked}");
-            assert_eq!(missing_kind_warning_texts(&[sign, custom]), "");
+            assert!(warning_text_for_kinds_missing_from_dump(&[sign]).contains(asked), "{asked}");
+            assert_eq!(warning_text_for_kinds_missing_from_dump(&[sign, custom]), "");
         }
     }
 }

@@ -35,7 +35,7 @@ pub(crate) const POLICY_V1_SINCE_K8S_MINOR: u16 = 21;
 pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], version: Version) -> Vec<Message> {
     let mut found = Vec::new();
     for object in objects {
-        if has_linted_numeric_fields(object.kind) {
+        if should_lint_kind_for_quoted_numbers(object.kind) {
             warn_about_quoted_numbers(object.yaml, file_names, &mut found);
         }
         let name = format!("{}/{}", object.api_version, object.kind_name);
@@ -55,7 +55,7 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &[String], versio
     found
 }
 
-const fn has_linted_numeric_fields(kind: Kind) -> bool {
+const fn should_lint_kind_for_quoted_numbers(kind: Kind) -> bool {
     matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Pdb | Kind::Hpa)
 }
 

@@ -15,7 +15,7 @@ pub(super) fn add_cluster_autoscaler(cluster: &mut Cluster, objects: &[Object<'_
             container.command_and_args().for_each(|word| apply_autoscaler_nodes_flag(cluster, word));
         }
         if cluster.actor_tables.is_empty() {
-            cluster.add_actor("cluster-autoscaler", object.yaml.location());
+            cluster.add_node_management_controller("cluster-autoscaler", object.yaml.location());
         }
     }
     let scales = cluster.pools.iter().any(|pool| pool.autoscaling_range.is_some());

@@ -6,7 +6,7 @@ use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Origin, Sourced, TomlLine, UnsupportedField, toml_int_or_percent};
+use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::parse_version_with_optional_patch;
 
@@ -19,7 +19,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     if let Some(object) = definition {
         let at = object.yaml;
         cluster.name =
-            Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
+            Some(ValueWithOrigin::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
         if let Some(topology) = at.get("spec.topology") {
             record_lowest_k8s_version(&mut cluster, topology.field("version"));
             cluster.control_plane = read_control_plane_nodes(topology.get("controlPlane"));
@@ -52,7 +52,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         cluster.pools.push(pool);
     }
     if let Some(check) = of(Kind::MachineHealthCheck).next() {
-        cluster.add_actor("machine-health-check", check.yaml.location());
+        cluster.add_node_management_controller("machine-health-check", check.yaml.location());
     }
     if definition.is_some() || !cluster.pools.is_empty() {
         cluster.strategy = Some(UpgradeTool { setting_lines: rows, ..cluster_api_strategy() });
@@ -61,7 +61,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
 }
 
 fn cluster_api_strategy() -> UpgradeTool {
-    UpgradeTool::assumed("cluster-api", "the input contains Cluster API objects")
+    UpgradeTool::from_assumed_name("cluster-api", "the input contains Cluster API objects")
 }
 
 /// Sets the cluster's Kubernetes version to the one in `version_field`, if that is the lowest seen so far. The upgrade
@@ -72,7 +72,7 @@ fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRe
         return cluster.unsupported_fields.push(unsubstituted_variable_report("version", version_field.location()));
     };
     if cluster.version.as_ref().is_none_or(|known| found < known.value) {
-        cluster.version = Some(Sourced::from_input(found, version_field.location()));
+        cluster.version = Some(ValueWithOrigin::from_input(found, version_field.location()));
     }
 }
 
@@ -84,7 +84,7 @@ fn unsubstituted_variable_report(field: &str, location: Location) -> Unsupported
 
 fn read_control_plane_nodes(yaml: Option<YamlRef<'_>>) -> Option<ControlPlaneNodes> {
     let replicas = yaml?.field("replicas")?;
-    let count = Sourced::from_input(replicas.as_u32()?.clamp(1, 9), replicas.location());
+    let count = ValueWithOrigin::from_input(replicas.as_u32()?.clamp(1, 9), replicas.location());
     Some(ControlPlaneNodes { count, zone_count: None, allocatable: None })
 }
 
@@ -93,18 +93,18 @@ fn read_capi_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNam
     let mut pool = NodePool::from_definition(name, pool_spec.location(), cluster_api_strategy(), names);
     read_capi_rolling_update(&mut pool, pool_spec);
     pool.count = Some(match pool_spec.field("replicas").map(|given| (given.as_int(), given.location())) {
-        Some((Some(count), location)) => Sourced::from_input(count.clamp(1, 100_000) as u32, location),
+        Some((Some(count), location)) => ValueWithOrigin::from_input(count.clamp(1, 100_000) as u32, location),
         Some((None, location)) => {
             pool.unsupported_fields.push(unsubstituted_variable_report("replicas", location));
-            Sourced::assumed(1, "`replicas` is an unsubstituted variable")
+            ValueWithOrigin::assumed(1, "`replicas` is an unsubstituted variable")
         }
-        None => Sourced::assumed(1, "Cluster API defaults to 1 replica"),
+        None => ValueWithOrigin::assumed(1, "Cluster API defaults to 1 replica"),
     });
     let domains = pool_spec.items_at("failureDomains").count().max(1) as u32;
     pool.zone_count = pool_spec
         .field("failureDomains")
         .or(pool_spec.get("template.spec.failureDomain"))
-        .map(|pool_spec| Sourced::from_input(domains, pool_spec.location()));
+        .map(|pool_spec| ValueWithOrigin::from_input(domains, pool_spec.location()));
     let template = pool_spec.get("template.metadata.labels").or(pool_spec.get("metadata.labels"));
     pool.labels = template.map(|_| {
         let own =

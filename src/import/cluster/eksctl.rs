@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Sourced, UnsupportedField, toml_int_or_percent};
+use crate::import::output::tables::{UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::YamlRef;
 
 pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
@@ -15,13 +15,13 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
     let Some(object) = objects.iter().find(|object| object.kind == Kind::Eksctl) else { return cluster };
     let at = object.yaml;
     if let Some(name) = at.get("metadata.name") {
-        cluster.name = Some(Sourced::from_input(object.name.to_owned(), name.location()));
+        cluster.name = Some(ValueWithOrigin::from_input(object.name.to_owned(), name.location()));
     }
     if let Some(given) = at.get("metadata.version") {
         cluster.version = read_version(given);
     }
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
-    let unmanaged = UpgradeTool::assumed("eksctl", "the ClusterConfig lists the group under nodeGroups");
+    let unmanaged = UpgradeTool::from_assumed_name("eksctl", "the ClusterConfig lists the group under nodeGroups");
     cluster.pools =
         at.items_at("nodeGroups").map(|group| read_node_group(at, group, unmanaged.clone(), &mut names)).collect_vec();
     cluster.pools.extend(at.items_at("managedNodeGroups").map(|group| read_managed_node_group(at, group, &mut names)));
@@ -35,8 +35,8 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
         }
     }
     let without_groups = || match is_auto {
-        true => UpgradeTool::assumed(EKS_AUTO_STRATEGY_NAME, "the ClusterConfig enables Auto Mode"),
-        false => UpgradeTool::assumed("eks-managed", "the input contains an eksctl ClusterConfig"),
+        true => UpgradeTool::from_assumed_name(EKS_AUTO_STRATEGY_NAME, "the ClusterConfig enables Auto Mode"),
+        false => UpgradeTool::from_assumed_name("eks-managed", "the input contains an eksctl ClusterConfig"),
     };
     cluster.strategy = Some(upgrade_tools::strategy_of_largest_pool(&cluster.pools).unwrap_or_else(without_groups));
     cluster
@@ -49,7 +49,7 @@ fn read_managed_node_group(
 ) -> NodePool {
     let is_minimal = node_group.text_at("updateConfig.updateStrategy") == Some("MINIMAL");
     let name = if is_minimal { "eks-managed-minimal" } else { "eks-managed" };
-    let tool = UpgradeTool::assumed(name, "the ClusterConfig lists the group under managedNodeGroups");
+    let tool = UpgradeTool::from_assumed_name(name, "the ClusterConfig lists the group under managedNodeGroups");
     let mut pool = read_node_group(cluster_config, node_group, tool, names);
     match node_group.get("updateConfig.maxUnavailable") {
         Some(count) => pool.add_upgrade_tool_setting("max_unavailable", Some(count), toml_int_or_percent),
@@ -80,13 +80,14 @@ fn read_node_group(
         pool.unsupported_fields.push(UnsupportedField::new("spot", reason, given.location()));
     }
     let size = |key: &str| node_group.field(key).and_then(|field| Some((field.as_u32()?, field.location())));
-    pool.max_pods =
-        size("maxPodsPerNode").filter(|(max, _)| *max > 0).map(|(max, location)| Sourced::from_input(max, location));
+    pool.max_pods = size("maxPodsPerNode")
+        .filter(|(max, _)| *max > 0)
+        .map(|(max, location)| ValueWithOrigin::from_input(max, location));
     let (min, max) = (size("minSize"), size("maxSize"));
     let given = size("desiredCapacity").or(min).filter(|(count, _)| *count > 0);
     pool.count = Some(given.map_or_else(
-        || Sourced::assumed(2, "eksctl defaults to 2 nodes"),
-        |(count, location)| Sourced::from_input(count, location),
+        || ValueWithOrigin::assumed(2, "eksctl defaults to 2 nodes"),
+        |(count, location)| ValueWithOrigin::from_input(count, location),
     ));
     if let (Some((min, location)), Some((max, _))) = (min, max)
         && min < max
@@ -98,7 +99,7 @@ fn read_node_group(
         .or(node_group.field("subnets"))
         .or(cluster_config.field("availabilityZones"));
     pool.zone_count =
-        zones.map(|zones| Sourced::from_input(zones.list_items().count().max(1) as u32, zones.location()));
+        zones.map(|zones| ValueWithOrigin::from_input(zones.list_items().count().max(1) as u32, zones.location()));
     let first =
         node_group.items_at("instancesDistribution.instanceTypes").chain(node_group.items_at("instanceTypes")).next();
     match node_group.field("instanceType").or(first) {
@@ -107,8 +108,8 @@ fn read_node_group(
             // eksctl's default instance type is m5.large. Source: eksctl `defaults.go`, DefaultNodeType.
             let size = super::allocatable_of_instance_type("m5.large");
             let reason = "eksctl's default instance type (m5.large), minus reserved resources";
-            pool.cpu = size.map(|size| Sourced::assumed(size.millicores, reason));
-            pool.memory = size.map(|size| Sourced::assumed(size.memory_mib, reason));
+            pool.cpu = size.map(|size| ValueWithOrigin::assumed(size.millicores, reason));
+            pool.memory = size.map(|size| ValueWithOrigin::assumed(size.memory_mib, reason));
         }
     }
     let mut all = to_owned_pairs(labels_at(node_group, "labels").into_iter());

@@ -9,7 +9,7 @@ use crate::base::Collect;
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::quantity::CpuAndMemory;
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -86,14 +86,14 @@ fn assumed_node_capacity(
     hosts: &[InferredNode<'_>],
     usage_of_node: fn(&InferredNode<'_>) -> u32,
     default_capacity: u32,
-) -> Option<Sourced<u32>> {
+) -> Option<ValueWithOrigin<u32>> {
     let needed = hosts.iter().map(usage_of_node).max()?.saturating_mul(NODE_CAPACITY_HEADROOM_FACTOR);
-    (needed > default_capacity).then(|| Sourced::assumed(needed, INFERRED_NODE_SIZING_REASON))
+    (needed > default_capacity).then(|| ValueWithOrigin::assumed(needed, INFERRED_NODE_SIZING_REASON))
 }
 
-fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> Sourced<u32> {
+fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> ValueWithOrigin<u32> {
     let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
-    Sourced::assumed(hosts.len().clamp(1, ASSUMED_NODE_ZONE_COUNT) as u32, reason)
+    ValueWithOrigin::assumed(hosts.len().clamp(1, ASSUMED_NODE_ZONE_COUNT) as u32, reason)
 }
 
 fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
@@ -119,7 +119,7 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
     let is_complete = hosts.iter().any(|host| host.runs_daemon_set_pod);
     let reason = "the input has no Nodes; these are the nodes that its DaemonSet pods run on";
     Some(NodePool {
-        count: is_complete.then(|| Sourced::assumed(hosts.len() as u32, reason)),
+        count: is_complete.then(|| ValueWithOrigin::assumed(hosts.len() as u32, reason)),
         zone_count: Some(assumed_zone_count(hosts)),
         cpu: assumed_node_capacity(hosts, |host| host.requested.millicores, TYPICAL_NODE_SIZE.millicores),
         memory: assumed_node_capacity(hosts, |host| host.requested.memory_mib, TYPICAL_NODE_SIZE.memory_mib),
@@ -132,13 +132,14 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
 
 fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
     let Some(first) = hosts.first() else {
-        let count = Sourced::assumed(ASSUMED_CONTROL_PLANE_NODES, "the API server's static pod does not name its node");
+        let count =
+            ValueWithOrigin::assumed(ASSUMED_CONTROL_PLANE_NODES, "the API server's static pod does not name its node");
         cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         return;
     };
     let size = |used: fn(&InferredNode<'_>) -> u32, usual: u32| {
         assumed_node_capacity(hosts, used, usual)
-            .unwrap_or_else(|| Sourced::assumed(usual, "node size not found in the input"))
+            .unwrap_or_else(|| ValueWithOrigin::assumed(usual, "node size not found in the input"))
     };
     let runs_workloads = cluster.pools.is_empty() || hosts.iter().any(|host| host.runs_pod_without_toleration);
     let schedulable = runs_workloads.then(|| ControlPlaneAllocatable {
@@ -148,7 +149,7 @@ fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
     });
     let taint = (!runs_workloads).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
     cluster.control_plane_nodes = to_live_nodes(hosts, taint.as_slice());
-    let count = Sourced::from_input(hosts.len() as u32, first.location);
+    let count = ValueWithOrigin::from_input(hosts.len() as u32, first.location);
     cluster.control_plane =
         Some(ControlPlaneNodes { count, zone_count: Some(assumed_zone_count(hosts)), allocatable: schedulable });
 }

@@ -28,9 +28,11 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
         let at = object.yaml;
         let tool = match at.text_at("spec.template.spec.nodeClassRef.group") {
             Some("eks.amazonaws.com") => {
-                UpgradeTool::assumed(EKS_AUTO_STRATEGY_NAME, "the NodePool has an EKS Auto Mode NodeClass")
+                UpgradeTool::from_assumed_name(EKS_AUTO_STRATEGY_NAME, "the NodePool has an EKS Auto Mode NodeClass")
             }
-            Some(_) | None => UpgradeTool::assumed(KARPENTER_STRATEGY_NAME, "the input contains a Karpenter NodePool"),
+            Some(_) | None => {
+                UpgradeTool::from_assumed_name(KARPENTER_STRATEGY_NAME, "the input contains a Karpenter NodePool")
+            }
         };
         let mut pool = NodePool::from_definition(object.name, at.location(), tool, &mut names);
         let mut all = to_owned_pairs(labels_at(at, "spec.template.metadata.labels").into_iter());
@@ -59,7 +61,7 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
         let budgets = karpenter_budgets::read_disruption_budgets(definition, nodes, parts.len() > 1);
         let limits = definition
             .and_then(|at| at.get("spec.limits"))
-            .filter(|limits| limits_may_block_replacement_node(*limits, &parts));
+            .filter(|limits| karpenter_limits_may_block_new_node(*limits, &parts));
         for pool in &mut parts {
             pool.upgrade_tool.iter_mut().for_each(|tool| tool.setting_lines.clone_from(&budgets.lines));
             let grace = definition.and_then(|at| at.get("spec.template.spec.terminationGracePeriod"));
@@ -85,11 +87,11 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
 
 /// Whether a Karpenter NodePool's `limits` could prevent the launch of a replacement node. False if it limits only CPU
 /// and memory, to at least twice the capacity of its current nodes.
-fn limits_may_block_replacement_node(limits: YamlRef<'_>, derived_pools: &[&mut NodePool]) -> bool {
+fn karpenter_limits_may_block_new_node(limits: YamlRef<'_>, pools: &[&mut NodePool]) -> bool {
     let CpuAndMemory { millicores: cpu, memory_mib: memory } = parse_millicores_and_mib(Some(limits));
     let needed = |size: fn(&NodePool) -> Option<u32>| -> u64 {
         let of_pool = |pool: &NodePool| Some(2 * u64::from(pool.count.as_ref()?.value) * u64::from(size(pool)?));
-        derived_pools.iter().filter_map(|pool| of_pool(pool)).sum()
+        pools.iter().filter_map(|pool| of_pool(pool)).sum()
     };
     limits.map_entries().count() > cpu.iter().chain(&memory).count()
         || cpu.is_some_and(|limit| u64::from(limit) < needed(|pool| Some(pool.cpu.as_ref()?.value)))

@@ -4,7 +4,7 @@ use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Upgra
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::versions::version_from_image_tag;
 
 /// The allocatable millicores of a kind node on a small host. An estimate.
@@ -23,19 +23,19 @@ pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let reason = "kind nodes share one host, whose size is not in the input";
     let allocatable = (workers == 0).then(|| ControlPlaneAllocatable {
         location,
-        millicores: Sourced::assumed(KIND_CLUSTER_NODE_MILLICORES, reason),
-        memory_mib: Sourced::assumed(KIND_CLUSTER_NODE_MEMORY_MIB, reason),
+        millicores: ValueWithOrigin::assumed(KIND_CLUSTER_NODE_MILLICORES, reason),
+        memory_mib: ValueWithOrigin::assumed(KIND_CLUSTER_NODE_MEMORY_MIB, reason),
     });
-    let count = Sourced::from_input(masters, location);
+    let count = ValueWithOrigin::from_input(masters, location);
     cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable });
     if workers > 0 {
         let mut pool = NodePool::new("workers", Some(location));
-        pool.count = Some(Sourced::from_input(workers, location));
+        pool.count = Some(ValueWithOrigin::from_input(workers, location));
         cluster.pools.push(pool);
     }
     let image = nodes.iter().find_map(|node| node.field("image"));
     cluster.version =
-        image.and_then(|at| Some(Sourced::from_input(version_from_image_tag(at.text()?)?, at.location())));
-    cluster.strategy = Some(UpgradeTool::assumed("kubeadm", "kind clusters are bootstrapped with kubeadm"));
+        image.and_then(|at| Some(ValueWithOrigin::from_input(version_from_image_tag(at.text()?)?, at.location())));
+    cluster.strategy = Some(UpgradeTool::from_assumed_name("kubeadm", "kind clusters are bootstrapped with kubeadm"));
     cluster
 }

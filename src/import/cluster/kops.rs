@@ -8,7 +8,9 @@ use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Origin, Sourced, TomlLine, UnsupportedField, toml_int_or_percent, toml_string};
+use crate::import::output::tables::{
+    Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent, toml_string,
+};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_with_optional_patch;
 
@@ -27,14 +29,16 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
             object.kind == Kind::Node && object.labels().iter().any(|(key, _)| *key == INSTANCE_GROUP_LABEL)
         };
         if objects.iter().any(is_kops_node) {
-            let tool = UpgradeTool::assumed("kops", "the nodes have kOps instance group labels");
-            let setting_lines = zero_max_surge_setting_if_not_aws(None, objects).into_iter().collect_vec();
+            let tool = UpgradeTool::from_assumed_name("kops", "the nodes have kOps instance group labels");
+            let setting_lines = zero_max_surge_line_if_not_on_aws(None, objects).into_iter().collect_vec();
             cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
         }
         return cluster;
     }
-    let tool =
-        UpgradeTool::assumed(kops_strategy_for_version(&cluster), "the input contains a kOps Cluster or InstanceGroup");
+    let tool = UpgradeTool::from_assumed_name(
+        kops_strategy_for_version(&cluster),
+        "the input contains a kOps Cluster or InstanceGroup",
+    );
     let mut control_plane_groups: Vec<&Object<'_>> = Vec::new();
     let mut names = UniqueNameAllocator::with_reserved(super::nodes::RESERVED_NODE_POOL_NAMES);
     for group in groups {
@@ -60,14 +64,15 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
 
 fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     let at = object.yaml;
-    cluster.name = Some(Sourced::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
+    cluster.name =
+        Some(ValueWithOrigin::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
     if let Some(given) = at.get("spec.kubernetesVersion") {
         cluster.version = read_version(given);
     }
     let main = at.items_at("spec.etcdClusters").find(|etcd| etcd.text_at("name") == Some("main"));
     if let Some(etcd) = main {
         let members = etcd.items_at("etcdMembers").count() as u32;
-        let count = Sourced::from_input(members.clamp(1, 9), etcd.location());
+        let count = ValueWithOrigin::from_input(members.clamp(1, 9), etcd.location());
         cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         if let Some((found, location)) =
             etcd.get("version").and_then(|at| Some((parse_version_with_optional_patch(at.text()?)?.0, at.location())))
@@ -90,7 +95,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     }
     if at.is_true_at("spec.clusterAutoscaler.enabled") {
         let location = at.get("spec.clusterAutoscaler").map_or(at.location(), YamlRef::location);
-        cluster.add_actor("cluster-autoscaler", location);
+        cluster.add_node_management_controller("cluster-autoscaler", location);
     }
 }
 
@@ -105,8 +110,9 @@ fn kops_control_plane_nodes(groups: &[&Object<'_>]) -> Option<ControlPlaneNodes>
     let count: u64 = groups.iter().map(|group| group.yaml.u64_at("spec.minSize").unwrap_or(1)).sum();
     let zones = groups.iter().flat_map(|group| instance_group_zones(group.yaml)).collect_set();
     Some(ControlPlaneNodes {
-        count: Sourced::from_input(count.clamp(1, 9) as u32, first.yaml.location()),
-        zone_count: (!zones.is_empty()).then(|| Sourced::from_input(zones.len().min(9) as u32, first.yaml.location())),
+        count: ValueWithOrigin::from_input(count.clamp(1, 9) as u32, first.yaml.location()),
+        zone_count: (!zones.is_empty())
+            .then(|| ValueWithOrigin::from_input(zones.len().min(9) as u32, first.yaml.location())),
         allocatable: None,
     })
 }
@@ -117,15 +123,15 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     read_kops_rolling_update(&mut pool, at);
     if at.text_at("spec.manager") == Some("Karpenter") {
         pool.upgrade_tool =
-            Some(UpgradeTool::assumed(KARPENTER_STRATEGY_NAME, "the instance group is managed by Karpenter"));
+            Some(UpgradeTool::from_assumed_name(KARPENTER_STRATEGY_NAME, "the instance group is managed by Karpenter"));
     }
     let size = |key: &str| at.get(key).and_then(|at| Some((at.as_u32()?, at.location())));
     let (min, max) = (size("spec.minSize"), size("spec.maxSize"));
     pool.count = match min {
         _ if at.text_at("spec.manager") == Some("Karpenter") => None,
-        Some((min, location)) if min > 0 => Some(Sourced::from_input(min, location)),
-        Some((_, location)) => max.filter(|(max, _)| *max > 0).map(|_| Sourced::from_input(1, location)),
-        None => Some(Sourced::assumed(2, "kOps defaults to 2 nodes")),
+        Some((min, location)) if min > 0 => Some(ValueWithOrigin::from_input(min, location)),
+        Some((_, location)) => max.filter(|(max, _)| *max > 0).map(|_| ValueWithOrigin::from_input(1, location)),
+        None => Some(ValueWithOrigin::assumed(2, "kOps defaults to 2 nodes")),
     };
     if let (Some((min, location)), Some((max, _))) = (min, max)
         && min < max
@@ -134,7 +140,7 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     }
     let given = at.get("spec.zones").or(at.get("spec.subnets"));
     pool.zone_count =
-        given.map(|given| Sourced::from_input(instance_group_zones(at).len().max(1) as u32, given.location()));
+        given.map(|given| ValueWithOrigin::from_input(instance_group_zones(at).len().max(1) as u32, given.location()));
     pool.set_instance_type(at.get("spec.machineType"));
     let mut all = to_owned_pairs(labels_at(at, "spec.nodeLabels").into_iter());
     all.push((INSTANCE_GROUP_LABEL.to_owned(), group.name.to_owned()));
@@ -190,16 +196,16 @@ fn kops_rolling_update_defaults(
     cluster.unsupported_fields.append(&mut defaults.unsupported_fields);
     let mut rows = defaults.upgrade_tool.map_or_else(Vec::new, |tool| tool.setting_lines);
     if !rows.iter().any(|row| row.key == "max_surge") {
-        rows.extend(zero_max_surge_setting_if_not_aws(definition, objects).filter(|_| tool.name.value == "kops"));
+        rows.extend(zero_max_surge_line_if_not_on_aws(definition, objects).filter(|_| tool.name.value == "kops"));
     }
     rows
 }
 
 /// Returns the scenario line `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
-fn zero_max_surge_setting_if_not_aws(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
+fn zero_max_surge_line_if_not_on_aws(kops_cluster: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
     let of_node =
         || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.yaml.get("spec.providerID"));
-    let provider = definition.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;
+    let provider = kops_cluster.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;
     // From kOps API version v1alpha3, `cloudProvider` is a map with one key instead of a string.
     let cloud = provider.text().or_else(|| provider.map_entries().next().map(|(name, _)| name))?;
     let row =

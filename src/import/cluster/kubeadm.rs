@@ -3,7 +3,7 @@
 use super::{Cluster, UpgradeTool, flags, read_version};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::{Sourced, UnsupportedField};
+use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
 
 pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -13,7 +13,7 @@ pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
             cluster.version = read_version(given);
         }
         if let Some(given) = at.get("clusterName") {
-            cluster.name = given.text().map(|name| Sourced::from_input(name.to_owned(), given.location()));
+            cluster.name = given.text().map(|name| ValueWithOrigin::from_input(name.to_owned(), given.location()));
         }
         for component in ["controllerManager", "apiServer", "etcd.local"] {
             flags::read_extra_args(&mut cluster, at, component);
@@ -23,7 +23,8 @@ pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
             cluster.unsupported_fields.push(UnsupportedField::new("etcd.external", reason, external.location()));
         }
         if at.get("kubernetesVersion").or(at.get("networking")).is_some() {
-            cluster.strategy = Some(UpgradeTool::assumed("kubeadm", "the input contains a kubeadm configuration"));
+            cluster.strategy =
+                Some(UpgradeTool::from_assumed_name("kubeadm", "the input contains a kubeadm configuration"));
         }
     }
     cluster

@@ -24,12 +24,12 @@ pub(super) use karpenter::apply_node_pool_settings;
 pub(super) use nodes::LiveNode;
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
-pub(super) use upgrade_tools::strategies_share_tool_or_provider;
+pub(super) use upgrade_tools::are_same_upgrade_tool_family;
 
 use super::objects::Object;
-use super::output::gaps::Gap;
+use super::output::gaps::UnsimulatedInput;
 use super::output::naming::UniqueNameAllocator;
-use super::output::tables::{Origin, ScenarioTable, Sourced, TomlLine, UnsupportedField, toml_string};
+use super::output::tables::{Origin, ScenarioTable, TomlLine, UnsupportedField, ValueWithOrigin, toml_string};
 use super::syntax::tree::{Location, YamlRef};
 use crate::base::{Collect, Version};
 pub(super) use crate::config::taint::Taint;
@@ -38,10 +38,10 @@ use instance_types::allocatable_of_instance_type;
 /// The cluster as the input describes it. Each field comes from the most authoritative source that has it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cluster {
-    pub(super) name: Option<Sourced<String>>,
-    pub(super) version: Option<Sourced<Version>>,
+    pub(super) name: Option<ValueWithOrigin<String>>,
+    pub(super) version: Option<ValueWithOrigin<Version>>,
     /// The version to which a Terraform plan upgrades the cluster.
-    pub(super) target_version: Option<Sourced<Version>>,
+    pub(super) target_version: Option<ValueWithOrigin<Version>>,
     pub(super) control_plane: Option<ControlPlaneNodes>,
     pub(super) control_plane_nodes: Vec<LiveNode>,
     pub(super) pools: Vec<NodePool>,
@@ -57,8 +57,8 @@ pub(super) struct Cluster {
 
 #[derive(Clone, Debug)]
 pub(super) struct ControlPlaneNodes {
-    pub(super) count: Sourced<u32>,
-    pub(super) zone_count: Option<Sourced<u32>>,
+    pub(super) count: ValueWithOrigin<u32>,
+    pub(super) zone_count: Option<ValueWithOrigin<u32>>,
     /// The resources that a control-plane node offers to workloads, or `None` if it runs none.
     pub(super) allocatable: Option<ControlPlaneAllocatable>,
 }
@@ -67,8 +67,8 @@ pub(super) struct ControlPlaneNodes {
 pub(super) struct ControlPlaneAllocatable {
     /// The location of the Node, pod or cluster configuration which shows that control-plane nodes run workloads.
     pub(super) location: Location,
-    pub(super) millicores: Sourced<u32>,
-    pub(super) memory_mib: Sourced<u32>,
+    pub(super) millicores: ValueWithOrigin<u32>,
+    pub(super) memory_mib: ValueWithOrigin<u32>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -82,12 +82,12 @@ pub(super) struct NodePool {
     /// Additional TOML lines of the pool's `[[node_pool]]` table.
     pub(super) lines: Vec<TomlLine>,
     /// The node count. If `None`, it is estimated from the pods' requests.
-    pub(super) count: Option<Sourced<u32>>,
-    pub(super) zone_count: Option<Sourced<u32>>,
+    pub(super) count: Option<ValueWithOrigin<u32>>,
+    pub(super) zone_count: Option<ValueWithOrigin<u32>>,
     /// Allocatable millicores per node. If `None`, nodes are sized to fit the largest pods.
-    pub(super) cpu: Option<Sourced<u32>>,
-    pub(super) memory: Option<Sourced<u32>>,
-    pub(super) max_pods: Option<Sourced<u32>>,
+    pub(super) cpu: Option<ValueWithOrigin<u32>>,
+    pub(super) memory: Option<ValueWithOrigin<u32>>,
+    pub(super) max_pods: Option<ValueWithOrigin<u32>>,
     /// The minimum and maximum node count for autoscaling, and their location in the input.
     pub(super) autoscaling_range: Option<(u32, u32, Location)>,
     /// The labels that all the pool's nodes share, or `None` if they are unknown.
@@ -98,18 +98,18 @@ pub(super) struct NodePool {
     /// If all the pool's nodes are labeled as excluded from external load balancers, the input location of one of them.
     pub(super) lb_exclusion_location: Option<Location>,
     pub(super) unsupported_fields: Vec<UnsupportedField>,
-    pub(super) unsimulated_inputs: Vec<Gap>,
+    pub(super) unsimulated_inputs: Vec<UnsimulatedInput>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct UpgradeTool {
-    pub(super) name: Sourced<&'static str>,
+    pub(super) name: ValueWithOrigin<&'static str>,
     pub(super) setting_lines: Vec<TomlLine>,
 }
 
 impl UpgradeTool {
-    fn assumed(tool_name: &'static str, reason: &str) -> UpgradeTool {
-        UpgradeTool { name: Sourced::assumed(tool_name, reason), setting_lines: Vec::new() }
+    fn from_assumed_name(tool_name: &'static str, reason: &str) -> UpgradeTool {
+        UpgradeTool { name: ValueWithOrigin::assumed(tool_name, reason), setting_lines: Vec::new() }
     }
 }
 
@@ -117,7 +117,7 @@ impl NodePool {
     /// Reports a node pool's setting as not simulated. The setting could hide a stalled or harmful upgrade, so the
     /// upgrade is then not reported as safe.
     pub(super) fn report_unsimulated_setting(&mut self, setting: UnsupportedField, fix: &str) {
-        self.unsimulated_inputs.push(Gap::for_node_pool_setting(&self.name, &setting, fix));
+        self.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_node_pool_setting(&self.name, &setting, fix));
         self.unsupported_fields.push(setting);
     }
 
@@ -145,8 +145,8 @@ impl NodePool {
         match allocatable_of_instance_type(name) {
             Some(size) => {
                 let reason = format!("based on instance type {name}, minus reserved resources");
-                self.cpu = Some(Sourced::assumed(size.millicores, reason.clone()));
-                self.memory = Some(Sourced::assumed(size.memory_mib, reason));
+                self.cpu = Some(ValueWithOrigin::assumed(size.millicores, reason.clone()));
+                self.memory = Some(ValueWithOrigin::assumed(size.memory_mib, reason));
             }
             None => {
                 let reason =
@@ -195,7 +195,7 @@ pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
     inferred_nodes::infer_nodes_from_pods(&mut cluster, objects);
     cluster.strategy = cluster.strategy.or_else(|| upgrade_tools::strategy_of_largest_pool(&cluster.pools));
     if !cluster.control_plane_nodes.is_empty() || static_pods::has_api_server(objects) {
-        upgrade_tools::replace_cloud_managed_strategies(&mut cluster);
+        upgrade_tools::discard_cloud_managed_upgrade_tools(&mut cluster);
     }
     autoscaler::add_cluster_autoscaler(&mut cluster, objects);
     cluster
@@ -219,7 +219,7 @@ impl Cluster {
             .or_else(|| other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools)));
         self.strategy = match (known, other.strategy) {
             (Some(known), Some(other_tool))
-                if upgrade_tools::strategies_share_tool_or_provider(known.name.value, other_tool.name.value) =>
+                if upgrade_tools::are_same_upgrade_tool_family(known.name.value, other_tool.name.value) =>
             {
                 Some(other_tool)
             }
@@ -243,7 +243,7 @@ impl Cluster {
         self
     }
 
-    fn add_actor(&mut self, name: &str, location: Location) {
+    fn add_node_management_controller(&mut self, name: &str, location: Location) {
         let mut actor = ScenarioTable::new("[[actor]]");
         actor.add_from_input("name", toml_string(name), location);
         self.actor_tables.push(actor);
@@ -255,8 +255,8 @@ impl Cluster {
 }
 
 /// Reads a Kubernetes or etcd version from a field.
-fn read_version(field: YamlRef<'_>) -> Option<Sourced<Version>> {
-    Some(Sourced::from_input(super::version(field.text()?)?, field.location()))
+fn read_version(field: YamlRef<'_>) -> Option<ValueWithOrigin<Version>> {
+    Some(ValueWithOrigin::from_input(super::version(field.text()?)?, field.location()))
 }
 
 fn to_owned_pairs(all: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Vec<(String, String)> {

@@ -12,7 +12,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -150,7 +150,7 @@ fn node_taints(node: &Object<'_>) -> Vec<Taint> {
     taints
 }
 
-fn kubelet_version(node: &NodeObject<'_>) -> Option<Sourced<Version>> {
+fn kubelet_version(node: &NodeObject<'_>) -> Option<ValueWithOrigin<Version>> {
     super::read_version(node.object.yaml.get("status.nodeInfo.kubeletVersion")?)
 }
 
@@ -184,24 +184,24 @@ fn control_plane_nodes(nodes: &[NodeObject<'_>]) -> Option<ControlPlaneNodes> {
     };
     let sizes = || nodes.iter().map(NodeObject::allocatable_cpu_and_memory);
     Some(ControlPlaneNodes {
-        count: Sourced::from_input(nodes.len() as u32, first.location()),
+        count: ValueWithOrigin::from_input(nodes.len() as u32, first.location()),
         zone_count: Some(zone_count(nodes)),
         allocatable: nodes.iter().find(is_schedulable).and_then(|node| {
             let location = node.location();
             Some(ControlPlaneAllocatable {
                 location,
-                millicores: Sourced::from_input(sizes().filter_map(|size| size.millicores).min()?, location),
-                memory_mib: Sourced::from_input(sizes().filter_map(|size| size.memory_mib).min()?, location),
+                millicores: ValueWithOrigin::from_input(sizes().filter_map(|size| size.millicores).min()?, location),
+                memory_mib: ValueWithOrigin::from_input(sizes().filter_map(|size| size.memory_mib).min()?, location),
             })
         }),
     })
 }
 
-fn zone_count(nodes: &[NodeObject<'_>]) -> Sourced<u32> {
+fn zone_count(nodes: &[NodeObject<'_>]) -> ValueWithOrigin<u32> {
     let all = nodes.iter().filter_map(NodeObject::zone).collect_set();
     match nodes.iter().find(|node| node.zone().is_some()) {
-        Some(node) => Sourced::from_input(all.len() as u32, node.location()),
-        None => Sourced::assumed(1, "the control-plane nodes have no zone label"),
+        Some(node) => ValueWithOrigin::from_input(all.len() as u32, node.location()),
+        None => ValueWithOrigin::assumed(1, "the control-plane nodes have no zone label"),
     }
 }
 
@@ -254,11 +254,11 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     let Some(first) = nodes.first() else { return pool };
     pool.node_group_name = provider::pool_name(&first.object).map(str::to_owned);
     pool.upgrade_tool = nodes.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
-    pool.count = Some(Sourced::from_input(nodes.len() as u32, first.location()));
+    pool.count = Some(ValueWithOrigin::from_input(nodes.len() as u32, first.location()));
     let all = nodes.iter().filter_map(|node| node.zone()).collect_set();
     pool.zone_count = Some(match all.len() {
-        0 => Sourced::assumed(1, "the nodes in this pool have no zone label"),
-        count => Sourced::from_input(count as u32, first.location()),
+        0 => ValueWithOrigin::assumed(1, "the nodes in this pool have no zone label"),
+        count => ValueWithOrigin::from_input(count as u32, first.location()),
     });
     pool.nodes = nodes.iter().map(|node| node.to_live_node()).collect_vec();
     // Replacement nodes get the size of the pool's smallest node. In a Karpenter pool they get that of the largest,
@@ -266,7 +266,8 @@ fn pool_from_nodes(name: &str, nodes: &[&NodeObject<'_>]) -> NodePool {
     let location = first.object.yaml.get("status.allocatable").map_or(first.location(), YamlRef::location);
     let size = |of: fn(&LiveNode) -> Option<u32>| {
         let sizes = pool.nodes.iter().filter_map(of);
-        if is_karpenter_node(first) { sizes.max() } else { sizes.min() }.map(|size| Sourced::from_input(size, location))
+        if is_karpenter_node(first) { sizes.max() } else { sizes.min() }
+            .map(|size| ValueWithOrigin::from_input(size, location))
     };
     (pool.cpu, pool.memory, pool.max_pods) = (size(|it| it.cpu), size(|it| it.memory), size(|it| it.max_pods));
     let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));

@@ -1,15 +1,15 @@
 //! Writes each node pool's upgrade tool and rolling update settings, where they differ from the cluster-wide ones.
 
-use super::{NodePool, strategies_share_tool_or_provider};
+use super::{NodePool, are_same_upgrade_tool_family};
 use crate::base::Collect;
 use crate::import::output::tables::{ScenarioTable, TomlLine, UnsupportedField, toml_string};
-use crate::strategy::per_pool::{PerPoolUpgradeTool, can_combine_strategies};
+use crate::strategy::per_pool::{StrategyWithNodePoolOverrides, is_pool_strategy_allowed_in_cluster};
 
 /// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
-const PER_POOL_ONLY_SETTINGS: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
+const UPGRADE_KEYS_ALWAYS_SET_PER_NODE_POOL: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DetectedAndChosenStrategy<'o> {
+pub(crate) struct DetectedAndChosenUpgradeStrategy<'o> {
     pub(crate) detected: &'static str,
     /// The name of the upgrade strategy to simulate: the value of `--strategy`, or else `detected`. A node pool with a
     /// different upgrade tool keeps its own tool.
@@ -20,19 +20,19 @@ pub(crate) struct DetectedAndChosenStrategy<'o> {
 /// upgrade tool goes to the `strategy` table instead.
 pub(crate) fn assign_pool_upgrade_settings(
     pools: &mut [NodePool],
-    tools: DetectedAndChosenStrategy<'_>,
+    tools: DetectedAndChosenUpgradeStrategy<'_>,
     strategy: &mut ScenarioTable,
 ) {
     let mut followers: Vec<(&mut NodePool, Vec<TomlLine>)> = Vec::new();
     for pool in pools {
-        let own = pool_specific_upgrade_tool(pool, tools);
+        let own = node_pool_upgrade_tool_override(pool, tools);
         let name = own.unwrap_or(tools.chosen);
         let settings = settings_supported_by_strategy(pool, name);
         match pool.upgrade_tool.as_ref().filter(|_| own.is_some()) {
             Some(tool) => {
                 let name =
                     TomlLine { key: "name".to_owned(), value: toml_string(name), origin: tool.name.origin.clone() };
-                pool.lines.extend(std::iter::once(name).chain(settings).map(prefix_key_with_strategy));
+                pool.lines.extend(std::iter::once(name).chain(settings).map(nest_line_under_strategy_key));
             }
             None => followers.push((pool, settings)),
         }
@@ -41,35 +41,39 @@ pub(crate) fn assign_pool_upgrade_settings(
     shared.retain(|row| {
         let agrees =
             |settings: &[TomlLine]| settings.iter().any(|other| other.key == row.key && other.value == row.value);
-        !PER_POOL_ONLY_SETTINGS.contains(&row.key.as_str()) && followers.iter().all(|(_, settings)| agrees(settings))
+        !UPGRADE_KEYS_ALWAYS_SET_PER_NODE_POOL.contains(&row.key.as_str())
+            && followers.iter().all(|(_, settings)| agrees(settings))
     });
     let is_own = |row: &TomlLine| !shared.iter().any(|other| other.key == row.key);
     for (pool, settings) in followers {
-        pool.lines.extend(settings.into_iter().filter(is_own).map(prefix_key_with_strategy));
+        pool.lines.extend(settings.into_iter().filter(is_own).map(nest_line_under_strategy_key));
     }
     strategy.lines.retain(is_own);
     strategy.lines.extend(shared);
 }
 
-fn prefix_key_with_strategy(row: TomlLine) -> TomlLine {
-    TomlLine { key: format!("strategy.{}", row.key), ..row }
+fn nest_line_under_strategy_key(line: TomlLine) -> TomlLine {
+    TomlLine { key: format!("strategy.{}", line.key), ..line }
 }
 
 /// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
 /// together, reports the pool's tool as not simulated and returns `None`.
-fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrategy<'_>) -> Option<&'static str> {
+fn node_pool_upgrade_tool_override(
+    pool: &mut NodePool,
+    cluster_strategy: DetectedAndChosenUpgradeStrategy<'_>,
+) -> Option<&'static str> {
     let is_other_kops_release =
-        |name: &str| name.starts_with("kops") && strategies_share_tool_or_provider(name, tools.detected);
-    let own = pool
-        .upgrade_tool_name()
-        .filter(|own| *own != tools.detected && *own != tools.chosen && !is_other_kops_release(own))?;
-    if can_combine_strategies(tools.chosen, own) {
+        |name: &str| name.starts_with("kops") && are_same_upgrade_tool_family(name, cluster_strategy.detected);
+    let own = pool.upgrade_tool_name().filter(|own| {
+        *own != cluster_strategy.detected && *own != cluster_strategy.chosen && !is_other_kops_release(own)
+    })?;
+    if is_pool_strategy_allowed_in_cluster(cluster_strategy.chosen, own) {
         return Some(own);
     }
     let reason = format!(
         "node pool {} is upgraded by `{own}`, which cannot be simulated together with `{}`; the scenario uses the \
          latter for every pool",
-        pool.name, tools.chosen
+        pool.name, cluster_strategy.chosen
     );
     if let Some(location) = pool.defined_at {
         let setting = UnsupportedField::new("upgrade tool", reason, location);
@@ -81,11 +85,11 @@ fn pool_specific_upgrade_tool(pool: &mut NodePool, tools: DetectedAndChosenStrat
 /// Returns the node pool's settings that the strategy `strategy_name` supports, and lists the others as not simulated.
 fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
     let Some(tool) =
-        pool.upgrade_tool.as_ref().filter(|tool| strategies_share_tool_or_provider(tool.name.value, strategy_name))
+        pool.upgrade_tool.as_ref().filter(|tool| are_same_upgrade_tool_family(tool.name.value, strategy_name))
     else {
         return Vec::new();
     };
-    let keys = PerPoolUpgradeTool::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
+    let keys = StrategyWithNodePoolOverrides::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
         tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
     if let Some(location) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {

@@ -49,8 +49,14 @@ const UPGRADE_TOOL_BY_NODE_NAME_PREFIX: [(&str, &str, &str); 3] = [
     ("aks-", "aks-rolling", "the node names are those of AKS"),
 ];
 
-fn tool_by_prefix(table: &[(&str, &'static str, &str)], has_prefix: &dyn Fn(&str) -> bool) -> Option<UpgradeTool> {
-    table.iter().find(|(prefix, ..)| has_prefix(prefix)).map(|(_, name, reason)| UpgradeTool::assumed(name, reason))
+fn find_upgrade_tool_by_prefix(
+    tools_by_prefix: &[(&str, &'static str, &str)],
+    has_prefix: &dyn Fn(&str) -> bool,
+) -> Option<UpgradeTool> {
+    tools_by_prefix
+        .iter()
+        .find(|(prefix, ..)| has_prefix(prefix))
+        .map(|(_, name, reason)| UpgradeTool::from_assumed_name(name, reason))
 }
 
 fn node_label_value<'a>(node: &Object<'a>, key: &str) -> Option<&'a str> {
@@ -75,23 +81,23 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     let kubelet = node.yaml.text_at("status.nodeInfo.kubeletVersion").unwrap_or_default();
     let image = node.yaml.text_at("status.nodeInfo.osImage").unwrap_or_default();
     if node_label_value(node, "eks.amazonaws.com/compute-type") == Some("auto") {
-        Some(UpgradeTool::assumed(EKS_AUTO_STRATEGY_NAME, "the nodes have EKS Auto Mode labels"))
+        Some(UpgradeTool::from_assumed_name(EKS_AUTO_STRATEGY_NAME, "the nodes have EKS Auto Mode labels"))
     } else if let Some((_, name, reason)) = by_pool {
         let autopilot = upgrade_tool_from_node_name(node.name).filter(|tool| tool.name.value == "gke-autopilot");
-        Some(autopilot.unwrap_or_else(|| UpgradeTool::assumed(name, reason)))
+        Some(autopilot.unwrap_or_else(|| UpgradeTool::from_assumed_name(name, reason)))
     } else if kubelet.contains("+k3s") || kubelet.contains("+rke2") {
-        Some(UpgradeTool::assumed("system-upgrade-controller", "the kubelet version indicates k3s or RKE2"))
+        Some(UpgradeTool::from_assumed_name("system-upgrade-controller", "the kubelet version indicates k3s or RKE2"))
     } else if kubelet.contains("+k0s") {
-        Some(UpgradeTool::assumed("k0s-autopilot", "the kubelet version indicates k0s"))
+        Some(UpgradeTool::from_assumed_name("k0s-autopilot", "the kubelet version indicates k0s"))
     } else if image.starts_with("Talos") {
-        Some(UpgradeTool::assumed("talos-k8s", "the nodes run Talos"))
+        Some(UpgradeTool::from_assumed_name("talos-k8s", "the nodes run Talos"))
     } else if kubelet.contains("-eks-") {
-        Some(UpgradeTool::assumed("eks-managed", "the kubelet version indicates EKS"))
+        Some(UpgradeTool::from_assumed_name("eks-managed", "the kubelet version indicates EKS"))
     } else {
-        tool_by_prefix(&UPGRADE_TOOL_BY_LABEL_PREFIX, &has)
+        find_upgrade_tool_by_prefix(&UPGRADE_TOOL_BY_LABEL_PREFIX, &has)
     }
 }
 
 pub(super) fn upgrade_tool_from_node_name(node: &str) -> Option<UpgradeTool> {
-    tool_by_prefix(&UPGRADE_TOOL_BY_NODE_NAME_PREFIX, &|prefix| node.starts_with(prefix))
+    find_upgrade_tool_by_prefix(&UPGRADE_TOOL_BY_NODE_NAME_PREFIX, &|prefix| node.starts_with(prefix))
 }

@@ -6,7 +6,7 @@ use super::{Cluster, flags};
 use crate::base::{Collect, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::{Sourced, toml_string};
+use crate::import::output::tables::{ValueWithOrigin, toml_string};
 use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::version_from_image_tag;
@@ -19,7 +19,7 @@ pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
             let version = image.and_then(YamlRef::text).and_then(version_from_image_tag);
             match (container.text_at("name"), version, image) {
                 (Some("kube-apiserver"), Some(version), Some(at)) if cluster.version.is_none() => {
-                    cluster.version = Some(Sourced::from_input(version, at.location()));
+                    cluster.version = Some(ValueWithOrigin::from_input(version, at.location()));
                 }
                 (Some("etcd"), Some(version), Some(at))
                     if version.major >= MIN_PLAUSIBLE_ETCD_MAJOR

@@ -52,7 +52,7 @@ impl AddressRange {
 
 /// How many IP addresses each node takes from an address range.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum AddressesPerNode {
+pub(super) enum IpAddressesPerNode {
     Fixed(u64),
     /// Each node takes one IP address for itself and one for each pod that it can run, as with Azure CNI in the node
     /// subnet. The value is the node's pod limit; if `None`, the limit of the live nodes is used.
@@ -65,7 +65,7 @@ pub(super) struct NodeGroupSubnet {
     pub(super) range: AddressRange,
     /// The provider's name for the node group.
     pub(super) group: String,
-    pub(super) per_node: AddressesPerNode,
+    pub(super) per_node: IpAddressesPerNode,
 }
 
 pub(crate) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> {
@@ -77,8 +77,8 @@ pub(crate) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> 
             let own = uses.iter().filter(is_in_range).find(|it| pool.node_group_name.as_ref() == Some(&it.group))?;
             let live = pool.max_pods.as_ref().map(|max_pods| max_pods.value);
             let addresses = match own.per_node {
-                AddressesPerNode::Fixed(addresses) => addresses,
-                AddressesPerNode::NodeAndPods(given) => 1 + u64::from(given.or(live).unwrap_or(AZURE_CNI_MAX_PODS)),
+                IpAddressesPerNode::Fixed(addresses) => addresses,
+                IpAddressesPerNode::NodeAndPods(given) => 1 + u64::from(given.or(live).unwrap_or(AZURE_CNI_MAX_PODS)),
             };
             Some(format!("{} = {addresses}", pool.name))
         };
@@ -110,7 +110,7 @@ pub(super) fn read_capz_managed_subnet(objects: &[Object<'_>]) -> Cluster {
         let max_pods = pool.yaml.get("spec.maxPods").and_then(YamlRef::as_u32);
         let group = pool.yaml.text_at("spec.name").unwrap_or(pool.name).to_owned();
         let per_node =
-            if pods_share_subnet { AddressesPerNode::NodeAndPods(max_pods) } else { AddressesPerNode::Fixed(1) };
+            if pods_share_subnet { IpAddressesPerNode::NodeAndPods(max_pods) } else { IpAddressesPerNode::Fixed(1) };
         NodeGroupSubnet { range: range.clone(), group, per_node }
     };
     let is_in_subnet = |pool: &&Object<'_>| pool.yaml.text_at("spec.subnetName").is_none_or(|own| Some(own) == name);

@@ -6,13 +6,13 @@ use crate::config::quantity::span;
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, toml_string};
 use crate::import::syntax::tree::YamlRef;
 use crate::strategy::catalog;
-use crate::strategy::per_pool::can_combine_strategies;
+use crate::strategy::per_pool::is_pool_strategy_allowed_in_cluster;
 
 pub(super) const KARPENTER_STRATEGY_NAME: &str = "karpenter-drift";
 pub(super) const EKS_AUTO_STRATEGY_NAME: &str = "eks-auto";
 
 /// The longest duration that an upgrade strategy's setting accepts.
-const MAX_STRATEGY_SETTING_DURATION: Span = Span::mins(7 * 24 * 60);
+const MAX_DURATION_IN_UPGRADE_TOOL_SETTINGS: Span = Span::mins(7 * 24 * 60);
 
 impl NodePool {
     pub(crate) fn upgrade_tool_name(&self) -> Option<&'static str> {
@@ -44,7 +44,7 @@ impl NodePool {
 pub(super) fn toml_duration(yaml: YamlRef<'_>) -> Option<String> {
     let text = yaml.text()?;
     let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
-    span(&written).ok().filter(|span| *span <= MAX_STRATEGY_SETTING_DURATION).map(|_| toml_string(&written))
+    span(&written).ok().filter(|span| *span <= MAX_DURATION_IN_UPGRADE_TOOL_SETTINGS).map(|_| toml_string(&written))
 }
 
 /// Formats a number from 1 to 100 as a TOML percentage, such as `"25%"`.
@@ -53,14 +53,15 @@ pub(super) fn toml_percentage(yaml: YamlRef<'_>) -> Option<String> {
 }
 
 /// Whether two strategies are variants of one tool or belong to one provider.
-pub(crate) fn strategies_share_tool_or_provider(strategy: &str, other_strategy: &str) -> bool {
+pub(crate) fn are_same_upgrade_tool_family(strategy: &str, other_strategy: &str) -> bool {
     let are_kops = strategy.starts_with("kops") && other_strategy.starts_with("kops");
     let are_karpenter =
         [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);
     strategy == other_strategy
         || are_kops
         || are_karpenter
-        || can_combine_strategies(strategy, other_strategy) && can_combine_strategies(other_strategy, strategy)
+        || is_pool_strategy_allowed_in_cluster(strategy, other_strategy)
+            && is_pool_strategy_allowed_in_cluster(other_strategy, strategy)
 }
 
 /// Copies the upgrade tool and settings from node group definitions (such as kOps InstanceGroups) to the matching pools
@@ -68,7 +69,7 @@ pub(crate) fn strategies_share_tool_or_provider(strategy: &str, other_strategy: 
 pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodePool]) {
     let fits = |live: &NodePool, definition: &NodePool| match (live.upgrade_tool_name(), definition.upgrade_tool_name())
     {
-        (Some(own), Some(defined)) => strategies_share_tool_or_provider(own, defined),
+        (Some(own), Some(defined)) => are_same_upgrade_tool_family(own, defined),
         (None, defined) => defined.is_some(),
         (Some(_), None) => false,
     };
@@ -126,7 +127,7 @@ pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<UpgradeTool
 
 /// Discards the managed-service upgrade strategies (EKS, GKE, AKS) that node labels suggested, because the control
 /// plane is self-hosted. Falls back to the worker nodes' own upgrade tool, or else to kubeadm.
-pub(super) fn replace_cloud_managed_strategies(cluster: &mut Cluster) {
+pub(super) fn discard_cloud_managed_upgrade_tools(cluster: &mut Cluster) {
     let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
     for pool in &mut cluster.pools {
         pool.upgrade_tool.take_if(|tool| tool.name.value != KARPENTER_STRATEGY_NAME && is_managed(tool.name.value));
@@ -134,6 +135,6 @@ pub(super) fn replace_cloud_managed_strategies(cluster: &mut Cluster) {
     if cluster.strategy.as_ref().is_none_or(|strategy| is_managed(strategy.name.value)) {
         let reason = "the control plane is self-hosted, and the input names no upgrade tool; change with --strategy";
         let of_workers = strategy_of_largest_pool(&cluster.pools).filter(|strategy| !is_managed(strategy.name.value));
-        cluster.strategy = Some(of_workers.unwrap_or_else(|| UpgradeTool::assumed("kubeadm", reason)));
+        cluster.strategy = Some(of_workers.unwrap_or_else(|| UpgradeTool::from_assumed_name("kubeadm", reason)));
     }
 }

@@ -4,7 +4,7 @@ use super::{FactsFile, did_you_mean_hint};
 use crate::base::Collect;
 use crate::config::escaped;
 use crate::import::message::Message;
-use crate::import::output::gaps::GapWithFormattedLocation;
+use crate::import::output::gaps::UnsimulatedInputWithFileAndLine;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 
 /// The id prefixes of the reported upgrade problems (findings) that a user can mark as accepted.
@@ -15,16 +15,16 @@ impl FactsFile {
     ///
     /// Returns a warning for each id that matches nothing. Unlike with `--accept`, that is not an error: fixing an
     /// accepted problem must not fail the next run.
-    pub(crate) fn add_accepted_problem_ids(
+    pub(crate) fn write_user_accepted_finding_ids(
         &self,
         top_level_table: &mut ScenarioTable,
-        gaps: &[GapWithFormattedLocation],
+        unsimulated_inputs: &[UnsimulatedInputWithFileAndLine],
         workloads: &[String],
     ) -> Vec<Message> {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };
         let findings =
             workloads.iter().flat_map(|name| SUPPRESSIBLE_FINDING_ID_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
-        let known = gaps.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
+        let known = unsimulated_inputs.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
         let (mut lines, mut warnings) = (String::new(), Vec::new());
         for entry in &self.accepted_issues {
             if known.contains(&entry.id) {
@@ -47,7 +47,7 @@ impl FactsFile {
                 )
             });
             let text = format!("\"{}\" matches no gap or workload of the input, so it accepts nothing", entry.id);
-            warnings.push(self.unused_entry_warning(entry.location, text, help));
+            warnings.push(self.unused_override_warning(entry.location, text, help));
         }
         if !lines.is_empty() {
             top_level_table.add_from_input("accept", format!("[\n{lines}]"), first.location);

@@ -11,9 +11,9 @@ use crate::import::message::Message;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 
-const TRAFFIC_KEY_PREFIX: &str = "traffic.";
+const CLIENT_TRAFFIC_TOML_KEY_PREFIX: &str = "traffic.";
 /// The value of a client group's `from` key that places its simulated clients on a dedicated node pool in the cluster.
-const CLIENT_NODE_POOL_SOURCE: &str = "pool:clients";
+const CLIENT_ORIGIN_DEDICATED_NODE_POOL: &str = "pool:clients";
 
 /// A group of simulated clients, with one TOML line per key so that each value records its own source.
 struct ClientGroup {
@@ -26,13 +26,17 @@ impl ClientGroup {
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut group = ClientGroup { name, lines: Vec::new() };
         group.set_toml_key("from", toml_string(client_location), origin);
-        group.set_assumed("rps", clients::ASSUMED_CLIENT_RPS.to_string(), "the facts file gives no request rate");
+        group.set_key_to_assumed_value(
+            "rps",
+            clients::ASSUMED_CLIENT_RPS.to_string(),
+            "the facts file gives no request rate",
+        );
         group
     }
 
     /// Splits the scenario line `traffic.NAME = { ... }` into one line per key.
     fn from_toml_line(row: &TomlLine) -> Option<ClientGroup> {
-        let name = row.key.strip_prefix(TRAFFIC_KEY_PREFIX)?.to_owned();
+        let name = row.key.strip_prefix(CLIENT_TRAFFIC_TOML_KEY_PREFIX)?.to_owned();
         let mut sources = Sources::new();
         let id = sources.add("row", &format!("row = {}", row.value));
         let ValueKind::Table(table) = parse(&sources, id, &Diagnostics::new()).entries.pop()?.1.kind else {
@@ -54,7 +58,7 @@ impl ClientGroup {
         self.lines.push(TomlLine { key: key.to_owned(), value, origin });
     }
 
-    fn set_assumed(&mut self, key: &str, value: String, reason: &str) {
+    fn set_key_to_assumed_value(&mut self, key: &str, value: String, reason: &str) {
         self.set_toml_key(key, value, Origin::assumed(reason));
     }
 
@@ -70,19 +74,30 @@ impl ClientGroup {
     fn into_toml_lines(mut self) -> impl Iterator<Item = TomlLine> {
         match self.line_with_key("connections").cloned() {
             None if self.line_with_key("dns_queries").is_some() => {}
-            None => self.set_assumed("connections", toml_string("new"), "the facts file gives no client type"),
+            None => {
+                self.set_key_to_assumed_value("connections", toml_string("new"), "the facts file gives no client type")
+            }
             Some(row) if row.value == toml_string("new") => {}
             Some(row) => {
                 self.lines.retain(|row| row.key != "dns_queries");
                 self.set_toml_key("connections", toml_string("kept-alive"), row.origin);
-                self.set_assumed("pool", toml_string("last-used"), "the connection pool of most HTTP clients");
+                self.set_key_to_assumed_value(
+                    "pool",
+                    toml_string("last-used"),
+                    "the connection pool of most HTTP clients",
+                );
                 if self.line_with_key("idempotent").is_none() {
-                    self.set_assumed("idempotent", false.to_string(), "some requests, such as POST, are not resent");
+                    self.set_key_to_assumed_value(
+                        "idempotent",
+                        false.to_string(),
+                        "some requests, such as POST, are not resent",
+                    );
                 }
             }
         }
         let ClientGroup { name, lines: rows } = self;
-        rows.into_iter().map(move |row| TomlLine { key: format!("{TRAFFIC_KEY_PREFIX}{name}.{}", row.key), ..row })
+        rows.into_iter()
+            .map(move |row| TomlLine { key: format!("{CLIENT_TRAFFIC_TOML_KEY_PREFIX}{name}.{}", row.key), ..row })
     }
 }
 
@@ -98,7 +113,7 @@ impl UserOverridesByWorkload<'_> {
             let groups = client_groups_with_overrides(&apps[*index], entry, apps);
             let mut involved = entry.callers.keys().chain([index]).map(|index| &apps[*index]);
             let mut warn = |text: String, help| {
-                messages.push(self.facts.unused_entry_warning(entry.overrides.name.location, text, help))
+                messages.push(self.facts.unused_override_warning(entry.overrides.name.location, text, help))
             };
             if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
                 let name = app.kind_and_namespaced_name();
@@ -113,12 +128,13 @@ impl UserOverridesByWorkload<'_> {
             if !live::has_ready_pod(app) {
                 continue;
             }
-            app.table.lines.retain(|row| !row.key.starts_with(TRAFFIC_KEY_PREFIX));
+            app.table.lines.retain(|row| !row.key.starts_with(CLIENT_TRAFFIC_TOML_KEY_PREFIX));
             let sends =
                 |group: &ClientGroup| group.line_with_key("rps").is_some_and(|row| row.value.parse() != Ok(0.0));
             for group in groups.into_iter().filter(sends) {
-                needs_pool |=
-                    group.line_with_key("from").is_some_and(|row| row.value == toml_string(CLIENT_NODE_POOL_SOURCE));
+                needs_pool |= group
+                    .line_with_key("from")
+                    .is_some_and(|row| row.value == toml_string(CLIENT_ORIGIN_DEDICATED_NODE_POOL));
                 app.table.lines.extend(group.into_toml_lines());
                 app.table.hint = None;
             }
@@ -141,7 +157,7 @@ fn client_groups_with_overrides(
     if let Some(rate) = rate.first() {
         if groups.iter().all(|group| group.calling_workload_name().is_some()) {
             let name = names.allocate_first_unused(&["users"]);
-            groups.push(ClientGroup::new(name, CLIENT_NODE_POOL_SOURCE, stated.clone()));
+            groups.push(ClientGroup::new(name, CLIENT_ORIGIN_DEDICATED_NODE_POOL, stated.clone()));
         }
         let non_workload_groups =
             groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec();

@@ -28,7 +28,7 @@ pub(super) struct FactsFile {
     pub(super) file: String,
     workloads: Vec<WorkloadOverrides>,
     objective: Vec<TomlLine>,
-    accepted_issues: Vec<AcceptedProblem>,
+    accepted_issues: Vec<UserAcceptedFinding>,
 }
 
 /// User-supplied values for one workload: a `[workload."NAMESPACE/NAME"]` table of the facts file.
@@ -60,7 +60,7 @@ struct WorkloadRef {
 /// An entry of the facts file's `[accept]` table: the id of an accepted finding or piece of unsimulated input, and the
 /// reason.
 #[derive(Clone, Debug)]
-struct AcceptedProblem {
+struct UserAcceptedFinding {
     id: String,
     reason: String,
     location: Location,
@@ -68,7 +68,7 @@ struct AcceptedProblem {
 
 impl FactsFile {
     /// Returns the scenario's `[objective]` table (the limits that the upgrade must meet), if the user set any limits.
-    pub(super) fn upgrade_limits_table(&self) -> Option<ScenarioTable> {
+    pub(super) fn upgrade_pass_criteria_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new("[objective]") })
     }
@@ -78,7 +78,7 @@ impl FactsFile {
     }
 
     /// Builds the warning for an entry of `rollproof-facts.toml` (user-supplied settings) that has no effect.
-    fn unused_entry_warning(&self, location: Location, text: String, help: impl Into<String>) -> Message {
+    fn unused_override_warning(&self, location: Location, text: String, help: impl Into<String>) -> Message {
         Message::warning(code::UNUSED_FACT, self.format_location(location), text).with_help(help)
     }
 }
@@ -92,15 +92,18 @@ fn did_you_mean_hint<'k>(name: &str, mut known_names: impl Iterator<Item = &'k s
 }
 
 /// Whether a path has the default name of the facts file (user-supplied values that manifests lack).
-pub(super) fn is_facts_file(path: &Path) -> bool {
+pub(super) fn is_user_overrides_file(path: &Path) -> bool {
     path.ends_with(FACTS_FILE)
 }
 
 /// Finds a facts file (user-supplied values) with the default name among `paths` or directly in their directories.
-pub(super) fn find_facts_file(paths: &[PathBuf], exclude: &[GlobPattern]) -> Result<Option<PathBuf>, UnusableInput> {
+pub(super) fn find_user_overrides_file(
+    paths: &[PathBuf],
+    exclude: &[GlobPattern],
+) -> Result<Option<PathBuf>, UnusableInput> {
     let candidate = |path: &PathBuf| match path.is_dir() {
         true => Some(path.join(FACTS_FILE)).filter(|file| file.symlink_metadata().is_ok()),
-        false => is_facts_file(path).then(|| path.clone()),
+        false => is_user_overrides_file(path).then(|| path.clone()),
     };
     let is_wanted = |file: &PathBuf| !exclude.iter().any(|pattern| pattern.fits(&file.to_string_lossy()));
     let mut found = paths.iter().filter_map(candidate).filter(is_wanted);

@@ -1,6 +1,6 @@
 //! Parses a facts file (user-supplied values that manifests lack), and reports all its errors at once.
 
-use super::{AcceptedProblem, CallerOverrides, FactsFile, WorkloadOverrides, WorkloadRef};
+use super::{CallerOverrides, FactsFile, UserAcceptedFinding, WorkloadOverrides, WorkloadRef};
 use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::quantity::MAX_DURATION;
@@ -14,7 +14,7 @@ use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 /// The format version of the facts file (user-supplied values that manifests lack).
 const FACTS_SCHEMA_VERSION: u32 = 1;
 /// The value with which a user disables a limit on the upgrade, such as its maximum duration.
-const NO_LIMIT_KEYWORD: &str = "any";
+const SETTING_VALUE_MEANING_UNLIMITED: &str = "any";
 
 /// The type of value that a key accepts in the facts file (user-supplied workload settings).
 #[derive(Clone, Copy, Debug)]
@@ -31,44 +31,44 @@ enum SettingValueType {
     },
     Distribution,
     Invariants,
-    /// A value of the inner type, or [`NO_LIMIT_KEYWORD`] for no limit.
+    /// A value of the inner type, or [`SETTING_VALUE_MEANING_UNLIMITED`] for no limit.
     OrUnlimited(&'static SettingValueType),
 }
 
-const DURATION_VALUE_TYPE: SettingValueType = SettingValueType::Duration { min: Span::ZERO };
-const POSITIVE_DURATION_VALUE_TYPE: SettingValueType = SettingValueType::Duration { min: Span::millis(1) };
-const COUNT_OR_UNLIMITED_TYPE: SettingValueType =
+const NON_NEGATIVE_DURATION_SETTING_TYPE: SettingValueType = SettingValueType::Duration { min: Span::ZERO };
+const POSITIVE_DURATION_SETTING_TYPE: SettingValueType = SettingValueType::Duration { min: Span::millis(1) };
+const COUNT_OR_UNLIMITED_SETTING_TYPE: SettingValueType =
     SettingValueType::OrUnlimited(&SettingValueType::Count { max: i64::MAX as u64 });
 
-const POD_LIFECYCLE_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+const VALUE_TYPE_BY_WORKLOAD_SETTING_KEY: &[(&str, SettingValueType)] = &[
     ("role", SettingValueType::Role),
     ("start_up", SettingValueType::Distribution),
     ("on_sigterm", SettingValueType::Choice(&["exit", "close-idle", "drain", "ignore"])),
-    ("pre_stop", DURATION_VALUE_TYPE),
+    ("pre_stop", NON_NEGATIVE_DURATION_SETTING_TYPE),
     ("latency", SettingValueType::Distribution),
     ("image_pull", SettingValueType::Distribution),
-    ("max_exposed", DURATION_VALUE_TYPE),
+    ("max_exposed", NON_NEGATIVE_DURATION_SETTING_TYPE),
 ];
 const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("rps", SettingValueType::Rate),
     ("connections", SettingValueType::Choice(&["new", "keep-alive", "kept-alive"])),
     ("idempotent", SettingValueType::Bool),
     ("retries", SettingValueType::Count { max: 100 }),
-    ("timeout", POSITIVE_DURATION_VALUE_TYPE),
+    ("timeout", POSITIVE_DURATION_SETTING_TYPE),
 ];
-const UPGRADE_LIMIT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+const VALUE_TYPE_BY_PASS_CRITERION_KEY: &[(&str, SettingValueType)] = &[
     ("completion", SettingValueType::Choice(&["must-complete", "may-stop-safely"])),
-    ("max_lost", COUNT_OR_UNLIMITED_TYPE),
-    ("max_exposed", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
-    ("quorum_breaks", COUNT_OR_UNLIMITED_TYPE),
-    ("max_api_gap", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
-    ("max_api_degraded", SettingValueType::OrUnlimited(&DURATION_VALUE_TYPE)),
+    ("max_lost", COUNT_OR_UNLIMITED_SETTING_TYPE),
+    ("max_exposed", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
+    ("quorum_breaks", COUNT_OR_UNLIMITED_SETTING_TYPE),
+    ("max_api_gap", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
+    ("max_api_degraded", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
     ("laws", SettingValueType::Invariants),
 ];
 /// The keys and value types of the upgrade limits that apply regardless of how many faults are injected. They are
 /// allowed in `[objective]`, but not in `[objective.faults.N]`.
-const UPGRADE_DURATION_LIMIT_KEY_TYPES: &[(&str, SettingValueType)] =
-    &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_VALUE_TYPE))];
+const MAX_UPGRADE_DURATION_KEY_AND_VALUE_TYPE: &[(&str, SettingValueType)] =
+    &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_SETTING_TYPE))];
 
 impl SettingValueType {
     fn report_type_mismatch(self, item: &Item<'_>) {
@@ -88,7 +88,8 @@ impl SettingValueType {
                     .iter()
                     .for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::BuiltinInvariant::name)));
             }
-            SettingValueType::OrUnlimited(_) if item.is_string() && item.string() == Some(NO_LIMIT_KEYWORD) => {}
+            SettingValueType::OrUnlimited(_)
+                if item.is_string() && item.string() == Some(SETTING_VALUE_MEANING_UNLIMITED) => {}
             SettingValueType::OrUnlimited(inner) => inner.report_type_mismatch(item),
         }
     }
@@ -175,7 +176,7 @@ impl FactsParser<'_> {
     fn parse_workload(&self, key: &Key, item: &Item<'_>) -> Option<WorkloadOverrides> {
         let name = self.parse_workload_ref(key)?;
         let mut reader = item.table()?;
-        let mut process = self.parse_keys_to_toml_lines(&mut reader, POD_LIFECYCLE_SETTING_TYPES);
+        let mut process = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_WORKLOAD_SETTING_KEY);
         process.extend(
             reader.optional("replication").table().into_iter().flat_map(|it| self.parse_replication_settings(it)),
         );
@@ -221,14 +222,14 @@ impl FactsParser<'_> {
     }
 
     fn parse_upgrade_limits(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
-        let mut rows = self.parse_keys_to_toml_lines(&mut reader, UPGRADE_LIMIT_SETTING_TYPES);
-        rows.extend(self.parse_keys_to_toml_lines(&mut reader, UPGRADE_DURATION_LIMIT_KEY_TYPES));
+        let mut rows = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_PASS_CRITERION_KEY);
+        rows.extend(self.parse_keys_to_toml_lines(&mut reader, MAX_UPGRADE_DURATION_KEY_AND_VALUE_TYPE));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";
                 self.report_error(key.place, format!("`{}` is not a number of faults", key.name), help);
             } else if let Some(mut reader) = item.table() {
-                let own = self.parse_keys_to_toml_lines(&mut reader, UPGRADE_LIMIT_SETTING_TYPES).into_iter();
+                let own = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_PASS_CRITERION_KEY).into_iter();
                 rows.extend(own.map(|row| TomlLine { key: format!("faults.{}.{}", key.name, row.key), ..row }));
                 reader.finish();
             }
@@ -237,12 +238,16 @@ impl FactsParser<'_> {
         rows
     }
 
-    fn parse_accepted_problem(&self, key: &Key, item: &Item<'_>) -> Option<AcceptedProblem> {
+    fn parse_accepted_problem(&self, key: &Key, item: &Item<'_>) -> Option<UserAcceptedFinding> {
         let reason = item.is_string().then(|| item.string()).flatten().map(str::trim).filter(|text| !text.is_empty());
         if reason.is_none() {
             let help = "write \"ID\" = \"REASON\", with both in quotes";
             self.report_error(key.place, format!("accepting `{}` needs a reason", key.name), help);
         }
-        Some(AcceptedProblem { id: key.name.clone(), reason: reason?.to_owned(), location: self.location(key.place) })
+        Some(UserAcceptedFinding {
+            id: key.name.clone(),
+            reason: reason?.to_owned(),
+            location: self.location(key.place),
+        })
     }
 }

@@ -53,7 +53,7 @@ impl WorkloadNameResolver<'_> {
                 let help = did_you_mean_hint(&name.text, names.map(String::as_str))
                     .unwrap_or_else(|| "correct the name, or remove the entry if the workload is gone".to_owned());
                 let text = format!("the input has no workload \"{}\", so these facts are not used", name.text);
-                self.facts.unused_entry_warning(name.location, text, help)
+                self.facts.unused_override_warning(name.location, text, help)
             }
             several => {
                 let names =
@@ -107,7 +107,7 @@ impl<'f> UserOverridesByWorkload<'f> {
                             app.kind_and_namespaced_name()
                         );
                         let help = "remove `pre_stop`; to change the delay, edit the hook in the manifest";
-                        messages.push(self.facts.unused_entry_warning(entry.overrides.name.location, text, help));
+                        messages.push(self.facts.unused_override_warning(entry.overrides.name.location, text, help));
                     }
                     Some(at) => app.table.lines[at] = fact.clone(),
                     None => app.table.lines.push(fact.clone()),

@@ -3,14 +3,14 @@
 //! An annotation with a known prefix but no rule is treated as an unknown field. Other prefixes are ignored.
 
 use super::rule::{
-    FieldRule, FieldRuleSet, irrelevant_fields, prefixed_keys_rule, simulated_fields_rule, unclassified_fields_rule,
-    unsupported_harmless_fields, unsupported_risky_fields,
+    FieldRule, FieldRuleSet, irrelevant_fields, rule_for_fields_with_unknown_effect, rule_for_keys_with_prefix,
+    simulated_fields_rule, unsupported_harmless_fields, unsupported_risky_fields,
 };
 
-const OTHER_ANNOTATIONS_RULE: FieldRule =
+const IGNORE_UNLISTED_ANNOTATIONS_RULE: FieldRule =
     irrelevant_fields("*", "no component that takes part in an upgrade is known to read it");
 
-const SET_LOAD_BALANCER_HINT: &str = "set `load_balancer` in the imported scenario";
+const UNSUPPORTED_LB_ANNOTATION_FIX_HINT: &str = "set `load_balancer` in the imported scenario";
 
 pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields_rule("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
@@ -19,7 +19,7 @@ pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
         "older versions of Karpenter do not replace a node that runs such a pod",
         "replace the annotation with `karpenter.sh/do-not-disrupt`, which is simulated",
     )
-    .report_only_when(|field| field.is_enabled()),
+    .report_only_when(|field| field.is_not_false_or_disabled()),
     irrelevant_fields("cluster-autoscaler.kubernetes.io/*", "it affects only scaling, not the drains of an upgrade"),
     simulated_fields_rule(
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
@@ -50,9 +50,11 @@ pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
         "requests pass through an injected sidecar that may stop before the application",
         "describe the sidecar with `sidecar` in the imported scenario",
     )
-    .report_only_when(|field| field.is_enabled()),
-    unclassified_fields_rule("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
-    OTHER_ANNOTATIONS_RULE,
+    .report_only_when(|field| field.is_not_false_or_disabled()),
+    rule_for_fields_with_unknown_effect(
+        "karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*",
+    ),
+    IGNORE_UNLISTED_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
@@ -66,8 +68,8 @@ pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
          karpenter.sh/stored-version-migrated",
         "bookkeeping of Karpenter",
     ),
-    unclassified_fields_rule("karpenter.sh/*"),
-    OTHER_ANNOTATIONS_RULE,
+    rule_for_fields_with_unknown_effect("karpenter.sh/*"),
+    IGNORE_UNLISTED_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NAMESPACE_ANNOTATION_RULES: FieldRuleSet = &[
@@ -76,13 +78,13 @@ pub(super) const NAMESPACE_ANNOTATION_RULES: FieldRuleSet = &[
         "admission adds this node selector to every pod in the namespace",
         "add the selector to `node_selector` of the namespace's workloads in the imported scenario",
     ),
-    OTHER_ANNOTATIONS_RULE,
+    IGNORE_UNLISTED_ANNOTATIONS_RULE,
 ];
 
 pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
-    prefixed_keys_rule("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATION_RULES),
-    prefixed_keys_rule("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATION_RULES),
-    prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
+    rule_for_keys_with_prefix("service.beta.kubernetes.io/aws-load-balancer-*", AWS_LB_ANNOTATION_RULES),
+    rule_for_keys_with_prefix("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATION_RULES),
+    rule_for_keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
     simulated_fields_rule(
         "*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs",
     ),
@@ -95,16 +97,16 @@ pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
         "networking.gke.io/weighted-load-balancing",
         "the simulated load balancer gives each healthy node the same weight",
     ),
-    OTHER_ANNOTATIONS_RULE,
+    IGNORE_UNLISTED_ANNOTATIONS_RULE,
 ];
 
 pub(super) const INGRESS_ANNOTATION_RULES: FieldRuleSet = &[
-    prefixed_keys_rule("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
+    rule_for_keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
     unsupported_harmless_fields(
         "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
         "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
     ),
-    OTHER_ANNOTATIONS_RULE,
+    IGNORE_UNLISTED_ANNOTATIONS_RULE,
 ];
 
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
@@ -122,7 +124,7 @@ const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
     unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",
-        SET_LOAD_BALANCER_HINT,
+        UNSUPPORTED_LB_ANNOTATION_FIX_HINT,
     ),
     irrelevant_fields(
         "access-log-* additional-resource-tags alpn-policy backend-protocol connection-idle-timeout eip-allocations \
@@ -162,7 +164,7 @@ const ALB_ANNOTATION_RULES: FieldRuleSet = &[
     unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",
-        SET_LOAD_BALANCER_HINT,
+        UNSUPPORTED_LB_ANNOTATION_FIX_HINT,
     ),
     irrelevant_fields(
         "auth-* backend-protocol* certificate-arn conditions.* group.* inbound-cidrs ip-address-type listen* \

@@ -20,11 +20,11 @@ use super::apps::{App, WorkloadKind};
 use super::cluster::is_static_pod;
 use super::objects::kinds::Kind;
 use super::objects::{Object, is_workload_kind};
-use super::output::gaps::Gap;
+use super::output::gaps::UnsimulatedInput;
 use super::output::tables::ScenarioTable;
 use super::syntax::tree::{Location, YamlRef, YamlValue};
 use crate::base::Collect;
-use rule::{FieldHandling, FieldRuleSet, InputField, field_rules_for_key};
+use rule::{FieldHandling, FieldRuleSet, ManifestField, field_rules_for_key};
 
 const UNKNOWN_FIELD_MESSAGE: &str = "rollproof does not know this field";
 const UNKNOWN_FIELD_FIX_HINT: &str = "check the field's spelling and indentation";
@@ -37,9 +37,9 @@ pub(super) fn report_unsupported_fields<'a>(
     cluster: &mut ScenarioTable,
 ) {
     for app in apps.iter_mut() {
-        let usage = ObjectDrainRelevance {
+        let usage = ObjectRelevanceToNodeDrain {
             is_for_daemon_set: app.workload_kind == WorkloadKind::DaemonSet,
-            is_active: app.replicas.value > 0,
+            is_in_use: app.replicas.value > 0,
         };
         let mut found = find_unsupported_fields(&app.object, usage);
         // Also check a live pod: admission can add fields to a pod, and will add them to its replacement too.
@@ -53,7 +53,7 @@ pub(super) fn report_unsupported_fields<'a>(
     {
         if pod.yaml.get("metadata.finalizers").is_some() {
             let mut found =
-                find_unsupported_fields(pod, ObjectDrainRelevance { is_for_daemon_set: false, is_active: true });
+                find_unsupported_fields(pod, ObjectRelevanceToNodeDrain { is_for_daemon_set: false, is_in_use: true });
             found.retain(|field| field.path == ["metadata", "finalizers"]);
             record_unsupported_fields(found, pod, cluster);
         }
@@ -66,10 +66,10 @@ pub(super) fn report_unsupported_fields<'a>(
     for object in objects.iter().filter(|object| !is_workload_kind(object.kind) || is_rollout_by_reference(object)) {
         let selected = backends.get(&(object.namespace, object.name)).filter(|_| object.kind == Kind::Service);
         let selected = selected.map_or(&[][..], |indexes| indexes);
-        let usage = ObjectDrainRelevance {
+        let usage = ObjectRelevanceToNodeDrain {
             is_for_daemon_set: !selected.is_empty()
                 && selected.iter().all(|index| apps[*index].workload_kind == WorkloadKind::DaemonSet),
-            is_active: if object.kind == Kind::Node {
+            is_in_use: if object.kind == Kind::Node {
                 drained.as_ref().is_none_or(|nodes| nodes.contains(object.name))
             } else {
                 object.kind != Kind::Service || selected.iter().any(|index| apps[*index].has_clients())
@@ -96,12 +96,12 @@ fn is_removed_by_drain(pod: &Object<'_>) -> bool {
 /// The properties of a Kubernetes object that decide whether ignoring its unsupported fields could hide an upgrade
 /// failure.
 #[derive(Clone, Copy, Debug)]
-struct ObjectDrainRelevance {
+struct ObjectRelevanceToNodeDrain {
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     is_for_daemon_set: bool,
     /// Whether the object is in use. False for a workload without replicas, a Service without clients and a Node
     /// without pods to evict. Ignoring a known but unsupported field of an unused object is harmless.
-    is_active: bool,
+    is_in_use: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -116,14 +116,17 @@ struct UnsupportedFieldReport<'a> {
 
 impl UnsupportedFieldReport<'_> {
     /// Returns the dotted field path without its leading `metadata`, `spec` and `template` keys.
-    fn path_without_common_prefix(&self) -> String {
+    fn path_without_spec_or_metadata_prefix(&self) -> String {
         let parents = &self.path[..self.path.len() - 1];
         let common = parents.iter().take_while(|key| matches!(**key, "metadata" | "spec" | "template")).count();
         self.path[common..].join(".")
     }
 }
 
-fn find_unsupported_fields<'a>(object: &Object<'a>, usage: ObjectDrainRelevance) -> Vec<UnsupportedFieldReport<'a>> {
+fn find_unsupported_fields<'a>(
+    object: &Object<'a>,
+    usage: ObjectRelevanceToNodeDrain,
+) -> Vec<UnsupportedFieldReport<'a>> {
     let Some(schema) = objects::field_rules_for_kind(object.kind, object.kind_name) else { return Vec::new() };
     let mut walk = FieldWalker { object: *object, usage, path: Vec::new(), unsupported_fields: Vec::new() };
     walk.visit_fields(object.yaml, schema);
@@ -132,7 +135,7 @@ fn find_unsupported_fields<'a>(object: &Object<'a>, usage: ObjectDrainRelevance)
 
 struct FieldWalker<'a> {
     object: Object<'a>,
-    usage: ObjectDrainRelevance,
+    usage: ObjectRelevanceToNodeDrain,
     path: Vec<&'a str>,
     unsupported_fields: Vec<UnsupportedFieldReport<'a>>,
 }
@@ -142,7 +145,7 @@ impl<'a> FieldWalker<'a> {
         yaml.list_items().for_each(|item| self.visit_fields(item, schema));
         for (key, yaml) in yaml.map_entries().filter(|(_, yaml)| !is_null_or_empty(*yaml)) {
             self.path.push(key);
-            let field = InputField { yaml, object: self.object, is_for_daemon_set: self.usage.is_for_daemon_set };
+            let field = ManifestField { yaml, object: self.object, is_for_daemon_set: self.usage.is_for_daemon_set };
             let rules = field_rules_for_key(schema, key);
             if rules.is_empty() {
                 self.descend_or_report_field(FieldHandling::Unclassified, yaml);
@@ -160,9 +163,9 @@ impl<'a> FieldWalker<'a> {
             FieldHandling::Simulated | FieldHandling::Irrelevant => return,
             FieldHandling::Nested(schema) => return self.visit_fields(yaml, schema),
             FieldHandling::UnsupportedHarmless { effect } => (effect, None),
-            FieldHandling::UnsupportedRisky { effect, fix } => (effect, self.usage.is_active.then_some(fix)),
+            FieldHandling::UnsupportedRisky { effect, fix } => (effect, self.usage.is_in_use.then_some(fix)),
             FieldHandling::Unclassified | FieldHandling::NestedAfterPrefix(_) => {
-                (UNKNOWN_FIELD_MESSAGE, self.unknown_field_may_hide_violation().then_some(UNKNOWN_FIELD_FIX_HINT))
+                (UNKNOWN_FIELD_MESSAGE, self.unknown_field_may_hide_upgrade_failure().then_some(UNKNOWN_FIELD_FIX_HINT))
             }
         };
         self.unsupported_fields.push(UnsupportedFieldReport {
@@ -175,7 +178,7 @@ impl<'a> FieldWalker<'a> {
 
     /// Whether ignoring an unknown field at the current path could hide an upgrade failure. True for any field of a
     /// Pod, pod template, PodDisruptionBudget, Service or Node.
-    fn unknown_field_may_hide_violation(&self) -> bool {
+    fn unknown_field_may_hide_upgrade_failure(&self) -> bool {
         matches!(self.object.kind, Kind::Pod | Kind::Pdb | Kind::Service | Kind::Node)
             || self.path.starts_with(&["spec", "template"])
     }
@@ -198,11 +201,14 @@ fn record_unsupported_fields(
 ) {
     let mut seen = BTreeSet::new();
     for field in field_reports {
-        let (name, key) = (field.path_without_common_prefix(), field.path.last().copied().unwrap_or_default());
+        let (name, key) =
+            (field.path_without_spec_or_metadata_prefix(), field.path.last().copied().unwrap_or_default());
         match field.fix {
             Some(fix) if seen.insert(key.to_owned()) => {
                 let message = format!("`{name}` of {} is not simulated: {}", object.display_name(), field.effect);
-                table.unsimulated_inputs.push(Gap::for_field(key, object, message, fix).with_location(field.location));
+                table.unsimulated_inputs.push(
+                    UnsimulatedInput::for_unsupported_field(key, object, message, fix).with_location(field.location),
+                );
             }
             None if seen.insert(name.clone()) => table.add_unsupported_field(&name, field.effect, field.location),
             Some(_) | None => {}

@@ -5,7 +5,7 @@ use super::common::{
     IGNORED_STATUS_FIELD_RULE, LABEL_SELECTOR_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, FieldRuleSet, InputField, irrelevant_fields, nested_fields_rule, simulated_fields_rule,
+    FieldRule, FieldRuleSet, ManifestField, irrelevant_fields, nested_fields_rule, simulated_fields_rule,
     unsupported_harmless_fields, unsupported_risky_fields,
 };
 use super::{annotations, pod};
@@ -66,7 +66,7 @@ const REVISION_HISTORY_FIELD_RULE: FieldRule =
     irrelevant_fields("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
 const PAUSED_FIELD_RULE: FieldRule =
     unsupported_harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
-        .report_only_when(|it| it.is_enabled());
+        .report_only_when(|it| it.is_not_false_or_disabled());
 const UPDATE_STRATEGY_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("type"),
     nested_fields_rule("rollingUpdate", &[simulated_fields_rule("maxSurge maxUnavailable")]),
@@ -249,7 +249,7 @@ const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
         "the Service sends requests to pods that are still starting or already stopping",
         "publish unready pods only through a separate headless Service",
     )
-    .report_only_when(|field| field.is_enabled() && !is_headless(field)),
+    .report_only_when(|field| field.is_not_false_or_disabled() && !is_headless(field)),
     irrelevant_fields(
         "allocateLoadBalancerNodePorts clusterIPs healthCheckNodePort ipFamilies ipFamily ipFamilyPolicy \
          loadBalancerIP loadBalancerSourceRanges sessionAffinityConfig",
@@ -257,7 +257,7 @@ const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
     ),
 ];
 
-fn is_headless(field: &InputField<'_>) -> bool {
+fn is_headless(field: &ManifestField<'_>) -> bool {
     field.object.yaml.text_at("spec.clusterIP") == Some("None")
 }
 
@@ -389,7 +389,7 @@ const NODE_FIELD_RULES: FieldRuleSet = &[
     ),
 ];
 
-fn is_ready_condition_not_true(conditions: &InputField<'_>) -> bool {
+fn is_ready_condition_not_true(conditions: &ManifestField<'_>) -> bool {
     conditions.yaml.list_items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
 }
 

@@ -13,12 +13,12 @@ use crate::import::syntax::tree::YamlRef;
 
 pub(super) const POD_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
-    POD_METADATA_RULE,
+    POD_METADATA_FIELD_RULE,
     nested_fields_rule("spec", POD_SPEC_FIELD_RULES),
     simulated_fields_rule("status"),
 ];
 pub(super) const POD_TEMPLATE_FIELD_RULES: FieldRuleSet =
-    &[POD_METADATA_RULE, nested_fields_rule("spec", POD_SPEC_FIELD_RULES)];
+    &[POD_METADATA_FIELD_RULE, nested_fields_rule("spec", POD_SPEC_FIELD_RULES)];
 
 /// How long pods tolerate unready and unreachable nodes by default, in seconds. Source: kubernetes
 /// `plugin/pkg/admission/defaulttolerationseconds`.
@@ -27,7 +27,7 @@ const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 const NODE_SELECTOR_FIX_HINT: &str =
     "if the pods fit only on some nodes, say so with `node_selector` in the imported scenario";
 
-const POD_METADATA_RULE: FieldRule = nested_fields_rule(
+const POD_METADATA_FIELD_RULE: FieldRule = nested_fields_rule(
     "metadata",
     &[
         IDENTITY_METADATA_RULE,

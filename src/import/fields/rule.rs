@@ -27,20 +27,20 @@ pub(super) enum FieldHandling {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct InputField<'a> {
+pub(super) struct ManifestField<'a> {
     pub(super) yaml: YamlRef<'a>,
     pub(super) object: Object<'a>,
     /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
     pub(super) is_for_daemon_set: bool,
 }
 
-impl InputField<'_> {
+impl ManifestField<'_> {
     pub(super) fn is_one_of(&self, values: &[&str]) -> bool {
         self.yaml.text().is_some_and(|text| values.contains(&text))
     }
 
     /// Whether the value is anything but `false` or `disabled`.
-    pub(super) fn is_enabled(&self) -> bool {
+    pub(super) fn is_not_false_or_disabled(&self) -> bool {
         self.yaml.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
     }
 
@@ -56,7 +56,7 @@ pub(super) struct FieldRule {
     field_patterns: &'static str,
     pub(super) handling: FieldHandling,
     /// Decides whether to report the field. Returns false if the value is the default or is harmless for this object.
-    pub(super) should_report: fn(&InputField<'_>) -> bool,
+    pub(super) should_report: fn(&ManifestField<'_>) -> bool,
 }
 
 impl FieldRule {
@@ -65,7 +65,7 @@ impl FieldRule {
     }
 
     /// Makes the rule report an unsupported field only if `applies` returns true.
-    pub(super) const fn report_only_when(self, applies: fn(&InputField<'_>) -> bool) -> FieldRule {
+    pub(super) const fn report_only_when(self, applies: fn(&ManifestField<'_>) -> bool) -> FieldRule {
         FieldRule { should_report: applies, ..self }
     }
 
@@ -110,10 +110,10 @@ pub(super) const fn nested_fields_rule(names: &'static str, schema: FieldRuleSet
     FieldRule::new(names, FieldHandling::Nested(schema))
 }
 
-/// Builds a rule for the keys that match `pattern` (a prefix followed by `*`), such as a cloud's load balancer
-/// annotations. The part of each key after the prefix is classified by `schema`.
-pub(super) const fn prefixed_keys_rule(pattern: &'static str, schema: FieldRuleSet) -> FieldRule {
-    FieldRule::new(pattern, FieldHandling::NestedAfterPrefix(schema))
+/// Builds a rule for the keys that match `prefix_glob` (a prefix followed by `*`), such as a cloud's load balancer
+/// annotations. The part of each key after the prefix is classified by `suffix_rules`.
+pub(super) const fn rule_for_keys_with_prefix(prefix_glob: &'static str, suffix_rules: FieldRuleSet) -> FieldRule {
+    FieldRule::new(prefix_glob, FieldHandling::NestedAfterPrefix(suffix_rules))
 }
 
 pub(super) const fn unsupported_harmless_fields(names: &'static str, effect: &'static str) -> FieldRule {
@@ -128,6 +128,6 @@ pub(super) const fn unsupported_risky_fields(
     FieldRule::new(names, FieldHandling::UnsupportedRisky { effect, fix })
 }
 
-pub(super) const fn unclassified_fields_rule(names: &'static str) -> FieldRule {
-    FieldRule::new(names, FieldHandling::Unclassified)
+pub(super) const fn rule_for_fields_with_unknown_effect(field_names: &'static str) -> FieldRule {
+    FieldRule::new(field_names, FieldHandling::Unclassified)
 }

@@ -110,13 +110,13 @@ impl Kind {
             ("", "Namespace") => Kind::Namespace,
             ("", "LimitRange") => Kind::LimitRange,
             ("", "ConfigMap") => Kind::ConfigMap,
-            _ => Kind::classify_infrastructure(group, kind),
+            _ => Kind::classify_cluster_infrastructure_kind(group, kind),
         }
     }
 
     /// The second half of [`Kind::classify`]: recognizes cluster and node group definitions, and all remaining kinds.
-    fn classify_infrastructure(group: &str, kind: &str) -> Kind {
-        match (group, kind) {
+    fn classify_cluster_infrastructure_kind(api_group: &str, kind: &str) -> Kind {
+        match (api_group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
             ("kops.k8s.io" | "kops", "InstanceGroup") => Kind::KopsInstanceGroup,
             ("cluster.x-k8s.io", "Cluster") => Kind::CapiCluster,
@@ -135,9 +135,9 @@ impl Kind {
             ("helm.toolkit.fluxcd.io", "HelmRelease")
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
             | ("argoproj.io", "Application" | "ApplicationSet") => Kind::ManifestGenerator,
-            _ if deploys_chart_or_template(group, kind) => Kind::ManifestGenerator,
+            _ if deploys_chart_or_template(api_group, kind) => Kind::ManifestGenerator,
             ("kind.x-k8s.io", "Cluster") => Kind::LocalKindConfig,
-            _ if is_kind_irrelevant_to_upgrades(group, kind) => Kind::Irrelevant,
+            _ if is_kind_irrelevant_to_upgrades(api_group, kind) => Kind::Irrelevant,
             _ => Kind::Other,
         }
     }
@@ -241,7 +241,7 @@ impl Kind {
 
 /// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for every kind in the
 /// group.
-const IRRELEVANT_KINDS: [(&str, &str); 35] = [
+const KINDS_IRRELEVANT_TO_UPGRADES: [(&str, &str); 35] = [
     // Kinds for identity, secrets and access control.
     ("", "Secret ServiceAccount"),
     ("authentication.k8s.io", "*"),
@@ -286,7 +286,9 @@ const IRRELEVANT_KINDS: [(&str, &str); 35] = [
 ];
 
 fn is_kind_irrelevant_to_upgrades(group: &str, kind: &str) -> bool {
-    IRRELEVANT_KINDS.iter().any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
+    KINDS_IRRELEVANT_TO_UPGRADES
+        .iter()
+        .any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
 }
 
 #[cfg(test)]

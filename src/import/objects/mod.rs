@@ -109,7 +109,7 @@ pub struct ObjectFilter {
 }
 
 /// Adds objects that a controller would create to those of the input, in the same order as [`filtered_sorted_objects`].
-pub(super) fn merge_with_generated_objects<'o, 'a>(
+pub(super) fn add_controller_generated_objects<'o, 'a>(
     objects: &'o [Object<'a>],
     mut generated: Vec<Object<'a>>,
 ) -> Cow<'o, [Object<'a>]> {
@@ -221,7 +221,7 @@ impl<'a> FlattenedObjects<'a> {
 
 /// Derives `apiVersion` and `kind` from a `selfLink` such as `/apis/apps/v1/namespaces/default/deployments/web`.
 fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
-    const KINDS_BY_PLURAL: [(&str, &str); 9] = [
+    const KIND_BY_PLURAL_RESOURCE_NAME: [(&str, &str); 9] = [
         ("nodes", "Node"),
         ("pods", "Pod"),
         ("services", "Service"),
@@ -234,8 +234,12 @@ fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
     ];
     let link = yaml.text_at("metadata.selfLink")?;
     let path = link.strip_prefix("/apis/").or_else(|| link.strip_prefix("/api/"))?;
-    let kind =
-        path.split('/').rev().nth(1).and_then(|plural| KINDS_BY_PLURAL.iter().find(|(name, _)| *name == plural))?.1;
+    let kind = path
+        .split('/')
+        .rev()
+        .nth(1)
+        .and_then(|plural| KIND_BY_PLURAL_RESOURCE_NAME.iter().find(|(name, _)| *name == plural))?
+        .1;
     let end = path.find("/namespaces/").or_else(|| path.match_indices('/').rev().nth(1).map(|(yaml, _)| yaml))?;
     Some((&path[..end], kind))
 }

@@ -15,9 +15,9 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, ObjectFilter};
 use crate::import::syntax::tree::Location;
 
-/// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`Gap`]'s id.
+/// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`UnsimulatedInput`]'s id.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum UnsimulatedSubject<'a> {
+pub(crate) enum UnsimulatedInputKind<'a> {
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
     OperatorPods,
@@ -30,12 +30,12 @@ pub(crate) enum UnsimulatedSubject<'a> {
     },
 }
 
-const PODLESS_SERVICE_ID_PREFIX: &str = "no-pods";
+const SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX: &str = "no-pods";
 
 /// A part of the input that is not simulated and could hide an upgrade failure. `L` is the type of its location: a
 /// [`Location`] while the scenario is built, and an optional `FILE:LINE` in the output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Gap<L = Location> {
+pub(crate) struct UnsimulatedInput<L = Location> {
     pub(crate) id: String,
     pub(crate) message: String,
     pub(crate) fix: String,
@@ -43,11 +43,16 @@ pub(crate) struct Gap<L = Location> {
 }
 
 /// A gap (unsimulated input) whose location is formatted for output.
-pub(crate) type GapWithFormattedLocation = Gap<Option<String>>;
+pub(crate) type UnsimulatedInputWithFileAndLine = UnsimulatedInput<Option<String>>;
 
-impl Gap {
+impl UnsimulatedInput {
     /// Creates a gap (unsimulated input) located at the start of `object`.
-    pub(crate) fn for_object(subject: UnsimulatedSubject<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
+    pub(crate) fn for_object(
+        subject: UnsimulatedInputKind<'_>,
+        object: &Object<'_>,
+        message: String,
+        fix: &str,
+    ) -> UnsimulatedInput {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
         } else if matches!(object.kind, Kind::Namespace | Kind::WebhookConfig) {
@@ -56,35 +61,49 @@ impl Gap {
             format!("{}/{}", object.namespace, object.name)
         };
         let id = match subject {
-            UnsimulatedSubject::Field(field) => format!("field:{name}:{field}"),
-            UnsimulatedSubject::OperatorPods => format!("operator:{name}:{}", object.kind_name),
-            UnsimulatedSubject::GatewayProxies => format!("gateway:{name}"),
-            UnsimulatedSubject::PodlessService { namespace, service } => {
-                format!("{PODLESS_SERVICE_ID_PREFIX}:{namespace}/{service}")
+            UnsimulatedInputKind::Field(field) => format!("field:{name}:{field}"),
+            UnsimulatedInputKind::OperatorPods => format!("operator:{name}:{}", object.kind_name),
+            UnsimulatedInputKind::GatewayProxies => format!("gateway:{name}"),
+            UnsimulatedInputKind::PodlessService { namespace, service } => {
+                format!("{SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX}:{namespace}/{service}")
             }
         };
-        Gap { id: replace_shell_special_chars(&id), message, fix: fix.to_owned(), location: object.yaml.location() }
+        UnsimulatedInput {
+            id: replace_shell_special_chars(&id),
+            message,
+            fix: fix.to_owned(),
+            location: object.yaml.location(),
+        }
     }
 
     /// Creates a gap (unsimulated input) for `field` of `object`, located at the start of the object.
-    pub(crate) fn for_field(field: &str, object: &Object<'_>, message: String, fix: &str) -> Gap {
-        Gap::for_object(UnsimulatedSubject::Field(field), object, message, fix)
+    pub(crate) fn for_unsupported_field(
+        field: &str,
+        object: &Object<'_>,
+        message: String,
+        fix: &str,
+    ) -> UnsimulatedInput {
+        UnsimulatedInput::for_object(UnsimulatedInputKind::Field(field), object, message, fix)
     }
 
     /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
-    pub(crate) fn for_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Gap {
+    pub(crate) fn for_unsupported_node_pool_setting(
+        pool: &str,
+        setting: &UnsupportedField,
+        fix: &str,
+    ) -> UnsimulatedInput {
         let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
-        Gap { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location }
+        UnsimulatedInput { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location }
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.
-    pub(crate) fn with_location(self, location: Location) -> Gap {
-        Gap { location, ..self }
+    pub(crate) fn with_location(self, location: Location) -> UnsimulatedInput {
+        UnsimulatedInput { location, ..self }
     }
 }
 
 /// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
-pub(crate) fn gap_id_prefix_of_warning(message: &Message) -> Option<&'static str> {
+pub(crate) fn unsimulated_input_id_prefix(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
         code::TERRAFORM => Some("terraform"),
@@ -93,10 +112,10 @@ pub(crate) fn gap_id_prefix_of_warning(message: &Message) -> Option<&'static str
     }
 }
 
-fn warning_as_unsimulated_input(message: &Message) -> Option<GapWithFormattedLocation> {
+fn warning_as_unsimulated_input(message: &Message) -> Option<UnsimulatedInputWithFileAndLine> {
     let subject = strip_line_and_column(&message.place).trim_start_matches("./").trim_end_matches('/');
-    Some(Gap {
-        id: replace_shell_special_chars(&format!("{}:{subject}", gap_id_prefix_of_warning(message)?)),
+    Some(UnsimulatedInput {
+        id: replace_shell_special_chars(&format!("{}:{subject}", unsimulated_input_id_prefix(message)?)),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
         // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
@@ -118,27 +137,33 @@ pub(crate) fn collect_unsimulated_inputs(
     tables: &[ScenarioTable],
     file_names: &[String],
     filters: &ObjectFilter,
-) -> Vec<GapWithFormattedLocation> {
+) -> Vec<UnsimulatedInputWithFileAndLine> {
     // `--selector` omits workloads on purpose but keeps their Services, so do not report those as having no pods.
-    let is_wanted = |gap: &&Gap| filters.selector.is_none() || !gap.id.starts_with(PODLESS_SERVICE_ID_PREFIX);
+    let is_wanted = |gap: &&UnsimulatedInput| {
+        filters.selector.is_none() || !gap.id.starts_with(SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX)
+    };
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
-    let located =
-        |Gap { id, message, fix, location }: Gap| Gap { id, message, fix, location: Some(location.format(file_names)) };
-    let mut by_id: BTreeMap<String, (GapWithFormattedLocation, usize)> = BTreeMap::new();
+    let located = |UnsimulatedInput { id, message, fix, location }: UnsimulatedInput| UnsimulatedInput {
+        id,
+        message,
+        fix,
+        location: Some(location.format(file_names)),
+    };
+    let mut by_id: BTreeMap<String, (UnsimulatedInputWithFileAndLine, usize)> = BTreeMap::new();
     for gap in messages.iter().filter_map(warning_as_unsimulated_input).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
     }
-    let merged = |(gap, more): (GapWithFormattedLocation, usize)| match more {
+    let merged = |(gap, more): (UnsimulatedInputWithFileAndLine, usize)| match more {
         0 => gap,
-        _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
+        _ => UnsimulatedInput { message: format!("{} (and {more} more like it)", gap.message), ..gap },
     };
     by_id.into_values().map(merged).collect_vec()
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
-pub(crate) fn render_unsimulated_input_toml(gaps: &[GapWithFormattedLocation]) -> String {
+pub(crate) fn render_unsimulated_input_toml(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
     let mut text = String::new();
-    for Gap { id, message, fix, location } in gaps {
+    for UnsimulatedInput { id, message, fix, location } in gaps {
         text.push_str("\n[[gap]]\n");
         for (key, value) in
             [("id", Some(id)), ("message", Some(message)), ("fix", Some(fix)), ("location", location.as_ref())]

@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 
-use super::gaps::Gap;
+use super::gaps::UnsimulatedInput;
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Value as TomlValue, ValueKind};
@@ -28,18 +28,18 @@ impl Origin {
 
 /// A value together with its source: read from the input, assumed, or set by an option.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Sourced<T> {
+pub(crate) struct ValueWithOrigin<T> {
     pub(crate) value: T,
     pub(crate) origin: Origin,
 }
 
-impl<T> Sourced<T> {
-    pub(crate) fn from_input(value: T, location: Location) -> Sourced<T> {
-        Sourced { value, origin: Origin::Taken(location) }
+impl<T> ValueWithOrigin<T> {
+    pub(crate) fn from_input(value: T, location: Location) -> ValueWithOrigin<T> {
+        ValueWithOrigin { value, origin: Origin::Taken(location) }
     }
 
-    pub(crate) fn assumed(value: T, reason: impl Into<String>) -> Sourced<T> {
-        Sourced { value, origin: Origin::assumed(reason) }
+    pub(crate) fn assumed(value: T, reason: impl Into<String>) -> ValueWithOrigin<T> {
+        ValueWithOrigin { value, origin: Origin::assumed(reason) }
     }
 }
 
@@ -74,7 +74,7 @@ pub(crate) struct ScenarioTable {
     pub(crate) lines: Vec<TomlLine>,
     pub(crate) unsupported_fields: Vec<UnsupportedField>,
     /// Input that is not simulated and could hide an upgrade failure. It is listed at the end of the scenario file.
-    pub(crate) unsimulated_inputs: Vec<Gap>,
+    pub(crate) unsimulated_inputs: Vec<UnsimulatedInput>,
     /// Advice that is written as comments at the end of the table: a sentence, and a TOML line that the user could add.
     pub(crate) hint: Option<(String, String)>,
 }
@@ -93,11 +93,11 @@ impl ScenarioTable {
         self.add_line(key, value, Origin::Taken(location));
     }
 
-    pub(crate) fn add_assumed(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
+    pub(crate) fn add_line_with_assumed_value(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
         self.add_line(key, value, Origin::assumed(reason));
     }
 
-    pub(crate) fn add_sourced_number(&mut self, key: &str, number: &Sourced<u32>) {
+    pub(crate) fn add_sourced_number(&mut self, key: &str, number: &ValueWithOrigin<u32>) {
         self.add_line(key, number.value, number.origin.clone());
     }
 
@@ -105,12 +105,12 @@ impl ScenarioTable {
         self.unsupported_fields.push(UnsupportedField::new(field, reason, location));
     }
 
-    pub(crate) fn line(&self, key: &str) -> Option<&TomlLine> {
+    pub(crate) fn find_line_by_key(&self, key: &str) -> Option<&TomlLine> {
         self.lines.iter().find(|line| line.key == key)
     }
 
     pub(crate) fn has_key(&self, key: &str) -> bool {
-        self.line(key).is_some()
+        self.find_line_by_key(key).is_some()
     }
 }
 

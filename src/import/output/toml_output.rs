@@ -10,10 +10,10 @@ const MAX_TOML_LINE_WIDTH: usize = 110;
 
 /// A CPU (millicores) or memory (MiB) request below this value must be written with its unit, or loading the scenario
 /// warns that the unit is probably missing.
-const MIN_UNITLESS_RESOURCE_REQUEST: u32 = 10;
+const MIN_CPU_OR_MEMORY_WRITTEN_WITHOUT_UNIT: u32 = 10;
 
 /// The header of a scenario file, which explains the comments that give each value's origin.
-const SCENARIO_HEADER: &str = "\
+const SCENARIO_FILE_HEADER_TEXT: &str = "\
 # Written by `rollproof import`. Comments show the origin of each value:
 #   read FILE:LINE        the value comes from this line of the input
 #   assumed: REASON       the input does not specify the value; check it
@@ -23,7 +23,7 @@ schema = 1
 
 /// Renders all tables as TOML. `file_names` are the input's file names.
 pub(crate) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -> String {
-    let mut text = SCENARIO_HEADER.to_owned();
+    let mut text = SCENARIO_FILE_HEADER_TEXT.to_owned();
     for table in tables {
         if !table.header.is_empty() {
             text.push('\n');
@@ -65,7 +65,7 @@ fn toml_value_with_unit(row: &TomlLine) -> String {
         Some(_) | None => return row.value.clone(),
     };
     match row.value.parse::<u32>() {
-        Ok(amount @ 1..MIN_UNITLESS_RESOURCE_REQUEST) => format!("\"{amount}{unit}\""),
+        Ok(amount @ 1..MIN_CPU_OR_MEMORY_WRITTEN_WITHOUT_UNIT) => format!("\"{amount}{unit}\""),
         Ok(_) | Err(_) => row.value.clone(),
     }
 }

@@ -3,7 +3,7 @@
 use super::change::{FieldValues, SpreadTopology};
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlanResult, PlannedEdits, check_template_patchable};
-use super::yaml::{CommentedEntry, Yaml};
+use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::import::apps::scheduling::constraints::{REQUIRED_ANTI_AFFINITY_PATH, is_hard_spread_constraint};
@@ -80,7 +80,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let note = "remove spec.replicas from the manifest. Each `kubectl apply` scales the workload down to it until \
                     the autoscaler reacts.";
         let edits = self.edit_raising_replica_count(&autoscaler, min, count, reason).into_iter().chain(max);
-        PlannedEdits::for_object(autoscaler, edits).with_note(resets.then_some(note))
+        PlannedEdits::for_object(autoscaler, edits).with_note_for_reviewer(resets.then_some(note))
     }
 
     pub(super) fn plan_max_replicas_increase(&self, app: &App<'a>, count: u64) -> PlanResult<'a> {
@@ -125,9 +125,9 @@ impl<'a> PatchPlanner<'_, 'a> {
         let mut names =
             [app.object.name.to_owned()].into_iter().chain((2..).map(|n| format!("{}-{n}", app.object.name)));
         let name = names.find(is_free).unwrap_or_default();
-        let mut spec = fields.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())).collect_vec();
+        let mut spec = fields.iter().map(|(field, value)| CommentedMapEntry::new(field, value.to_yaml())).collect_vec();
         spec.iter_mut().take(1).for_each(|first| first.comment = PDB_PATCH_COMMENT.to_owned());
-        spec.push(CommentedEntry::new("selector", self.selector_for_only_this_workload(app)?));
+        spec.push(CommentedMapEntry::new("selector", self.selector_for_only_this_workload(app)?));
         let api =
             if self.oldest_version.at_least(1, POLICY_V1_SINCE_K8S_MINOR) { "policy/v1" } else { "policy/v1beta1" };
         let namespace = app.object.yaml.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
@@ -187,12 +187,12 @@ impl<'a> PatchPlanner<'_, 'a> {
             }
         };
         let mut fields = vec![
-            CommentedEntry::new("maxSkew", 1),
-            CommentedEntry::new("topologyKey", key),
-            CommentedEntry::new("whenUnsatisfiable", "DoNotSchedule"),
+            CommentedMapEntry::new("maxSkew", 1),
+            CommentedMapEntry::new("topologyKey", key),
+            CommentedMapEntry::new("whenUnsatisfiable", "DoNotSchedule"),
         ];
         if self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR) {
-            fields.push(CommentedEntry::new("nodeTaintsPolicy", "Honor").with_comment(TAINTS_POLICY_PATCH_COMMENT));
+            fields.push(CommentedMapEntry::new("nodeTaintsPolicy", "Honor").with_comment(TAINTS_POLICY_PATCH_COMMENT));
         }
         let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_SINCE_K8S_MINOR);
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
@@ -209,22 +209,23 @@ impl<'a> PatchPlanner<'_, 'a> {
             }
             Some((index, own)) => {
                 fields.extend(revisions.filter(|_| own.field("matchLabelKeys").is_none()));
-                let edit = |CommentedEntry { key, value, comment }| {
+                let edit = |CommentedMapEntry { key, value, comment }| {
                     let reason = if comment.is_empty() { reason } else { &comment };
                     Edit::set(path.with_index_appended(index).with_key_appended(&key), value, reason)
                 };
                 fields.into_iter().map(edit).collect_vec()
             }
             None => {
-                fields.push(CommentedEntry::new("labelSelector", self.selector_for_only_this_workload(app)?));
+                fields.push(CommentedMapEntry::new("labelSelector", self.selector_for_only_this_workload(app)?));
                 fields.extend(revisions);
                 vec![Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(fields), reason)]
             }
         };
         let note = "before Kubernetes 1.26, a topology spread constraint counts cordoned and tainted nodes, which can \
                     keep pods Pending.";
-        Ok(PlannedEdits::for_object(app.object, edits)
-            .with_note((!self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR)).then_some(note)))
+        Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer(
+            (!self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR)).then_some(note),
+        ))
     }
 
     /// Sets fields of all hard topology spread constraints.
@@ -253,8 +254,8 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     pub(super) fn plan_host_anti_affinity(&self, app: &App<'a>) -> PlanResult<'a> {
         let mut term = vec![
-            CommentedEntry::new("topologyKey", HOSTNAME_LABEL),
-            CommentedEntry::new("labelSelector", self.selector_for_only_this_workload(app)?),
+            CommentedMapEntry::new("topologyKey", HOSTNAME_LABEL),
+            CommentedMapEntry::new("labelSelector", self.selector_for_only_this_workload(app)?),
         ];
         let revisions = self.match_label_keys_entry(app, AFFINITY_LABEL_KEYS_SINCE_K8S_MINOR);
         let note = (revisions.is_none() && revision_hash_label_key(app).is_some())
@@ -263,13 +264,13 @@ impl<'a> PatchPlanner<'_, 'a> {
         let path = FieldPath::in_pod_spec(REQUIRED_ANTI_AFFINITY_PATH);
         let reason = "Keeps the replicas on different nodes, so that a drain evicts only one.";
         let edits = [Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(term), reason)];
-        Ok(PlannedEdits::for_object(app.object, edits).with_note(note))
+        Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer(note))
     }
 
-    fn match_label_keys_entry(&self, app: &App<'a>, since_minor_version: u16) -> Option<CommentedEntry> {
+    fn match_label_keys_entry(&self, app: &App<'a>, since_minor_version: u16) -> Option<CommentedMapEntry> {
         let label = revision_hash_label_key(app).filter(|_| self.oldest_version.at_least(1, since_minor_version))?;
         Some(
-            CommentedEntry::new("matchLabelKeys", Yaml::string_list([label]))
+            CommentedMapEntry::new("matchLabelKeys", Yaml::string_list([label]))
                 .with_comment(MATCH_LABEL_KEYS_PATCH_COMMENT),
         )
     }

@@ -19,7 +19,8 @@ const CONNECTION_DRAINING_PATCH_COMMENT: &str =
     "Lets requests in flight finish when the load balancer removes a target.";
 const HEALTH_CHECK_PATCH_COMMENT: &str =
     "Changes how quickly the load balancer notices that a target has started or stopped.";
-const NO_BALANCER_FIELD_MESSAGE: &str = "The input has no field for that, so configure it at your cloud provider.";
+const CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE: &str =
+    "The input has no field for that, so configure it at your cloud provider.";
 
 /// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
 #[derive(Clone, Copy)]
@@ -42,7 +43,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         subject: &WorkloadWithServices<'_, 'a>,
         change: &BalancerChange,
     ) -> PlanResult<'a> {
-        let row = subject.app.table.line("load_balancer.preset");
+        let row = subject.app.table.find_line_by_key("load_balancer.preset");
         let preset = row.map_or("", |row| row.value.trim_matches('"'));
         match change {
             BalancerChange::TrafficPolicy(policy) => return plan_external_traffic_policy(subject, policy),
@@ -70,9 +71,9 @@ impl<'a> PatchPlanner<'_, 'a> {
                 "google-http" => Some(self.plan_gke_backend_config(backend, change)?),
                 _ => None,
             };
-            plan.edits.extend(planned.ok_or(NO_BALANCER_FIELD_MESSAGE)?.edits);
+            plan.edits.extend(planned.ok_or(CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE)?.edits);
         }
-        if plan.edits.is_empty() { Err(NO_BALANCER_FIELD_MESSAGE.to_owned()) } else { Ok(plan) }
+        if plan.edits.is_empty() { Err(CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE.to_owned()) } else { Ok(plan) }
     }
 
     /// The workload's Services behind the load balancer that the scenario simulates.
@@ -86,7 +87,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             let exposed = services.filter(|service| service.service_type() == "LoadBalancer");
             return exposed.map(|service| BalancerBackend { service: service.object, ingress: None }).collect_vec();
         }
-        let origin = subject.app.table.line("service").map(|row| &row.origin);
+        let origin = subject.app.table.find_line_by_key("service").map(|row| &row.origin);
         let mut backends = Vec::new();
         for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
             let mut names = BTreeSet::new();
@@ -156,7 +157,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::TrafficPolicy(_)
             | BalancerChange::ReadinessGate
-            | BalancerChange::PodTargets => return Err(NO_BALANCER_FIELD_MESSAGE.to_owned()),
+            | BalancerChange::PodTargets => return Err(CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE.to_owned()),
         };
         let config = find_gke_backend_config(&backend.service, self.input.object_index).ok_or_else(|| {
             let service = backend.service.display_name();
@@ -190,7 +191,9 @@ impl<'a> PatchPlanner<'_, 'a> {
         let reason = "A new pod becomes Ready only once the load balancer sends requests to it.";
         let path = FieldPath::new("metadata.labels").with_key_appended(label);
         let plan = PlannedEdits::for_object(*namespace, [Edit::set(path, "enabled", reason)]);
-        Ok(plan.with_note(Some("only pods that are created after the Namespace is labeled get a readiness gate.")))
+        Ok(plan.with_note_for_reviewer(Some(
+            "only pods that are created after the Namespace is labeled get a readiness gate.",
+        )))
     }
 }
 
@@ -211,8 +214,9 @@ fn plan_external_traffic_policy<'a>(subject: &WorkloadWithServices<'_, 'a>, poli
     }
     match plan.edits.is_empty() {
         true => Err("The input contains no Service of type LoadBalancer or NodePort with another policy.".to_owned()),
-        false => Ok(plan
-            .with_note(is_cluster.then_some("with externalTrafficPolicy Cluster, the pods no longer see client IPs."))),
+        false => Ok(plan.with_note_for_reviewer(
+            is_cluster.then_some("with externalTrafficPolicy Cluster, the pods no longer see client IPs."),
+        )),
     }
 }
 

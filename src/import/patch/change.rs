@@ -202,7 +202,7 @@ impl BalancerChange {
     }
 
     fn manual_instruction_text(&self) -> String {
-        const HEALTH_CHECK_NAMES_AND_UNITS: [(&str, &str); 4] =
+        const HEALTH_CHECK_SETTING_NAMES_AND_UNITS: [(&str, &str); 4] =
             [("interval", " s"), ("timeout", " s"), ("unhealthy threshold", ""), ("healthy threshold", "")];
         match self {
             BalancerChange::TrafficPolicy(policy) => format!("set externalTrafficPolicy: {policy} on its Service"),
@@ -220,7 +220,7 @@ impl BalancerChange {
             }
             BalancerChange::ReadinessGate => "enable the pod readiness gates of its load balancer".to_owned(),
             BalancerChange::HealthCheck { index, value } => {
-                let (name, unit) = HEALTH_CHECK_NAMES_AND_UNITS[*index];
+                let (name, unit) = HEALTH_CHECK_SETTING_NAMES_AND_UNITS[*index];
                 format!("set the health check {name} of its load balancer to {value}{unit}")
             }
             BalancerChange::PodTargets => "make its load balancer send requests to pods (target type `ip`)".to_owned(),

@@ -23,7 +23,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let note = "CoreDNS reads the new Corefile only with the `reload` plugin or after a restart. Your distribution \
             may overwrite the ConfigMap when it upgrades CoreDNS.";
         Ok(PlannedEdits::for_object(config, [Edit::set(FieldPath::new("data.Corefile"), changed, reason)])
-            .with_note(Some(note)))
+            .with_note_for_reviewer(Some(note)))
     }
 }
 

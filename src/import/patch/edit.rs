@@ -1,6 +1,6 @@
 //! Edits of one object, and their two written forms: a strategic merge patch and a JSON patch (RFC 6902).
 
-use super::yaml::{CommentedEntry, Yaml};
+use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
@@ -175,7 +175,7 @@ impl<'a> EditedObject<'a> {
 
     /// Returns the edits as a strategic merge patch, without `apiVersion`, `kind` and name. `None` if they can only be
     /// expressed as a JSON patch.
-    pub(super) fn to_strategic_merge_patch(&self) -> Option<Vec<CommentedEntry>> {
+    pub(super) fn to_strategic_merge_patch(&self) -> Option<Vec<CommentedMapEntry>> {
         let mut patch = Yaml::Map(Vec::new());
         for edit in &self.edits {
             add_to_merge_patch(&mut patch, Some(self.object.yaml), &edit.path.0, edit)?;
@@ -215,14 +215,14 @@ fn add_to_merge_patch(patch: &mut Yaml, original: Option<YamlRef<'_>>, steps: &[
     let below = original.and_then(|at| yaml_child_at_step(at, step));
     match (patch, step) {
         (Yaml::Map(entries), PathStep::Key(key)) if rest.is_empty() => {
-            entries.push(CommentedEntry::new(key, edit.value.clone()).with_comment(&edit.reason));
+            entries.push(CommentedMapEntry::new(key, edit.value.clone()).with_comment(&edit.reason));
             Some(())
         }
         (Yaml::Map(entries), PathStep::Key(key)) => {
             let index = entries.iter().position(|entry| entry.key == *key).unwrap_or_else(|| {
                 let is_list = !matches!(rest[0], PathStep::Key(_));
                 let empty = if is_list { Yaml::List(Vec::new()) } else { Yaml::Map(Vec::new()) };
-                entries.push(CommentedEntry::new(key, empty));
+                entries.push(CommentedMapEntry::new(key, empty));
                 entries.len() - 1
             });
             add_to_merge_patch(&mut entries[index].value, below, rest, edit)
@@ -246,9 +246,9 @@ fn json_patch_operation(verb: &str, path: &FieldPath, value: Yaml, reason: &str)
         PathStep::Append => "/-".to_owned(),
     };
     let mut entries = vec![
-        CommentedEntry::new("op", verb).with_comment(reason),
-        CommentedEntry::new("path", path.0.iter().map(token).collect::<String>()),
+        CommentedMapEntry::new("op", verb).with_comment(reason),
+        CommentedMapEntry::new("path", path.0.iter().map(token).collect::<String>()),
     ];
-    entries.extend((value != Yaml::Null).then(|| CommentedEntry::new("value", value)));
+    entries.extend((value != Yaml::Null).then(|| CommentedMapEntry::new("value", value)));
     Yaml::Map(entries)
 }

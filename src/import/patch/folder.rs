@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::edit::EditedObject;
 use super::planner::{NewPdb, PatchPlanner};
-use super::yaml::{CommentedEntry, Yaml, format_yaml_comment};
+use super::yaml::{CommentedMapEntry, Yaml, format_yaml_comment};
 use crate::base::{Collect, DynSort};
 use crate::config::escape::shell_quote;
 use crate::import::objects::kinds::Kind;
@@ -73,11 +73,11 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     let name = allocate_patch_file_name(names, object, &kind);
     let namespace = object.yaml.text_at("metadata.namespace");
     let merge_patch = edited.to_strategic_merge_patch();
-    let mut entry = vec![CommentedEntry::new("path", name.as_str())];
+    let mut entry = vec![CommentedMapEntry::new("path", name.as_str())];
     // kustomize needs an explicit `target` in two cases: a JSON patch does not name its object, and a namespace may not
     // match yet, because a kustomization sets `namespace` only after it has applied its components.
     if merge_patch.is_none() || name_is_unique && namespace.is_some() && !object.is_exported_from_cluster() {
-        entry.push(CommentedEntry::new("target", kustomize_patch_target(object, name_is_unique)));
+        entry.push(CommentedMapEntry::new("target", kustomize_patch_target(object, name_is_unique)));
     }
     let mut kubectl = vec!["patch".to_owned(), format!("{}/{}", kubectl_resource_type(edited), object.name)];
     kubectl.extend(namespace.into_iter().flat_map(|name| ["-n".to_owned(), name.to_owned()]));
@@ -110,17 +110,17 @@ fn kubectl_resource_type(edited: &EditedObject<'_>) -> String {
 fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
     let escape = |c: char| if c.is_alphanumeric() || c == '-' { c.to_string() } else { format!("\\{c}") };
     let mut fields = Vec::new();
-    fields.extend((!object.api_group().is_empty()).then(|| CommentedEntry::new("group", object.api_group())));
-    fields.push(CommentedEntry::new("kind", object.kind_name));
-    fields.push(CommentedEntry::new("name", object.name.chars().map(escape).collect::<String>()));
-    fields.extend((!name_is_unique).then(|| CommentedEntry::new("namespace", object.namespace)));
+    fields.extend((!object.api_group().is_empty()).then(|| CommentedMapEntry::new("group", object.api_group())));
+    fields.push(CommentedMapEntry::new("kind", object.kind_name));
+    fields.push(CommentedMapEntry::new("name", object.name.chars().map(escape).collect::<String>()));
+    fields.extend((!name_is_unique).then(|| CommentedMapEntry::new("namespace", object.namespace)));
     Yaml::Map(fields)
 }
 
 /// Adds the fields that identify the object to a merge patch.
-fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yaml {
-    let mut metadata = vec![CommentedEntry::new("name", object.name)];
-    metadata.extend(object.yaml.text_at("metadata.namespace").map(|name| CommentedEntry::new("namespace", name)));
+fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedMapEntry>) -> Yaml {
+    let mut metadata = vec![CommentedMapEntry::new("name", object.name)];
+    metadata.extend(object.yaml.text_at("metadata.namespace").map(|name| CommentedMapEntry::new("namespace", name)));
     let mut rest = Vec::new();
     for field in fields {
         match field.value {
@@ -129,9 +129,9 @@ fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedEntry>) -> Yam
         }
     }
     let header = [
-        CommentedEntry::new("apiVersion", object.api_version),
-        CommentedEntry::new("kind", object.kind_name),
-        CommentedEntry::new("metadata", Yaml::Map(metadata)),
+        CommentedMapEntry::new("apiVersion", object.api_version),
+        CommentedMapEntry::new("kind", object.kind_name),
+        CommentedMapEntry::new("metadata", Yaml::Map(metadata)),
     ];
     Yaml::Map(header.into_iter().chain(rest).collect_vec())
 }
@@ -149,14 +149,14 @@ fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str
     let resources = objects.iter().filter(|file| file.kustomize_entry.is_none()).map(|file| file.name.as_str());
     let patches = objects.iter().filter_map(|file| file.kustomize_entry.clone()).collect_vec();
     let mut fields = vec![
-        CommentedEntry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"),
-        CommentedEntry::new("kind", "Component"),
+        CommentedMapEntry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"),
+        CommentedMapEntry::new("kind", "Component"),
     ];
     // Write `resources` even if it is empty when there are no patches: kustomize rejects a component that has neither.
     if patches.is_empty() || patches.len() < objects.len() {
-        fields.push(CommentedEntry::new("resources", Yaml::string_list(resources)));
+        fields.push(CommentedMapEntry::new("resources", Yaml::string_list(resources)));
     }
-    fields.extend((!patches.is_empty()).then(|| CommentedEntry::new("patches", Yaml::List(patches))));
+    fields.extend((!patches.is_empty()).then(|| CommentedMapEntry::new("patches", Yaml::List(patches))));
     let manual_instructions: String = manual_instructions
         .iter()
         .map(|it| format!("#\n{}", format_yaml_comment(&format!("By hand: {it}"), 0)))

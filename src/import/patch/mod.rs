@@ -82,7 +82,7 @@ pub(crate) fn plan_patches(
     let mut draft = PlannedPatches::default();
     import_with_objects_callback(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
-        let outcomes = planner.plan_all_requests(requests);
+        let outcomes = planner.plan_patches_for_setting_changes(requests);
         draft = PlannedPatches {
             outcomes,
             files: folder::patch_files_in_apply_order(&planner),

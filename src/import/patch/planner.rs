@@ -47,7 +47,7 @@ impl<'a> PlannedEdits<'a> {
         PlannedEdits { edits: edits.into_iter().map(|edit| (object, edit)).collect_vec(), ..PlannedEdits::default() }
     }
 
-    pub(super) fn with_note(mut self, note: Option<&'static str>) -> PlannedEdits<'a> {
+    pub(super) fn with_note_for_reviewer(mut self, note: Option<&'static str>) -> PlannedEdits<'a> {
         self.review_notes.extend(note);
         self
     }
@@ -112,7 +112,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
     }
 
     /// Plans a patch for each requested setting change, and returns the outcomes in the same order.
-    pub(super) fn plan_all_requests(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
+    pub(super) fn plan_patches_for_setting_changes(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
         let mut subjects =
             self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect_vec();
         for service in self.input.services {
@@ -163,7 +163,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
             WorkloadChange::HostAntiAffinity => self.plan_host_anti_affinity(app),
             WorkloadChange::SpreadField(fields) => self.plan_spread_constraint_fields(app, fields),
             WorkloadChange::NativeSidecar => self.plan_native_sidecar(app),
-            WorkloadChange::SidecarDrain(seconds) => self.plan_sidecar_drain(app, *seconds),
+            WorkloadChange::SidecarDrain(seconds) => self.plan_sidecar_drain_duration_patch(app, *seconds),
             WorkloadChange::RemoveDoNotDisrupt => Ok(self.plan_do_not_disrupt_removal(app)),
             WorkloadChange::Balancer(change) => self.plan_load_balancer(subject, change),
         }

@@ -3,7 +3,7 @@
 use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
 use super::planner::{ManualChangeReason, PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
-use super::yaml::{CommentedEntry, Yaml};
+use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::{Collect, DynSort};
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::hooks::{self, PreStopEffect};
@@ -113,7 +113,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         );
         let edits =
             self.raise_grace_period(app, grace).into_iter().chain(hooks.into_iter().flat_map(|hook| hook.edits));
-        Ok(PlannedEdits::for_object(app.object, edits).with_note(note))
+        Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer(note))
     }
 
     /// Checks that a requested change of the preStop handler type (`sleep` or `exec`) is covered by the edits that
@@ -196,10 +196,10 @@ impl<'a> PatchPlanner<'_, 'a> {
             health_probe.or_else(tcp).ok_or("The manifests show no TCP port or health endpoint to probe.")?;
         let edit = Edit::set(
             path(server),
-            probe_with_timing(fields, timing),
+            probe_yaml_with_timing_fields(fields, timing),
             &format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}"),
         );
-        Ok(PlannedEdits::for_object(object, [edit]).with_note(note))
+        Ok(PlannedEdits::for_object(object, [edit]).with_note_for_reviewer(note))
     }
 
     /// Plans a startup probe for each serving container that has a liveness probe, using the same check.
@@ -217,7 +217,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             } else if let Some(liveness) = server.yaml.field("livenessProbe") {
                 let fields = copy_probe_handler(liveness, &["httpGet", "grpc", "tcpSocket", "exec"])
                     .ok_or("Copy the check of its livenessProbe, which may contain a credential.")?;
-                edits.push(Edit::set(path, probe_with_timing(fields, timing), reason));
+                edits.push(Edit::set(path, probe_yaml_with_timing_fields(fields, timing), reason));
             }
         }
         match edits.is_empty() {
@@ -236,10 +236,10 @@ impl<'a> PatchPlanner<'_, 'a> {
         let reason = "Makes the proxy a native sidecar, which stops only after the application has exited.";
         let edit = Edit::set(pod_annotation_path(self.mesh_proxy_annotations(app)?.native_sidecar), "true", reason);
         Ok(PlannedEdits::for_object(app.object, [edit])
-            .with_note(Some("check that your version of the mesh supports native sidecars.")))
+            .with_note_for_reviewer(Some("check that your version of the mesh supports native sidecars.")))
     }
 
-    pub(super) fn plan_sidecar_drain(&self, app: &App<'a>, seconds: u64) -> PlanResult<'a> {
+    pub(super) fn plan_sidecar_drain_duration_patch(&self, app: &App<'a>, seconds: u64) -> PlanResult<'a> {
         let reason = "Keeps the proxy forwarding requests until the application has stopped serving.";
         let istio_config = pod_annotation_path(ISTIO_PROXY_CONFIG_ANNOTATION);
         let edit = match self.mesh_proxy_annotations(app)?.exit_delay {
@@ -260,9 +260,9 @@ fn probe_timing_edits(probe: &FieldPath, timing: &FieldValues, reason: &str) -> 
     timing.iter().map(|(field, value)| Edit::set(probe.with_key_appended(field), value.to_yaml(), reason)).collect_vec()
 }
 
-fn probe_with_timing(mut fields: Vec<CommentedEntry>, timing: &FieldValues) -> Yaml {
+fn probe_yaml_with_timing_fields(mut fields: Vec<CommentedMapEntry>, timing: &FieldValues) -> Yaml {
     fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
-    fields.extend(timing.iter().map(|(field, value)| CommentedEntry::new(field, value.to_yaml())));
+    fields.extend(timing.iter().map(|(field, value)| CommentedMapEntry::new(field, value.to_yaml())));
     Yaml::Map(fields)
 }
 
@@ -305,7 +305,7 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
 }
 
 struct NewReadinessProbe {
-    fields: Vec<CommentedEntry>,
+    fields: Vec<CommentedMapEntry>,
     /// A sentence that is appended to the YAML comment above the probe.
     caveat: &'static str,
     review_note: Option<&'static str>,
@@ -313,7 +313,7 @@ struct NewReadinessProbe {
 
 /// Copies a probe's handler (such as `httpGet`) and timeout for use in a new probe. `None` if the handler type is not
 /// in `handlers`, or if the handler may contain a secret or has an empty argument.
-fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<CommentedEntry>> {
+fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<CommentedMapEntry>> {
     let (key, handler) = handlers.iter().find_map(|key| Some((key, probe.field(key)?)))?;
     // Copy an `exec` probe's arguments as strings, even those that look like numbers. Give up on an empty argument,
     // because the YAML parser replaces very long strings with empty ones.
@@ -324,9 +324,9 @@ fn copy_probe_handler(probe: YamlRef<'_>, handlers: &[&str]) -> Option<Vec<Comme
     } else {
         Yaml::map([("command", Yaml::string_list(command))])
     };
-    let timeout = probe.u64_at("timeoutSeconds").map(|seconds| CommentedEntry::new("timeoutSeconds", seconds));
+    let timeout = probe.u64_at("timeoutSeconds").map(|seconds| CommentedMapEntry::new("timeoutSeconds", seconds));
     (!may_hold_secret(&handler.render()))
-        .then(|| [CommentedEntry::new(key, handler)].into_iter().chain(timeout).collect_vec())
+        .then(|| [CommentedMapEntry::new(key, handler)].into_iter().chain(timeout).collect_vec())
 }
 
 /// A probe of an HTTP or gRPC health endpoint that the container is known to have.
@@ -334,7 +334,7 @@ fn probe_from_health_endpoint(container: YamlRef<'_>) -> Option<NewReadinessProb
     if container.text_at("name") == Some("istio-proxy") {
         let request = Yaml::map([("path", "/healthz/ready".into()), ("port", ISTIO_STATUS_PORT.into())]);
         return Some(NewReadinessProbe {
-            fields: vec![CommentedEntry::new("httpGet", request)],
+            fields: vec![CommentedMapEntry::new("httpGet", request)],
             caveat: "Istio injects the same check.",
             review_note: None,
         });
@@ -353,7 +353,7 @@ fn probe_from_health_endpoint(container: YamlRef<'_>) -> Option<NewReadinessProb
 
 fn tcp_probe(port: Yaml) -> NewReadinessProbe {
     NewReadinessProbe {
-        fields: vec![CommentedEntry::new("tcpSocket", Yaml::map([("port", port)]))],
+        fields: vec![CommentedMapEntry::new("tcpSocket", Yaml::map([("port", port)]))],
         caveat: "A TCP check also passes while the server answers 503, so point it at a real readiness endpoint.",
         review_note: Some(
             "the new readiness probe only checks that the port is open, so it also passes while the server answers \

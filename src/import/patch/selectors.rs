@@ -1,7 +1,7 @@
 //! The label selector for a new PodDisruptionBudget or scheduling rule of a workload.
 
 use super::planner::{ManualChangeReason, PatchPlanner};
-use super::yaml::{CommentedEntry, Yaml};
+use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::objects::kinds::Kind;
@@ -9,12 +9,12 @@ use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
 
 /// Substrings of label keys whose values are likely to change with each release or rollout; an estimate.
-const PER_RELEASE_LABEL_KEY_PARTS: [&str; 8] =
+const RELEASE_SPECIFIC_LABEL_KEY_SUBSTRINGS: [&str; 8] =
     ["version", "chart", "hash", "revision", "commit", "build", "-uid", "checksum"];
 
 /// Whether a pod label is likely to keep its value in the next release.
 pub(crate) fn is_label_stable_across_releases(key: &str) -> bool {
-    !PER_RELEASE_LABEL_KEY_PARTS.iter().any(|part| key.contains(part))
+    !RELEASE_SPECIFIC_LABEL_KEY_SUBSTRINGS.iter().any(|part| key.contains(part))
 }
 
 struct SelectorBuilder<'a> {
@@ -40,8 +40,8 @@ impl<'a> SelectorBuilder<'a> {
 
     fn to_yaml(&self) -> Yaml {
         let labels = Yaml::map(self.labels.iter().map(|(key, value)| (*key, Yaml::from(*value))));
-        let labels = (!self.labels.is_empty()).then(|| CommentedEntry::new("matchLabels", labels));
-        let expressions = CommentedEntry::new("matchExpressions", Yaml::List(self.expressions.clone()));
+        let labels = (!self.labels.is_empty()).then(|| CommentedMapEntry::new("matchLabels", labels));
+        let expressions = CommentedMapEntry::new("matchExpressions", Yaml::List(self.expressions.clone()));
         Yaml::Map(labels.into_iter().chain((!self.expressions.is_empty()).then_some(expressions)).collect_vec())
     }
 

@@ -18,24 +18,24 @@ pub(super) enum Yaml {
     Integer(i64),
     Text(String),
     List(Vec<Yaml>),
-    Map(Vec<CommentedEntry>),
+    Map(Vec<CommentedMapEntry>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct CommentedEntry {
+pub(super) struct CommentedMapEntry {
     pub(super) key: String,
     pub(super) value: Yaml,
     /// The comment written above the key. Empty if there is none.
     pub(super) comment: String,
 }
 
-impl CommentedEntry {
-    pub(super) fn new(key: &str, value: impl Into<Yaml>) -> CommentedEntry {
-        CommentedEntry { key: key.to_owned(), value: value.into(), comment: String::new() }
+impl CommentedMapEntry {
+    pub(super) fn new(key: &str, value: impl Into<Yaml>) -> CommentedMapEntry {
+        CommentedMapEntry { key: key.to_owned(), value: value.into(), comment: String::new() }
     }
 
-    pub(super) fn with_comment(self, comment: &str) -> CommentedEntry {
-        CommentedEntry { comment: comment.to_owned(), ..self }
+    pub(super) fn with_comment(self, comment: &str) -> CommentedMapEntry {
+        CommentedMapEntry { comment: comment.to_owned(), ..self }
     }
 }
 
@@ -59,7 +59,7 @@ impl From<u64> for Yaml {
 
 impl Yaml {
     pub(super) fn map<'k>(entries: impl IntoIterator<Item = (&'k str, Yaml)>) -> Yaml {
-        Yaml::Map(entries.into_iter().map(|(key, value)| CommentedEntry::new(key, value)).collect_vec())
+        Yaml::Map(entries.into_iter().map(|(key, value)| CommentedMapEntry::new(key, value)).collect_vec())
     }
 
     pub(super) fn string_list<'t>(texts: impl IntoIterator<Item = &'t str>) -> Yaml {
@@ -191,7 +191,7 @@ mod tests {
         ];
         leaf.prop_recursive(4, 24, 4, |inner| {
             let entries = prop::collection::btree_map(arbitrary_text(), (inner.clone(), arbitrary_text()), 0..4);
-            let entry = |(key, (value, comment))| CommentedEntry { key, value, comment };
+            let entry = |(key, (value, comment))| CommentedMapEntry { key, value, comment };
             prop_oneof![
                 prop::collection::vec(inner, 0..4).prop_map(Yaml::List),
                 entries.prop_map(move |all| Yaml::Map(all.into_iter().filter(|it| it.0 != "<<").map(entry).collect())),
@@ -216,8 +216,8 @@ mod tests {
 
     #[test]
     fn text_that_yaml_1_1_would_convert_is_quoted_and_a_comment_precedes_its_list_item() {
-        let first = CommentedEntry::new("a", Yaml::string_list(["on", "10", "web"])).with_comment("Why.\n");
-        let value = Yaml::List(vec![Yaml::Map(vec![first, CommentedEntry::new("b", 10)])]);
+        let first = CommentedMapEntry::new("a", Yaml::string_list(["on", "10", "web"])).with_comment("Why.\n");
+        let value = Yaml::List(vec![Yaml::Map(vec![first, CommentedMapEntry::new("b", 10)])]);
         assert_eq!(value.render(), "# Why.\\n\n- a:\n    - \"on\"\n    - \"10\"\n    - web\n  b: 10\n");
     }
 }

@@ -6,7 +6,7 @@ use crate::import::syntax::parse::{self, FileParseFailure};
 use crate::import::syntax::tree::{Location, YamlNode, YamlRef, YamlValue};
 
 /// The key in a templated YAML mapping that lists the conditions under which the mapping is generated.
-const TEMPLATE_CONDITION_KEY: &str = "$if";
+const YAML_TEMPLATE_IF_KEY: &str = "$if";
 
 /// A YAML value whose scalars may contain `$(...)` expressions.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub(super) enum YamlTemplate {
 }
 
 #[derive(Debug)]
-pub(super) struct ManifestError {
+pub(super) struct ManifestTemplateError {
     /// The line number within the manifest template, starting at 1.
     pub(super) line: u32,
     pub(super) message: String,
@@ -27,16 +27,16 @@ pub(super) struct ManifestError {
 pub(super) fn parse_manifest_template(
     text: &str,
     variables: &[&str],
-    errors: &mut Vec<ManifestError>,
+    errors: &mut Vec<ManifestTemplateError>,
 ) -> Vec<YamlTemplate> {
     let line_of = |place: &str| place.split(':').nth(1).and_then(|line| line.parse().ok()).unwrap_or(1);
     let documents =
         parse::parse_manifest_file("manifest", text).map(|parsed| parsed.documents).unwrap_or_else(|failure| {
             errors.push(match failure {
                 FileParseFailure::Invalid(message) => {
-                    ManifestError { line: line_of(&message.place), message: message.text }
+                    ManifestTemplateError { line: line_of(&message.place), message: message.text }
                 }
-                FileParseFailure::UnrenderedTemplate { location: place } => ManifestError {
+                FileParseFailure::UnrenderedTemplate { location: place } => ManifestTemplateError {
                     line: line_of(&place),
                     message: "write an expression as `$(...)`, not `{{ ... }}`".to_owned(),
                 },
@@ -46,7 +46,7 @@ pub(super) fn parse_manifest_template(
     let parse = |node: &YamlNode| {
         let at = node.root();
         if let Some(field) = ["apiVersion", "kind", "metadata.name"].into_iter().find(|it| at.text_at(it).is_none()) {
-            errors.push(ManifestError { line: node.line, message: format!("this object has no `{field}`") });
+            errors.push(ManifestTemplateError { line: node.line, message: format!("this object has no `{field}`") });
         }
         YamlTemplate::parse(at, variables, errors)
     };
@@ -54,11 +54,11 @@ pub(super) fn parse_manifest_template(
 }
 
 impl YamlTemplate {
-    fn parse(yaml: YamlRef<'_>, variables: &[&str], errors: &mut Vec<ManifestError>) -> YamlTemplate {
+    fn parse(yaml: YamlRef<'_>, variables: &[&str], errors: &mut Vec<ManifestTemplateError>) -> YamlTemplate {
         match &yaml.node.value {
             YamlValue::Scalar { text, .. } => {
                 ExpressionTemplate::parse(text, variables).map(YamlTemplate::Scalar).unwrap_or_else(|text| {
-                    errors.push(ManifestError { line: yaml.node.line, message: text });
+                    errors.push(ManifestTemplateError { line: yaml.node.line, message: text });
                     YamlTemplate::List(Vec::new())
                 })
             }
@@ -67,15 +67,14 @@ impl YamlTemplate {
             }
             YamlValue::Map(_) => {
                 let mut conditions = Vec::new();
-                let listed =
-                    yaml.field(TEMPLATE_CONDITION_KEY).into_iter().flat_map(|all| all.list_items().chain([all]));
+                let listed = yaml.field(YAML_TEMPLATE_IF_KEY).into_iter().flat_map(|all| all.list_items().chain([all]));
                 for (condition, text) in listed.filter_map(|condition| Some((condition, condition.text()?))) {
                     match Expression::parse(text, variables) {
                         Ok(expression) => conditions.push(expression),
-                        Err(text) => errors.push(ManifestError { line: condition.node.line, message: text }),
+                        Err(text) => errors.push(ManifestTemplateError { line: condition.node.line, message: text }),
                     }
                 }
-                let entries = yaml.map_entries().filter(|(key, _)| *key != TEMPLATE_CONDITION_KEY);
+                let entries = yaml.map_entries().filter(|(key, _)| *key != YAML_TEMPLATE_IF_KEY);
                 let entries = entries.map(|(key, value)| (key.into(), YamlTemplate::parse(value, variables, errors)));
                 YamlTemplate::Map { conditions, entries: entries.collect_vec() }
             }

@@ -82,7 +82,7 @@ pub(super) struct ProductProfile {
     extra_resource_queries: Vec<ObjectQuery>,
     creation_rules: Vec<OperatorCreatedObjectsRule>,
     workload_rules: Vec<ProfileWorkloadRule>,
-    network: network::L2AndGatewaySettings,
+    network: network::L2AnnouncerAndGatewayApiSettings,
 }
 
 /// A `[[workload]]` table of a profile file: which workloads it matches, and their operator and network settings.

@@ -64,7 +64,7 @@ pub(crate) struct ConfigMapFeatureFlag {
 
 /// The `[l2]` (layer 2 announcement) and `[[gateway]]` (Gateway API controller) tables of a profile file.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct L2AndGatewaySettings {
+pub(crate) struct L2AnnouncerAndGatewayApiSettings {
     pub(crate) l2: Option<L2Announcer>,
     pub(crate) gateways: Vec<GatewayController>,
 }
@@ -101,13 +101,13 @@ pub(crate) struct L2Announcer {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderElectionLeaseSettings {
     pub(crate) config_map: String,
-    pub(crate) duration: LeaseTiming,
-    pub(crate) renew_deadline: LeaseTiming,
+    pub(crate) duration: ConfigMapDurationKeyWithDefault,
+    pub(crate) renew_deadline: ConfigMapDurationKeyWithDefault,
 }
 
 /// A ConfigMap key that holds a duration, and the duration that applies without the key.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LeaseTiming {
+pub(crate) struct ConfigMapDurationKeyWithDefault {
     pub(crate) key: String,
     pub(crate) default: Span,
 }
@@ -120,7 +120,7 @@ pub(crate) struct GatewayController {
     /// Name patterns of the GatewayClasses that the controller installs itself, and that the input therefore often
     /// lacks.
     pub(crate) gateway_classes: Vec<GlobPattern>,
-    pub(crate) data_plane: DataPlane,
+    pub(crate) data_plane: GatewayDataPlaneKind,
     /// Templates of the objects that the Gateway controller creates for each Gateway, with placeholders in their
     /// scalars.
     pub(crate) manifests: Vec<YamlNode>,
@@ -139,7 +139,7 @@ pub(crate) struct GatewayController {
 
 /// The kind of proxy or load balancer that forwards a Gateway's requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DataPlane {
+pub(crate) enum GatewayDataPlaneKind {
     /// The controller creates a Deployment of proxies for each Gateway.
     Deployment,
     /// Every node accepts the Gateway's connections, through the Gateway's Service.
@@ -152,7 +152,7 @@ pub(crate) enum DataPlane {
 }
 
 /// The boolean keys of a scenario's `l2_announcement`.
-const L2_ANNOUNCEMENT_BOOLEAN_KEYS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
+const L2_ANNOUNCEMENT_BOOLEAN_TOML_KEYS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
 
 fn read_optional_string(reader: &mut Reader<'_>, key: &'static str) -> Option<String> {
     reader.optional(key).string().map(str::to_owned)
@@ -203,11 +203,11 @@ impl WorkloadNetworkSettings {
     }
 }
 
-impl L2AndGatewaySettings {
-    pub(super) fn parse(reader: &mut Reader<'_>) -> L2AndGatewaySettings {
+impl L2AnnouncerAndGatewayApiSettings {
+    pub(super) fn parse(reader: &mut Reader<'_>) -> L2AnnouncerAndGatewayApiSettings {
         let l2 = parse_table(&reader.optional("l2"), L2Announcer::parse);
         let gateways = reader.optional("gateway").tables().into_iter().map(GatewayController::parse).collect_vec();
-        L2AndGatewaySettings { l2, gateways }
+        L2AnnouncerAndGatewayApiSettings { l2, gateways }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -217,7 +217,7 @@ impl L2AndGatewaySettings {
 
 impl L2Announcer {
     fn parse(reader: &mut Reader<'_>) -> L2Announcer {
-        let timing = |reader: &mut Reader<'_>| LeaseTiming {
+        let timing = |reader: &mut Reader<'_>| ConfigMapDurationKeyWithDefault {
             key: read_required_string(reader, "key"),
             default: reader.required("default").span().unwrap_or_default(),
         };
@@ -228,7 +228,7 @@ impl L2Announcer {
         };
         let since = |reader: &mut Reader<'_>| {
             let version = |key: &'static str| Some((key.to_owned(), reader.optional(key).version()?));
-            L2_ANNOUNCEMENT_BOOLEAN_KEYS.into_iter().filter_map(version).collect_vec()
+            L2_ANNOUNCEMENT_BOOLEAN_TOML_KEYS.into_iter().filter_map(version).collect_vec()
         };
         let preset = reader.required("preset").choice(&[("metallb", "metallb"), ("cilium", "cilium")]);
         L2Announcer {
@@ -250,15 +250,15 @@ impl L2Announcer {
 impl GatewayController {
     fn parse(mut reader: Reader<'_>) -> GatewayController {
         let data_planes = [
-            ("deployment", DataPlane::Deployment),
-            ("nodes", DataPlane::AnyNode),
-            ("google-http", DataPlane::GoogleHttpLoadBalancer),
-            ("alb", DataPlane::Alb),
-            ("nlb", DataPlane::Nlb),
-            ("external", DataPlane::External),
+            ("deployment", GatewayDataPlaneKind::Deployment),
+            ("nodes", GatewayDataPlaneKind::AnyNode),
+            ("google-http", GatewayDataPlaneKind::GoogleHttpLoadBalancer),
+            ("alb", GatewayDataPlaneKind::Alb),
+            ("nlb", GatewayDataPlaneKind::Nlb),
+            ("external", GatewayDataPlaneKind::External),
         ];
-        let data_plane = reader.required("data_plane").choice(&data_planes).unwrap_or(DataPlane::External);
-        let is_in_cluster = matches!(data_plane, DataPlane::Deployment | DataPlane::AnyNode);
+        let data_plane = reader.required("data_plane").choice(&data_planes).unwrap_or(GatewayDataPlaneKind::External);
+        let is_in_cluster = matches!(data_plane, GatewayDataPlaneKind::Deployment | GatewayDataPlaneKind::AnyNode);
         let manifests =
             parse_manifests(&if is_in_cluster { reader.required("manifests") } else { reader.optional("manifests") });
         let parameter = |(source, item): (&crate::config::Key, Item<'_>)| {

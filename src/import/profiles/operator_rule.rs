@@ -16,7 +16,7 @@ use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPL
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
 /// Keys of a `[[workload]]` table in a profile (a TOML description of third-party software) that are valid only
 /// together with a `replication` or `evictions` table.
-const REPLICATION_OR_EVICTION_ONLY_KEYS: [&str; 15] = [
+const KEYS_REQUIRING_REPLICATION_OR_EVICTIONS: [&str; 15] = [
     "group_by",
     "min_members",
     "members",
@@ -90,7 +90,7 @@ pub(super) struct ConditionalScenarioSettings {
     pub(super) assignments: Vec<ScenarioKeyAssignment>,
     /// The `replication` settings, such as `catch_up`, whose values are fixed by the software's design. Unlike the
     /// others, they are not reported as guesses.
-    pub(super) certain_replication_keys: Vec<String>,
+    pub(super) replication_keys_not_guessed: Vec<String>,
     pub(super) unsimulated_feature: Option<UnsimulatedFeatureNote>,
 }
 
@@ -125,7 +125,7 @@ impl ReplicationAndOperatorRule {
     pub(super) fn parse(reader: &mut Reader<'_>) -> Option<ReplicationAndOperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
         if !replicates && !evicts {
-            let items = REPLICATION_OR_EVICTION_ONLY_KEYS.map(|key| reader.optional(key));
+            let items = KEYS_REQUIRING_REPLICATION_OR_EVICTIONS.map(|key| reader.optional(key));
             for item in items.iter().filter(|item| item.is_given()) {
                 item.error(code::MISSING, format!("`{}` needs a `replication` or `evictions` table", item.path()));
             }
@@ -243,7 +243,12 @@ impl ConditionalScenarioSettings {
             let [field, message, fix] = texts.map(str::to_owned);
             UnsimulatedFeatureNote { field, message, fix }
         });
-        ConditionalScenarioSettings { conditions, assignments, certain_replication_keys, unsimulated_feature }
+        ConditionalScenarioSettings {
+            conditions,
+            assignments,
+            replication_keys_not_guessed: certain_replication_keys,
+            unsimulated_feature,
+        }
     }
 }
 
@@ -269,7 +274,7 @@ fn parse_assignments(
         assignments
             .extend(value.map(|value| ScenarioKeyAssignment { key: format!("{}.{}", entry.name, setting.key), value }));
     }
-    SettingValues::read_listed_keys_else_defaults(entry, &literals, &mut table);
+    SettingValues::read_given_keys_and_default_the_rest(entry, &literals, &mut table);
     table.finish();
     assignments
 }

@@ -2,7 +2,7 @@
 
 use super::creates::OperatorCreatedObjectsRule;
 use super::matcher::WorkloadMatcher;
-use super::network::{L2AndGatewaySettings, WorkloadNetworkSettings};
+use super::network::{L2AnnouncerAndGatewayApiSettings, WorkloadNetworkSettings};
 use super::operator_rule::ReplicationAndOperatorRule;
 use super::query::ObjectQuery;
 use super::{ProductProfile, ProfileWorkloadRule};
@@ -24,7 +24,7 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
     let reads = ObjectQuery::parse_all(&reader.optional("reads"));
     let creates = reader.optional("creates").tables();
     let creates = creates.into_iter().map(|it| OperatorCreatedObjectsRule::parse(it, sources)).collect_vec();
-    let network = L2AndGatewaySettings::parse(&mut reader);
+    let network = L2AnnouncerAndGatewayApiSettings::parse(&mut reader);
     let needs_workload = creates.is_empty() && network.is_empty();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };
     let workloads = workloads.tables().into_iter().map(parse_workload_rule).collect_vec();

@@ -18,11 +18,11 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
-use crate::world::spec::MAX_DATA_COPIES_OR_VOLUMES;
+use crate::world::spec::MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT;
 
 /// The workloads that form one installation of known software, such as a database cluster, and the `[[workload]]` table
 /// that matched them.
@@ -37,7 +37,7 @@ struct SoftwareInstallation<'p> {
 }
 
 /// An installation of known software, such as a database cluster, with its scenario settings.
-struct InstallationWithSettings<'p> {
+struct SoftwareInstallationWithSettings<'p> {
     installation: SoftwareInstallation<'p>,
     settings: InstallationSettings,
 }
@@ -45,7 +45,7 @@ struct InstallationWithSettings<'p> {
 /// The installations of known software, such as operators and databases, among the imported workloads.
 #[derive(Default)]
 pub(crate) struct DetectedInstallations<'p, 'a> {
-    products: Vec<InstallationWithSettings<'p>>,
+    products: Vec<SoftwareInstallationWithSettings<'p>>,
     /// The indexes of the workloads behind each Service that selects pods by a leader or follower label.
     pub(crate) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
     /// The PodDisruptionBudgets that an operator rewrites during a drain. Their limits in the input are not simulated.
@@ -154,7 +154,7 @@ impl SoftwareInstallation<'_> {
 
     /// For software that consists of several workloads, records which of the others also hold data (`replication.with`)
     /// and which vote in the quorum (`replication.voters`).
-    fn set_data_and_quorum_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
+    fn record_data_and_voting_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
         let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
         let with = members.iter().copied().filter(|index| *index != first).collect_vec();
@@ -169,7 +169,7 @@ impl SoftwareInstallation<'_> {
                 if settings.setting_value("replication.min_in_sync").is_none() {
                     let message = format!("`voters` of the profile `{}` matches no workload", self.profile.name);
                     let fix = "correct `voters`, or add the voting workloads";
-                    settings.unsimulated_inputs.push(Gap::for_field(
+                    settings.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field(
                         "replication.voters",
                         &apps[first].object,
                         message,
@@ -208,7 +208,11 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             settings.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
         }
         if let Some(location) = claims.example_location.filter(|_| workload_kind == WorkloadKind::DaemonSet) {
-            settings.set_from_input("replication.volumes", claims.count.clamp(1, MAX_DATA_COPIES_OR_VOLUMES), location);
+            settings.set_from_input(
+                "replication.volumes",
+                claims.count.clamp(1, MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT),
+                location,
+            );
             settings.set_from_input(
                 "replication.used_by",
                 workload_names_as_toml(&claims.mounting_workloads, apps),
@@ -216,11 +220,11 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             );
         }
         if rule.is_replicated {
-            installation.set_data_and_quorum_workloads(&mut settings, apps);
+            installation.record_data_and_voting_workloads(&mut settings, apps);
             self.record_leader_follower_services(&installation, &mut settings, context);
             self.record_operator_managed_pdbs(&installation, &mut settings, &scope, context);
         }
-        self.products.push(InstallationWithSettings { installation, settings });
+        self.products.push(SoftwareInstallationWithSettings { installation, settings });
     }
 
     /// Finds the custom resource from which an operator creates the installation, makes it the object that expressions
@@ -320,7 +324,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
     /// Adds the replication and operator settings of each detected installation to its workloads. Call this after
     /// autoscalers have been applied.
     pub(crate) fn add_replication_settings(&self, apps: &mut [App<'_>]) {
-        for InstallationWithSettings { installation, settings } in &self.products {
+        for SoftwareInstallationWithSettings { installation, settings } in &self.products {
             let first = installation.workload_indices[0];
             apps[first].table.unsimulated_inputs.extend(settings.unsimulated_inputs.iter().cloned());
             if !installation.rule.is_replicated {
@@ -330,7 +334,12 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                 let object = apps[first].object;
                 let message = format!("{} is autoscaled, so its replication is not simulated", object.display_name());
                 let fix = "remove its autoscaler from the input, to simulate a fixed number of members";
-                apps[first].table.unsimulated_inputs.push(Gap::for_field("replication", &object, message, fix));
+                apps[first].table.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field(
+                    "replication",
+                    &object,
+                    message,
+                    fix,
+                ));
                 continue;
             }
             for &index in &installation.workload_indices {
@@ -340,7 +349,11 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                     && app.workload_kind == WorkloadKind::StatefulSet
                     && !app.table.has_key("pod_management")
                 {
-                    app.table.add_assumed("pod_management", "\"Parallel\"", "an operator replaces each pod on its own");
+                    app.table.add_line_with_assumed_value(
+                        "pod_management",
+                        "\"Parallel\"",
+                        "an operator replaces each pod on its own",
+                    );
                 }
             }
         }
@@ -349,7 +362,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
     /// Sets `replication.leader_node` for each replicated installation whose leader pod is in the input and has a
     /// leader label.
     pub(crate) fn add_initial_leader_nodes(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
-        for InstallationWithSettings { installation, settings } in
+        for SoftwareInstallationWithSettings { installation, settings } in
             self.products.iter().filter(|it| it.installation.rule.is_replicated)
         {
             let leader =
@@ -377,8 +390,10 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         apps: &mut [App<'_>],
         cluster: &mut ScenarioTable,
     ) {
-        let value = |table: &ScenarioTable, key: &str| table.line(key).map(|row| row.value.clone()).unwrap_or_default();
-        for InstallationWithSettings { installation, settings } in &self.products {
+        let value = |table: &ScenarioTable, key: &str| {
+            table.find_line_by_key(key).map(|row| row.value.clone()).unwrap_or_default()
+        };
+        for SoftwareInstallationWithSettings { installation, settings } in &self.products {
             let Some(labels) = &installation.rule.eviction_webhook_pods else { continue };
             let of = (0..apps.len()).filter(|index| labels.matches_labels(&apps[*index].labels)).collect_vec();
             let (list, server) = (workload_names_as_toml(&of, apps), &mut apps[installation.workload_indices[0]]);
@@ -390,12 +405,17 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             if own.is_empty() && !of.is_empty() {
                 let message = format!("the eviction webhook of {} is not in the input", server.object.display_name());
                 let fix = "add its ValidatingWebhookConfiguration and Service";
-                server.table.unsimulated_inputs.push(Gap::for_field("evictions", &server.object, message, fix));
+                server.table.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field(
+                    "evictions",
+                    &server.object,
+                    message,
+                    fix,
+                ));
             }
             for table in own {
-                let rules = table.line("rules").map(|row| &row.origin);
+                let rules = table.find_line_by_key("rules").map(|row| &row.origin);
                 if let Some(Origin::Taken(rules)) = rules {
-                    let is_about_rules = |gap: &Gap| {
+                    let is_about_rules = |gap: &UnsimulatedInput| {
                         gap.id.ends_with(":resources")
                             && gap.location.file == rules.file
                             && gap.location.line >= rules.line
@@ -406,7 +426,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                     }
                 }
                 table.add_from_input("evictions.of", &list, server.object.yaml.location());
-                table.lines.extend(settings.eviction_webhook_lines());
+                table.lines.extend(settings.eviction_webhook_toml_lines());
             }
         }
     }

@@ -5,21 +5,21 @@ use super::expression::{ExprValue, ExprVariables, Expression};
 use super::operator_rule::{LiteralOrComputedValue, ReplicationAndOperatorRule, ScenarioKeyAssignment};
 use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Sources, parse};
 use crate::import::objects::Object;
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
 /// Prefixes of the operator settings that are copied to every workload of an installation, such as a database cluster.
 /// Other settings are written only to its main workload.
-const SHARED_OPERATOR_SETTING_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
+const KEY_PREFIXES_COPIED_TO_SIBLING_WORKLOADS: [&str; 2] = ["operator.resource", "operator.fields."];
 
 /// The scenario settings (`replication`, `operator` and `evictions`) for one installation of known software, such as a
 /// database cluster, and reports of its features that are not simulated.
 #[derive(Debug, Default)]
 pub(super) struct InstallationSettings {
     lines: Vec<TomlLine>,
-    pub(super) unsimulated_inputs: Vec<Gap>,
+    pub(super) unsimulated_inputs: Vec<UnsimulatedInput>,
 }
 
 impl InstallationSettings {
@@ -36,7 +36,7 @@ impl InstallationSettings {
         let holds = |condition: &Expression| condition.evaluates_to_true(scope);
         for case in rule.conditional_settings.iter().filter(|case| case.conditions.iter().all(holds)) {
             for ScenarioKeyAssignment { key, value } in &case.assignments {
-                let origin = if case.certain_replication_keys.contains(key) {
+                let origin = if case.replication_keys_not_guessed.contains(key) {
                     Origin::Taken(workload.yaml.location())
                 } else {
                     assumed.clone()
@@ -58,7 +58,7 @@ impl InstallationSettings {
             }
             settings.unsimulated_inputs.extend(case.unsimulated_feature.iter().map(|gap| {
                 let message = format!("{}: {}", workload.display_name(), gap.message);
-                Gap::for_field(&gap.field, workload, message, &gap.fix)
+                UnsimulatedInput::for_unsupported_field(&gap.field, workload, message, &gap.fix)
             }));
         }
         if rule.is_replicated {
@@ -110,12 +110,13 @@ impl InstallationSettings {
     /// The lines to add to a workload's `[app.NAME]` table. If an installation has several workloads, only the main one
     /// gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
-        let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_OPERATOR_SETTING_PREFIXES };
+        let prefixes =
+            if is_main_workload { ["replication.", "operator."] } else { KEY_PREFIXES_COPIED_TO_SIBLING_WORKLOADS };
         prefixes.into_iter().flat_map(|prefix| self.lines_with_key_prefix(prefix))
     }
 
     /// Returns the `evictions.*` TOML lines to add to the scenario's `[[webhook]]` table.
-    pub(super) fn eviction_webhook_lines(&self) -> impl Iterator<Item = TomlLine> {
+    pub(super) fn eviction_webhook_toml_lines(&self) -> impl Iterator<Item = TomlLine> {
         self.lines_with_key_prefix("evictions.")
     }
 }
@@ -136,7 +137,7 @@ fn setting_value_as_toml_if_valid(
     let id = sources.add("value", &format!("{} = {value}", setting.key));
     let table = parse(&sources, id, &problems);
     let mut reader = Reader::new(&table, &problems);
-    SettingValues::read_listed_keys_else_defaults(entry, &[setting.key], &mut reader);
+    SettingValues::read_given_keys_and_default_the_rest(entry, &[setting.key], &mut reader);
     reader.finish();
     (!problems.has_errors()).then_some(value)
 }
@@ -146,8 +147,13 @@ fn report_invalid_computed_setting(
     found: &ExprValue<'_>,
     profile: &ProductProfile,
     workload: &Object<'_>,
-) -> Gap {
+) -> UnsimulatedInput {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
-    let gap = Gap::for_field(key, workload, message, "correct the value, or the profile's expression");
+    let gap = UnsimulatedInput::for_unsupported_field(
+        key,
+        workload,
+        message,
+        "correct the value, or the profile's expression",
+    );
     gap.with_location(found.input_location().unwrap_or(workload.yaml.location()))
 }

@@ -28,7 +28,7 @@ pub struct InputFiles {
     pub(super) kustomize_roles: Vec<KustomizeRole>,
     /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
     /// has no entry.
-    pub(super) block_yaml_ends: BTreeMap<u32, BlockYamlFileEnd>,
+    pub(super) block_yaml_ends: BTreeMap<u32, BlockStyleYamlLastLine>,
     pub(super) total_bytes: u64,
 }
 
@@ -51,7 +51,7 @@ impl InputFiles {
 
     /// Describes the last line of the file that contains `yaml`, for detecting truncation. `None` if the file ends with
     /// a closing bracket, as JSON does, and so is known to be complete.
-    pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockYamlFileEnd> {
+    pub(crate) fn end_of_block_yaml_file(&self, yaml: YamlRef<'_>) -> Option<BlockStyleYamlLastLine> {
         self.block_yaml_ends.get(&yaml.file_index).copied()
     }
 }
@@ -65,7 +65,7 @@ pub(crate) struct SkippedFile {
 
 /// The end of a file in YAML block style, where no syntax shows whether the file is complete.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BlockYamlFileEnd {
+pub(crate) struct BlockStyleYamlLastLine {
     /// The number of the file's last non-blank line.
     pub(crate) line: u32,
     pub(crate) has_final_newline: bool,

@@ -42,9 +42,9 @@ impl Input {
     pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<InputFiles, UnusableInput> {
         let facts_file = match &self.facts {
             Some(path) => Some(path.clone()),
-            None => facts::find_facts_file(&self.paths, &self.exclude)?,
+            None => facts::find_user_overrides_file(&self.paths, &self.exclude)?,
         };
-        let is_facts = |path: &PathBuf| facts::is_facts_file(path) || self.facts.as_ref() == Some(path);
+        let is_facts = |path: &PathBuf| facts::is_user_overrides_file(path) || self.facts.as_ref() == Some(path);
         let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
         for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
             match self.render.then(|| HelmOrKustomizeDir::detect(path)).flatten() {
@@ -67,7 +67,7 @@ impl Input {
         let files =
             self.profiles.iter().fold(files.run_cross_file_checks(), |files, path| read_profile_file(files, path));
         match facts_file {
-            Some(path) => read_facts_file(files, &path),
+            Some(path) => add_user_supplied_values_file(files, &path),
             None => files,
         }
     }
@@ -104,7 +104,10 @@ impl InputFiles {
 }
 
 /// Adds the facts file (user-supplied values) at `path` to `files`, reporting its errors with those of the manifests.
-fn read_facts_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
+fn add_user_supplied_values_file(
+    files: Result<InputFiles, UnusableInput>,
+    path: &Path,
+) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
     let index = files.as_ref().map_or(0, |files| files.file_names.len() as u32);

@@ -12,7 +12,7 @@ use crate::import::syntax::unrendered;
 /// The first line of the kustomization that `advise --patch` writes.
 pub(crate) const PATCH_KUSTOMIZATION_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
 /// The first line of the kustomization that `advise --patch` wrote in version 0.1.0.
-const LEGACY_PATCH_KUSTOMIZE_HEADER: &str = "# Name this folder under `components` of your kustomization.";
+const LEGACY_GENERATED_KUSTOMIZATION_HEADER: &str = "# Name this folder under `components` of your kustomization.";
 
 /// The file names that kustomize looks for in a directory.
 pub(crate) const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -61,7 +61,7 @@ impl Kustomization {
             resources: paths(&KUSTOMIZE_RESOURCE_LIST_FIELDS),
             patches: paths(&KUSTOMIZE_PATCH_LIST_FIELDS),
             only_lists_resources: document.map_entries().all(|(key, _)| is_neutral(key)),
-            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, LEGACY_PATCH_KUSTOMIZE_HEADER]
+            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, LEGACY_GENERATED_KUSTOMIZATION_HEADER]
                 .iter()
                 .any(|header| text.starts_with(header)),
             warning: unrendered::kustomization_warning(&format!("{name}:{line}"), &folder.display().to_string()),

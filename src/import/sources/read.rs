@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::files::{BlockYamlFileEnd, InputFiles, MAX_BYTES, SkippedFile};
+use super::files::{BlockStyleYamlLastLine, InputFiles, MAX_BYTES, SkippedFile};
 use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::terraform;
 use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
@@ -27,7 +27,7 @@ pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
 const STDIN_NAME: &str = "<stdin>";
-const ADVISE_OUTPUT_SKIP_REASON: &str = "written by `rollproof advise --patch`";
+const SKIP_REASON_FOR_GENERATED_PATCH_FILES: &str = "written by `rollproof advise --patch`";
 
 impl InputFiles {
     /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
@@ -103,8 +103,9 @@ impl InputFiles {
             !matches!(roles[document.file_index as usize], KustomizeRole::Patch | KustomizeRole::WrittenByAdvise)
         });
         let advice = self.file_names.iter().zip(&roles).filter(|(_, role)| **role == KustomizeRole::WrittenByAdvise);
-        self.skipped
-            .extend(advice.map(|(name, _)| SkippedFile { name: name.clone(), reason: ADVISE_OUTPUT_SKIP_REASON }));
+        self.skipped.extend(
+            advice.map(|(name, _)| SkippedFile { name: name.clone(), reason: SKIP_REASON_FOR_GENERATED_PATCH_FILES }),
+        );
         self.kustomize_roles = roles;
     }
 
@@ -272,8 +273,8 @@ impl InputFiles {
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
         let is_empty = parsed.documents.iter().all(YamlNode::is_null);
         for mut node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
-            if internal_format::is_k8s_internal_format(&node) {
-                node = internal_format::to_api_format(node);
+            if internal_format::is_k8s_go_struct_dump(&node) {
+                node = internal_format::go_struct_dump_to_k8s_manifest(node);
             }
             if let Some(kustomization) = Kustomization::from_document(node.root(), &name, text) {
                 self.kustomizations.push(kustomization);
@@ -295,7 +296,7 @@ impl InputFiles {
         }
         if !text.trim_end().ends_with([']', '}']) {
             let line = text.trim_end().lines().count() as u32;
-            self.block_yaml_ends.insert(file, BlockYamlFileEnd { line, has_final_newline: text.ends_with('\n') });
+            self.block_yaml_ends.insert(file, BlockStyleYamlLastLine { line, has_final_newline: text.ends_with('\n') });
         }
         for duplicate in parsed.duplicate_keys {
             let key = duplicate.key.map(|key| format!(" `{key}`")).unwrap_or_default();

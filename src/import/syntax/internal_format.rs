@@ -5,15 +5,15 @@ use super::tree::{YamlNode, YamlValue};
 use crate::base::Collect;
 
 /// Whether a document is an object or list in Kubernetes' internal format, with capitalized field names.
-pub(crate) fn is_k8s_internal_format(document: &YamlNode) -> bool {
+pub(crate) fn is_k8s_go_struct_dump(document: &YamlNode) -> bool {
     document.child("Items").is_some() || (document.child("Spec").is_some() && document.child("kind").is_none())
 }
 
 /// Converts a tree from Kubernetes' internal format to the versioned API format.
-pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
+pub(crate) fn go_struct_dump_to_k8s_manifest(node: YamlNode) -> YamlNode {
     let value = match node.value {
         YamlValue::Scalar { text, quoted } => YamlValue::Scalar { text, quoted },
-        YamlValue::List(items) => YamlValue::List(items.into_iter().map(to_api_format).collect_vec()),
+        YamlValue::List(items) => YamlValue::List(items.into_iter().map(go_struct_dump_to_k8s_manifest).collect_vec()),
         YamlValue::Map(entries) => {
             let is_object = entries.iter().any(|(key, _)| &**key == "Spec");
             let (data, own): (Vec<_>, Vec<_>) =
@@ -21,7 +21,7 @@ pub(crate) fn to_api_format(node: YamlNode) -> YamlNode {
             let one = |(key, node): (Box<str>, YamlNode)| {
                 // Leave a map of labels unchanged, because its keys are user-defined and not Go field names.
                 let is_label_map = LABEL_MAP_FIELD_NAMES.contains(&&*key) && node.child("matchLabels").is_none();
-                (json_field_name(&key), if is_label_map { node } else { to_api_format(node) })
+                (json_field_name(&key), if is_label_map { node } else { go_struct_dump_to_k8s_manifest(node) })
             };
             let mut all = own.into_iter().map(one).collect_vec();
             if is_object {
@@ -85,8 +85,8 @@ mod tests {
         let text = r#"{"Items": [{"name": "a", "labels": {"App": "x"}, "Spec": {"Replicas": 3,
             "Template": {"labels": {"k8s-app": "x"}, "Spec": {"SecurityContext": {"HostNetwork": true}}}}}]}"#;
         let inner = parse_documents(text, 1, &mut Vec::new()).expect("the text is JSON").remove(0);
-        assert!(is_k8s_internal_format(&inner));
-        let node = to_api_format(inner);
+        assert!(is_k8s_go_struct_dump(&inner));
+        let node = go_struct_dump_to_k8s_manifest(inner);
         let Some(YamlValue::List(items)) = node.child("items").map(|items| &items.value) else { panic!("{node:?}") };
         let at = |path: &str| path.split('/').try_fold(&items[0], YamlNode::child).and_then(YamlNode::text);
         assert_eq!(at("metadata/name"), Some("a"));

@@ -43,7 +43,7 @@ pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
         ));
     }
     // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
-    if let Some(error) = segments.iter().find_map(|segment| find_conflict_or_kubectl_error(file_name, *segment)) {
+    if let Some(error) = segments.iter().find_map(|segment| find_git_conflict_or_kubectl_error(file_name, *segment)) {
         return Err(FileParseFailure::Invalid(error));
     }
     let mut parsed = ParsedFile::default();
@@ -66,7 +66,7 @@ pub(crate) fn is_kubectl_table_or_error(text: &str) -> bool {
 }
 
 /// Reports the first Git conflict marker or kubectl error in a segment of the file.
-fn find_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> Option<Message> {
+fn find_git_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> Option<Message> {
     let is_marker = |line: &str| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>") || line == "=======";
     let mut lines = segment.text.lines().zip(segment.first_line..);
     let (line, number) = lines.find(|(line, _)| is_marker(line) || line.starts_with(KUBECTL_SERVER_ERROR_PREFIX))?;
@@ -118,7 +118,7 @@ fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &Yaml
         }
         YamlParseError::TooManyDocuments { .. } => too_many_documents_error(&place),
         YamlParseError::UnrenderedTemplate { .. } | YamlParseError::Syntax { .. }
-            if unrendered::template_explains_syntax_error(text, line_start) =>
+            if unrendered::is_syntax_error_caused_by_template(text, line_start) =>
         {
             return FileParseFailure::UnrenderedTemplate { location: place };
         }

@@ -31,10 +31,11 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
 /// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field, or look like Terraform's
 /// JSON output. A stream that fails this test in its first megabytes is unlikely to be usable input.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
-    const TYPE_FIELD_BYTE_PATTERNS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
+    const API_VERSION_OR_KIND_BYTE_PATTERNS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
     const METADATA_FIELD_BYTE_PATTERNS: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
     let names = |words: &[&[u8]]| (0..bytes.len()).any(|at| words.iter().any(|word| bytes[at..].starts_with(word)));
-    names(&TYPE_FIELD_BYTE_PATTERNS) && names(&METADATA_FIELD_BYTE_PATTERNS) || names(&[b"\"terraform_version\""])
+    names(&API_VERSION_OR_KIND_BYTE_PATTERNS) && names(&METADATA_FIELD_BYTE_PATTERNS)
+        || names(&[b"\"terraform_version\""])
 }
 
 /// Whether text that does not parse was meant to be a manifest, as opposed to another tool's YAML or JSON.

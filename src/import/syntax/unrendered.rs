@@ -117,7 +117,7 @@ pub(crate) fn deploys_chart_or_template(group: &str, kind: &str) -> bool {
 /// Whether the YAML syntax error in the line at byte `line_start` is caused by an unrendered `{{ }}` template.
 ///
 /// Braces elsewhere in the file are not enough: rendered manifests contain them in alert rules and embedded files.
-pub(crate) fn template_explains_syntax_error(text: &str, line_start: usize) -> bool {
+pub(crate) fn is_syntax_error_caused_by_template(text: &str, line_start: usize) -> bool {
     let line = text[line_start..].lines().next().unwrap_or_default();
     // Also look at the previous line: if a `{{ }}` action is on a line of its own, the YAML parser fails only at the
     // next key.
@@ -144,9 +144,9 @@ mod tests {
 
     #[test]
     fn file_is_a_template_only_if_braces_explain_the_syntax_error() {
-        assert!(template_explains_syntax_error("replicas: {{ .Values.replicas }}\n", 0));
-        assert!(template_explains_syntax_error("a: [\n{{- if .Values.enabled }}\n", 0));
-        assert!(!template_explains_syntax_error("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
+        assert!(is_syntax_error_caused_by_template("replicas: {{ .Values.replicas }}\n", 0));
+        assert!(is_syntax_error_caused_by_template("a: [\n{{- if .Values.enabled }}\n", 0));
+        assert!(!is_syntax_error_caused_by_template("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
     }
 
     #[test]

@@ -18,12 +18,12 @@ pub const MAX_ALIAS_COPIES: usize = 1_000_000;
 /// ratio also bounds the total over many small files.
 const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
 /// The number of bytes that YAML aliases may always copy, however short the text is (estimate).
-const MIN_YAML_ALIAS_EXPANSION_BYTES: usize = 256 << 10;
+const MIN_YAML_ALIAS_EXPANSION_BUDGET_BYTES: usize = 256 << 10;
 /// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
 /// The YAML parser rejects a comment without a space before its `#`, so the text is parsed again after each one is
 /// removed. This limits the total bytes parsed in those retries, to a few seconds' work (estimate).
-const MAX_REPARSED_YAML_BYTES: usize = 128 << 20;
+const MAX_TOTAL_BYTES_IN_YAML_PARSE_RETRIES: usize = 128 << 20;
 
 /// The maximum number of entries in one YAML mapping or list of scalars. Real manifests have a few hundred. A list of
 /// mappings, such as the `items` of a `List`, may be longer.
@@ -90,11 +90,11 @@ pub(crate) fn parse_documents(
     duplicate_keys: &mut Vec<DuplicateKey>,
 ) -> Result<Vec<YamlNode>, YamlParseError> {
     let (mut text, known) = (Cow::Borrowed(text), duplicate_keys.len());
-    let mut retries = MAX_REPARSED_YAML_BYTES / text.len().max(1);
+    let mut retries = MAX_TOTAL_BYTES_IN_YAML_PARSE_RETRIES / text.len().max(1);
     // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
     // such a comment from a `#` inside a string, so blank out each one that it rejects and parse again.
     loop {
-        let error = match parse_without_retry(&text, first_line, duplicate_keys)? {
+        let error = match parse_yaml_single_attempt(&text, first_line, duplicate_keys)? {
             Ok(documents) => return Ok(documents),
             Err(error) => error,
         };
@@ -113,7 +113,7 @@ pub(crate) fn parse_documents(
 
 /// Runs the YAML parser once, without retrying. The outer error is from the tree builder, and the inner error from the
 /// parser.
-fn parse_without_retry(
+fn parse_yaml_single_attempt(
     text: &str,
     first_line: u32,
     duplicate_keys: &mut Vec<DuplicateKey>,
@@ -122,7 +122,7 @@ fn parse_without_retry(
     builder.alias_budget.remaining_bytes = text
         .len()
         .saturating_mul(ALIAS_COPY_BYTES_PER_INPUT_BYTE)
-        .clamp(MIN_YAML_ALIAS_EXPANSION_BYTES, MAX_ALIAS_COPY_BYTES);
+        .clamp(MIN_YAML_ALIAS_EXPANSION_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
     for event in Parser::new_from_str_with_options(text, yaml_parser_options()) {
         let (event, span) = match event {
             Ok(event) => event,
@@ -197,7 +197,7 @@ impl<'t> YamlTreeBuilder<'t> {
         match event {
             Event::Scalar { value, style, anchor_id, .. } => {
                 let quoted = !matches!(style, ScalarStyle::Plain { .. });
-                let text = if is_implicit_scalar(*style) { "" } else { value };
+                let text = if is_omitted_yaml_value(*style) { "" } else { value };
                 self.add_scalar(text, quoted, line, *anchor_id, offset)
             }
             Event::SequenceStart { anchor_id, .. } => self.begin_collection(false, line, *anchor_id, offset),
@@ -388,7 +388,7 @@ impl<'t> YamlTreeBuilder<'t> {
     }
 }
 
-fn is_implicit_scalar(style: ScalarStyle) -> bool {
+fn is_omitted_yaml_value(style: ScalarStyle) -> bool {
     matches!(style, ScalarStyle::Plain { implicit: true, .. })
 }
 

@@ -7,11 +7,11 @@
 use serde::Serialize;
 
 use super::result::{Advice, RemainingProblem};
-use super::search::{FixSearch, TestedScenarioChanges};
+use super::search::{CandidateFixWithResults, FixSearch};
 use super::trials::MultiSeedResults;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::StoredRisk;
-use crate::prove::findings::Problem;
+use crate::prove::findings::DiagnosedProblem;
 use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
 use crate::prove::runs::batch::SearchFailure;
@@ -43,7 +43,7 @@ pub(super) struct ResultsAfterFaultToleranceFixes {
     pub(super) results: SingleFaultResults,
     /// The diagnosed problems, such as a workload's outage, that injected faults still cause after the fixes, and that
     /// a better upgrade plan could avoid.
-    problems: Vec<Problem>,
+    problems: Vec<DiagnosedProblem>,
 }
 
 impl FixSearch<'_, '_> {
@@ -51,12 +51,13 @@ impl FixSearch<'_, '_> {
     /// out. The upgrade in `state` must already pass when no fault is injected.
     pub(super) fn add_fault_tolerance_fixes(
         &mut self,
-        state: &mut TestedScenarioChanges,
+        state: &mut CandidateFixWithResults,
     ) -> Result<ResultsAfterFaultToleranceFixes, SearchFailure> {
         let options = ProveOptions { statics: false, ..ProveOptions::default() };
         let mut proof = self.test_against_single_faults(state, &options)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
+        let mut problems =
+            flaws::diagnose_avoidable_fault_risks(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         for _ in 0..MAX_FAULT_TOLERANCE_FIX_ROUNDS {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
@@ -68,14 +69,15 @@ impl FixSearch<'_, '_> {
             }
             let mut flawed = MultiSeedResults { problems: state.problems.clone(), ..MultiSeedResults::default() };
             flawed.add_problems(problems.iter().cloned());
-            let improved =
-                self.apply_fixes_until_none_left(TestedScenarioChanges { problems: flawed.problems, ..state.clone() })?;
+            let improved = self
+                .apply_fixes_until_none_left(CandidateFixWithResults { problems: flawed.problems, ..state.clone() })?;
             if improved.scenario.hash == state.scenario.hash || !improved.normal_start.failing_seeds.is_empty() {
                 break;
             }
             *state = improved;
             proof = self.test_against_single_faults(state, &options)?;
-            problems = flaws::diagnose_fault_harms(&state.scenario, &options, &proof, self.runner.stop_flag())?;
+            problems =
+                flaws::diagnose_avoidable_fault_risks(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         }
         self.fault_kinds.clear();
         let results = SingleFaultResults {
@@ -90,7 +92,7 @@ impl FixSearch<'_, '_> {
 
     fn test_against_single_faults(
         &self,
-        state: &TestedScenarioChanges,
+        state: &CandidateFixWithResults,
         options: &ProveOptions,
     ) -> Result<Proof, SearchFailure> {
         self.runner.report_progress("proving with one fault", 0, 0);
@@ -99,13 +101,13 @@ impl FixSearch<'_, '_> {
 
     /// Simulates `scenario` with injected faults of the kinds in `self.fault_kinds`, and returns the avoidable problems
     /// that they cause. Empty if that list is empty.
-    pub(super) fn problems_under_faults(&self, scenario: &Scenario) -> Result<Vec<Problem>, SearchFailure> {
+    pub(super) fn problems_under_faults(&self, scenario: &Scenario) -> Result<Vec<DiagnosedProblem>, SearchFailure> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());
         }
         let options = flaws::quick_proof_options(self.fault_kinds.clone());
         let proof = flaws::search_faults_for_flaws_only(scenario, &options, self.runner.exec_options())?;
-        flaws::diagnose_fault_harms(scenario, &options, &proof, self.runner.stop_flag())
+        flaws::diagnose_avoidable_fault_risks(scenario, &options, &proof, self.runner.stop_flag())
     }
 
     /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.
@@ -113,7 +115,7 @@ impl FixSearch<'_, '_> {
         &self,
         advice: &mut Advice,
         original_scenario: &Scenario,
-        state: &TestedScenarioChanges,
+        state: &CandidateFixWithResults,
         fault_fixes: ResultsAfterFaultToleranceFixes,
     ) {
         let mut left = MultiSeedResults::default();

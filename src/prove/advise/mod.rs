@@ -19,18 +19,19 @@ pub use result::{
     SeedResults as Came,
 };
 
-use super::findings::ProblemSubject;
+use super::findings::AffectedObject;
 use super::options::ENUMERATED_SEED;
-use super::remedies::Cause;
+use super::remedies::RootCause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim;
-use search::{FixSearch, TestedScenarioChanges};
+use search::{CandidateFixWithResults, FixSearch};
 use trials::{
-    CandidateFixRunner, ResultsByStartUp, ScenarioWithSeeds, effective_changes, none_if_cluster_never_healthy,
+    CandidateFixRunner, NormalAndSlowPodStartResults, ScenarioWithSeeds, last_change_per_setting,
+    none_if_cluster_never_healthy,
 };
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -69,7 +70,7 @@ const MAX_INITIAL_FIX_SEARCH_SEEDS: u64 = 4;
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// While the advised changes are confirmed, one in every this many seeds is run a second time with pods that start
 /// slowly.
-const SEEDS_PER_SLOW_POD_START_RUN: usize = 4;
+const SLOW_POD_START_RERUN_EVERY_N_SEEDS: usize = 4;
 /// The advised changes are confirmed on batches of this many seeds. After each batch, the results are checked for new
 /// problems.
 const SEEDS_PER_FIX_CONFIRMATION_BATCH: usize = 16;
@@ -96,7 +97,7 @@ pub fn advise(
     let effective = review.scenario_to_simulate(scenario);
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     let mut unchanged = search.simulate_original_scenario()?;
-    let cost = search.trial_runner.run_cost_in_simulation_events();
+    let cost = search.trial_runner.estimated_cpu_cost_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
     let initial_seeds =
         (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_FIX_SEARCH_SEEDS).min(options.seeds);
@@ -106,7 +107,7 @@ pub fn advise(
     }
     let affordable = options.events.map_or(options.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
     let all = (1..=affordable.min(options.seeds).max(1)).collect_vec();
-    let (mut state, mut confirmed) = search.find_and_confirm_changes(&mut unchanged, &all)?;
+    let (mut state, mut confirmed) = search.find_fixes_and_confirm_on_all_seeds(&mut unchanged, &all)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
     let fault_fixes =
         (options.faults > 0 && holds).then(|| search.add_fault_tolerance_fixes(&mut state)).transpose()?;
@@ -120,7 +121,7 @@ pub fn advise(
     }
     // Show each change's benefit by simulating the scenario without it. Skip this if runs are slow, or if some changes
     // protect against faults: these simulations inject no faults, so such a change would look useless.
-    if search.trial_runner.run_cost_in_simulation_events() <= SHORT_RUN && !had_flaws {
+    if search.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN && !had_flaws {
         search.simulate_omitting_each_advised_change(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.workloads_needing_code_changes(&state)?;
@@ -150,22 +151,22 @@ pub fn quick_advice(
     if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
     }
-    let (state, confirmed) = search.find_and_confirm_changes(&mut unchanged, &[seed])?;
+    let (state, confirmed) = search.find_fixes_and_confirm_on_all_seeds(&mut unchanged, &[seed])?;
     search.build_advice(scenario, &unchanged, &state, confirmed).map(Some)
 }
 
 impl FixSearch<'_, '_> {
     /// Finds scenario changes that make the upgrade pass, and confirms them on `all_seeds`. A seed that shows a new
-    /// problem joins the search, and the original scenario (`unchanged`) is then simulated on it too.
-    fn find_and_confirm_changes(
+    /// problem joins the search, and the original scenario (`without_fixes`) is then simulated on it too.
+    fn find_fixes_and_confirm_on_all_seeds(
         &mut self,
-        unchanged: &mut TestedScenarioChanges,
+        without_fixes: &mut CandidateFixWithResults,
         all_seeds: &[u64],
-    ) -> Result<(TestedScenarioChanges, ResultsByStartUp), SearchFailure> {
-        let (mut state, mut resumptions) = (unchanged.clone(), 0);
+    ) -> Result<(CandidateFixWithResults, NormalAndSlowPodStartResults), SearchFailure> {
+        let (mut state, mut resumptions) = (without_fixes.clone(), 0);
         loop {
             state = self.apply_fixes_until_none_left(state)?;
-            state = self.drop_regressing_changes(unchanged, state)?;
+            state = self.drop_regressing_changes(without_fixes, state)?;
             let (confirmed, new_seeds) =
                 self.confirm_on_unused_seeds(&state, all_seeds, resumptions < MAX_FIX_SEARCH_RETRIES)?;
             if new_seeds.is_empty() {
@@ -175,27 +176,27 @@ impl FixSearch<'_, '_> {
             // If runs are slow and there are few seeds, apply each fix to all workloads with the same configuration.
             // Finding each failing workload by simulation would use up the seeds that are needed to confirm the fixes.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_FIX_CONFIRMATION_BATCH
-                && self.trial_runner.run_cost_in_simulation_events() > SHORT_RUN / MAX_INITIAL_FIX_SEARCH_SEEDS;
+                && self.trial_runner.estimated_cpu_cost_per_run() > SHORT_RUN / MAX_INITIAL_FIX_SEARCH_SEEDS;
             self.seeds.extend(new_seeds);
-            *unchanged = self.simulate_original_scenario()?;
+            *without_fixes = self.simulate_original_scenario()?;
             state = self
                 .evaluate_candidate(state.steps, &state.unfixed_drain_blockers)?
-                .unwrap_or_else(|| unchanged.clone());
+                .unwrap_or_else(|| without_fixes.clone());
         }
     }
 
     /// Withdraws the changes that newly violate a cluster-wide invariant or newly block a drain.
     fn drop_regressing_changes(
         &mut self,
-        unchanged: &TestedScenarioChanges,
-        state: TestedScenarioChanges,
-    ) -> Result<TestedScenarioChanges, SearchFailure> {
+        unchanged: &CandidateFixWithResults,
+        state: CandidateFixWithResults,
+    ) -> Result<CandidateFixWithResults, SearchFailure> {
         // If the upgrade is blocked without the fixes, its later problems could never show. So problems that first
         // appear with the fixes do not count as regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
-        let is_no_worse = |state: &TestedScenarioChanges| {
+        let is_no_worse = |state: &CandidateFixWithResults| {
             let is_serious =
-                |subject: &ProblemSubject, severity| subject.workload().is_none() || severity == Severity::Blocks;
+                |subject: &AffectedObject, severity| subject.workload().is_none() || severity == Severity::Blocks;
             let problems = state.normal_start.problems.values().chain(state.unfixed_drain_blockers.values());
             let mut serious = problems.filter(|problem| is_serious(&problem.subject, problem.severity));
             was_blocked || serious.all(|problem| unchanged.problems.contains_key(&problem.subject))
@@ -211,26 +212,29 @@ impl FixSearch<'_, '_> {
     /// that show a new problem.
     fn confirm_on_unused_seeds(
         &self,
-        state: &TestedScenarioChanges,
+        state: &CandidateFixWithResults,
         all_seeds: &[u64],
         stop_at_new_problem: bool,
-    ) -> Result<(ResultsByStartUp, Vec<u64>), SearchFailure> {
-        let mut confirmed =
-            ResultsByStartUp { normal_start: state.normal_start.clone(), slow_start: state.slow_start.clone() };
+    ) -> Result<(NormalAndSlowPodStartResults, Vec<u64>), SearchFailure> {
+        let mut confirmed = NormalAndSlowPodStartResults {
+            normal_start: state.normal_start.clone(),
+            slow_start: state.slow_start.clone(),
+        };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
-        let slow_runs = if state.slow_start_scenario.is_some() { rest.len() / SEEDS_PER_SLOW_POD_START_RUN } else { 0 };
+        let slow_runs =
+            if state.slow_start_scenario.is_some() { rest.len() / SLOW_POD_START_RERUN_EVERY_N_SEEDS } else { 0 };
         self.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
         for seeds in rest.chunks(SEEDS_PER_FIX_CONFIRMATION_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds = &seeds[..seeds.len() / SEEDS_PER_SLOW_POD_START_RUN];
-            let results = self.trial_runner.run_both_start_ups(
+            let slow_seeds = &seeds[..seeds.len() / SLOW_POD_START_RERUN_EVERY_N_SEEDS];
+            let results = self.trial_runner.run_with_normal_and_slow_pod_starts(
                 ScenarioWithSeeds { scenario: &state.scenario, seeds },
                 state.slow_start_scenario.as_ref().map(|scenario| ScenarioWithSeeds { scenario, seeds: slow_seeds }),
                 self.runner.is_out_of_time_callback(),
             )?;
-            let is_new = |subject: &ProblemSubject| {
+            let is_new = |subject: &AffectedObject| {
                 !state.is_unfixed_drain_blocker(subject) && !state.problems.contains_key(subject)
             };
-            let is_new_in_workload = |subject: &ProblemSubject| subject.workload().is_some() && is_new(subject);
+            let is_new_in_workload = |subject: &AffectedObject| subject.workload().is_some() && is_new(subject);
             let normal = results.normal_start.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
             let slow = results.slow_start.failing_seeds.iter().filter(|(_, it)| it.iter().any(is_new_in_workload));
             let new =
@@ -248,10 +252,10 @@ impl FixSearch<'_, '_> {
     /// once.
     fn simulate_omitting_each_advised_change(
         &self,
-        state: &TestedScenarioChanges,
+        state: &CandidateFixWithResults,
         needed: &mut [AdvisedChange],
     ) -> Result<(), SearchFailure> {
-        let changes = effective_changes(&state.steps);
+        let changes = last_change_per_setting(&state.steps);
         let mut without: BTreeMap<String, SeedResults> = BTreeMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
@@ -272,7 +276,10 @@ impl FixSearch<'_, '_> {
 
     /// Returns the workloads that would still drop requests with all fixes applied, if they exited at once on SIGTERM
     /// or their clients used keep-alive connections. Only a graceful shutdown in their own code can prevent that.
-    fn workloads_needing_code_changes(&self, state: &TestedScenarioChanges) -> Result<Vec<ObjectName>, SearchFailure> {
+    fn workloads_needing_code_changes(
+        &self,
+        state: &CandidateFixWithResults,
+    ) -> Result<Vec<ObjectName>, SearchFailure> {
         let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
         let topics = [AssumedValueKind::Sigterm, AssumedValueKind::KeepAlive];
         let Some(worse) = changed.and_then(|changed| review::with_worse_assumptions(&changed, &topics)) else {
@@ -281,7 +288,7 @@ impl FixSearch<'_, '_> {
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
         let tried =
             none_if_cluster_never_healthy(self.trial_runner.run_seeds(&worse, &self.seeds))?.unwrap_or_default();
-        let is_cut = |cause: &Cause| matches!(cause, Cause::CutConnections | Cause::IgnoresSigterm);
+        let is_cut = |cause: &RootCause| matches!(cause, RootCause::CutConnections | RootCause::IgnoresSigterm);
         let new = tried.problems.values().filter(|problem| !state.problems.contains_key(&problem.subject));
         let apps = new.filter(|problem| problem.causes.iter().any(is_cut)).filter_map(|it| it.subject.workload());
         Ok(apps.map(|app| worse.workload_object_name(app).clone()).collect_vec())

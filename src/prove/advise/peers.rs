@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::Collect;
-use crate::prove::findings::{Problem, ProblemSubject};
+use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
@@ -17,7 +17,7 @@ use crate::world::ids::AppId;
 /// A problem that a workload is presumed to have because it is configured like a workload that showed the problem.
 pub(super) struct ProblemInferredFromSimilarWorkload {
     /// The presumed problem. It has no evidence, because no run showed it for this workload.
-    pub(super) problem: Problem,
+    pub(super) problem: DiagnosedProblem,
     pub(super) observed_in: AppId,
 }
 
@@ -25,13 +25,13 @@ pub(super) struct ProblemInferredFromSimilarWorkload {
 /// observed in a workload with the same configuration. Returns these presumed problems.
 pub(super) fn infer_problems_from_similar_workloads(
     index: &ScenarioIndex<'_>,
-    observed: &BTreeMap<ProblemSubject, Problem>,
+    observed: &BTreeMap<AffectedObject, DiagnosedProblem>,
 ) -> Vec<ProblemInferredFromSimilarWorkload> {
     let (scenario, likeness) = (index.scenario, equivalence_classes(&index.scenario.spec));
     let class = |app: AppId| (likeness[app], scenario.layout.workload_layout(app).eligibility_class);
     // Infer only temporary outages and request errors. Blocked drains and missing pods depend on scheduling and
     // capacity, so a similar workload may not have them.
-    let is_transient = |problem: &&Problem| {
+    let is_transient = |problem: &&DiagnosedProblem| {
         matches!(problem.severity, Severity::Outage | Severity::Errors)
             && problem.evidence.ready_pods_if_unavailable.is_none()
     };
@@ -42,11 +42,12 @@ pub(super) fn infer_problems_from_similar_workloads(
         }
     }
     let presume = |app: AppId| {
-        let (subject, &(observed_in, example)) = (ProblemSubject::Workload(app), examples.get(&class(app))?);
+        let (subject, &(observed_in, example)) = (AffectedObject::Workload(app), examples.get(&class(app))?);
         let is_exposed = index.has_clients(app) && !scenario.accepts_finding(app, example.severity);
-        let has_same_role = scenario.workload_role(app) == scenario.workload_role(observed_in);
+        let has_same_role = scenario.configured_or_inferred_workload_role(app)
+            == scenario.configured_or_inferred_workload_role(observed_in);
         (is_exposed && has_same_role && !observed.contains_key(&subject)).then(|| ProblemInferredFromSimilarWorkload {
-            problem: Problem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
+            problem: DiagnosedProblem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
             observed_in,
         })
     };
@@ -56,7 +57,7 @@ pub(super) fn infer_problems_from_similar_workloads(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::prove::remedies::Cause;
+    use crate::prove::remedies::RootCause;
     use crate::scenario;
 
     #[test]
@@ -77,7 +78,7 @@ mod tests {
         let scenario = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
         let harmed = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == "harmed").unwrap();
         let peers = |severity| {
-            let problem = Problem::new(ProblemSubject::Workload(harmed), severity, vec![Cause::NoPdb]);
+            let problem = DiagnosedProblem::new(AffectedObject::Workload(harmed), severity, vec![RootCause::NoPdb]);
             let observed = [(problem.subject.clone(), problem)].into();
             let all = infer_problems_from_similar_workloads(&ScenarioIndex::new(&scenario), &observed);
             let name = |peer: &ProblemInferredFromSimilarWorkload| {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::search::{FixSearch, TestedScenarioChanges};
-use super::trials::{MultiSeedResults, ResultsByStartUp, effective_changes};
+use super::search::{CandidateFixWithResults, FixSearch};
+use super::trials::{MultiSeedResults, NormalAndSlowPodStartResults, last_change_per_setting};
 use crate::base::{Collect, DynSort};
-use crate::prove::findings::{self, Problem, ProblemSubject};
+use crate::prove::findings::{self, AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::{ObjectName, Scenario};
@@ -170,7 +170,10 @@ impl Advice {
 
 /// Returns the failing seed count, lost requests and time at risk of one workload or invariant, with the fixes in
 /// `state` applied. Uses the runs with slowly starting pods if more of those fail than of the normal runs.
-pub(super) fn seed_results_for_problem_subject(subject: &ProblemSubject, state: &TestedScenarioChanges) -> SeedResults {
+pub(super) fn seed_results_for_problem_subject(
+    subject: &AffectedObject,
+    state: &CandidateFixWithResults,
+) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         SeedResults {
@@ -197,7 +200,11 @@ fn to_advised_change(change: &SettingChange) -> AdvisedChange {
 }
 
 /// A problem's finding without its time and causal chain, which differ from seed to seed.
-fn finding_for_all_seeds(index: &ScenarioIndex<'_>, original_scenario: &Scenario, problem: &Problem) -> Finding {
+fn finding_without_time_or_causal_chain(
+    index: &ScenarioIndex<'_>,
+    original_scenario: &Scenario,
+    problem: &DiagnosedProblem,
+) -> Finding {
     Finding { at_s: None, chain: Vec::new(), ..findings::describe_problem(index, original_scenario, problem, None) }
 }
 
@@ -207,9 +214,9 @@ impl FixSearch<'_, '_> {
     pub(super) fn build_advice(
         &self,
         original_scenario: &Scenario,
-        unchanged: &TestedScenarioChanges,
-        state: &TestedScenarioChanges,
-        confirmed: ResultsByStartUp,
+        unchanged: &CandidateFixWithResults,
+        state: &CandidateFixWithResults,
+        confirmed: NormalAndSlowPodStartResults,
     ) -> Result<Advice, SearchFailure> {
         let scenario = self.index.scenario;
         let changed = self.trial_runner.scenario_with_steps(&state.steps);
@@ -225,7 +232,7 @@ impl FixSearch<'_, '_> {
                     why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
                 }
             });
-        let (fixes, changes) = self.grouped_and_flat_advised_changes(original_scenario, unchanged, state);
+        let (fixes, changes) = self.advised_changes_by_problem_and_as_list(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
@@ -254,32 +261,32 @@ impl FixSearch<'_, '_> {
     }
 
     /// Returns the advised changes twice: grouped by problem, and as a flat list. The worst problem is first in both.
-    fn grouped_and_flat_advised_changes(
+    fn advised_changes_by_problem_and_as_list(
         &self,
         original_scenario: &Scenario,
-        unchanged: &TestedScenarioChanges,
-        state: &TestedScenarioChanges,
+        without_fixes: &CandidateFixWithResults,
+        with_fixes: &CandidateFixWithResults,
     ) -> (Vec<Fix>, Vec<AdvisedChange>) {
         let mut changes =
-            effective_changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
-        let mut paths: BTreeMap<&ProblemSubject, Vec<String>> = BTreeMap::new();
-        for step in &state.steps {
+            last_change_per_setting(&with_fixes.steps).into_iter().map(|change| (change.path(), change)).collect_map();
+        let mut paths: BTreeMap<&AffectedObject, Vec<String>> = BTreeMap::new();
+        for step in &with_fixes.steps {
             let known = paths.entry(&step.subject).or_default();
             let new = step.changes.iter().map(SettingChange::path).filter(|it| !known.contains(it)).collect_vec();
             known.extend(new);
         }
-        let fix = |(subject, paths): (&ProblemSubject, Vec<String>)| {
-            let at_normal_start = unchanged.normal_start.problems.get(subject);
-            let finding = finding_for_all_seeds(
+        let fix = |(subject, paths): (&AffectedObject, Vec<String>)| {
+            let at_normal_start = without_fixes.normal_start.problems.get(subject);
+            let finding = finding_without_time_or_causal_chain(
                 &self.index,
                 original_scenario,
                 at_normal_start.or(self.original_problems.get(subject))?,
             );
             let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
             let example = self.similar_workloads.get(subject).copied().filter(|_| at_normal_start.is_none());
-            let observed = example.map_or_else(|| subject.clone(), ProblemSubject::Workload);
-            let only_with_slow_start = !unchanged.normal_start.problems.contains_key(&observed)
-                && unchanged.slow_start.problems.contains_key(&observed);
+            let observed = example.map_or_else(|| subject.clone(), AffectedObject::Workload);
+            let only_with_slow_start = !without_fixes.normal_start.problems.contains_key(&observed)
+                && without_fixes.slow_start.problems.contains_key(&observed);
             let observed_in = example.map(|app| self.index.scenario.workload_object_name(app).clone());
             let problem = observed_in.as_ref().map(|other| format!("same risk as {}", other.qualified()));
             let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
@@ -296,7 +303,7 @@ impl FixSearch<'_, '_> {
     pub(super) fn remaining_findings(
         &self,
         original_scenario: &Scenario,
-        state: &TestedScenarioChanges,
+        state: &CandidateFixWithResults,
         confirmed: &MultiSeedResults,
     ) -> Vec<Finding> {
         let index = ScenarioIndex::new(&state.scenario);
@@ -307,7 +314,7 @@ impl FixSearch<'_, '_> {
             .values()
             .filter(|it| !state.is_unfixed_drain_blocker(&it.subject))
             .map(|problem| (&index, problem));
-        let describe = |(index, problem): (&ScenarioIndex<'_>, &Problem)| {
+        let describe = |(index, problem): (&ScenarioIndex<'_>, &DiagnosedProblem)| {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
             let mut changes = remedy.best_practices.iter().chain(remedy.alternatives.iter().flatten());
             let is_kept = changes.any(|change| self.changes_protected_key(change));
@@ -317,7 +324,7 @@ impl FixSearch<'_, '_> {
                 None if self.is_out_of_time() => remedy.summary(),
                 None => problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(remedy.manual_steps),
             };
-            Finding { fix, ..finding_for_all_seeds(index, original_scenario, problem) }
+            Finding { fix, ..finding_without_time_or_causal_chain(index, original_scenario, problem) }
         };
         let mut findings = blockers.chain(others).map(describe).collect_vec();
         findings.dyn_sort_by_key(findings::finding_sort_key);

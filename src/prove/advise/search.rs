@@ -8,13 +8,13 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
-use super::trials::ResultsByStartUp;
+use super::trials::NormalAndSlowPodStartResults;
 use super::trials::{
-    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioWithSeeds, effective_changes,
+    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioWithSeeds, last_change_per_setting,
     none_if_cluster_never_healthy, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span};
-use crate::prove::findings::{Problem, ProblemSubject};
+use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::scenario::{Scenario, Severity};
@@ -29,11 +29,11 @@ const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
 
 /// A candidate set of scenario changes, with the results of simulating it.
 #[derive(Clone, Debug)]
-pub(super) struct TestedScenarioChanges {
+pub(super) struct CandidateFixWithResults {
     pub(super) steps: Vec<ScenarioFixStep>,
     /// The workloads that block node drains and that no change fixes. Their pods are made evictable in the simulation,
     /// so that the other fixes can be tested.
-    pub(super) unfixed_drain_blockers: BTreeMap<AppId, Problem>,
+    pub(super) unfixed_drain_blockers: BTreeMap<AppId, DiagnosedProblem>,
     /// The scenario with the fixes in `steps` applied, and with the pods of `unfixed_drain_blockers` made evictable.
     pub(super) scenario: Scenario,
     /// A pessimistic copy of `scenario`, in which pods start slowly or exit at once on SIGTERM. `None` if it would not
@@ -42,21 +42,21 @@ pub(super) struct TestedScenarioChanges {
     pub(super) normal_start: MultiSeedResults,
     pub(super) slow_start: MultiSeedResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
-    pub(super) problems: BTreeMap<ProblemSubject, Problem>,
+    pub(super) problems: BTreeMap<AffectedObject, DiagnosedProblem>,
 }
 
-impl TestedScenarioChanges {
-    pub(super) fn is_unfixed_drain_blocker(&self, subject: &ProblemSubject) -> bool {
+impl CandidateFixWithResults {
+    pub(super) fn is_unfixed_drain_blocker(&self, subject: &AffectedObject) -> bool {
         subject.workload().is_some_and(|app| self.unfixed_drain_blockers.contains_key(&app))
     }
 }
 
-fn is_upgrade_blocker_or_lasting_outage(problem: &Problem) -> bool {
+fn is_upgrade_blocker_or_lasting_outage(problem: &DiagnosedProblem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.ready_pods_if_unavailable.is_some()
 }
 
 /// Whether problem `one` is clearly worse than `other`. `None` means that there is no problem.
-fn is_worse_problem(one: Option<&Problem>, other: Option<&Problem>) -> bool {
+fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProblem>) -> bool {
     one.is_some_and(|one| {
         other.is_none_or(|other| {
             let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
@@ -82,18 +82,18 @@ pub(super) struct FixSearch<'p, 'w> {
     protected_keys: &'p [String],
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
-    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, ResultsByStartUp>>,
+    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, NormalAndSlowPodStartResults>>,
     /// Whether a best-practice fix for one workload, such as a preStop hook, also goes to all workloads configured like
     /// it.
     pub(super) fixes_similar_workloads: bool,
     /// For each workload that was fixed only because it is configured like a failing one, that failing workload.
-    pub(super) similar_workloads: BTreeMap<ProblemSubject, AppId>,
+    pub(super) similar_workloads: BTreeMap<AffectedObject, AppId>,
     /// For each setting's path, such as `app.web.pre_stop`, the values that the search has already tried as a fix, as
     /// TOML.
     tried_values: BTreeMap<String, Vec<String>>,
-    pub(super) original_problems: BTreeMap<ProblemSubject, Problem>,
+    pub(super) original_problems: BTreeMap<AffectedObject, DiagnosedProblem>,
     /// For each workload or invariant whose suggested fix was abandoned, the reason to show to the user.
-    pub(super) withdrawal_reasons: BTreeMap<ProblemSubject, String>,
+    pub(super) withdrawal_reasons: BTreeMap<AffectedObject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
@@ -126,7 +126,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     /// Simulates the scenario without any fixes. Returns an error if its cluster never becomes healthy.
-    pub(super) fn simulate_original_scenario(&self) -> Result<TestedScenarioChanges, SearchFailure> {
+    pub(super) fn simulate_original_scenario(&self) -> Result<CandidateFixWithResults, SearchFailure> {
         self.simulate_candidate(self.index.scenario.clone(), Vec::new(), BTreeMap::new())
     }
 
@@ -134,8 +134,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     pub(super) fn evaluate_candidate(
         &self,
         steps: Vec<ScenarioFixStep>,
-        blockers: &BTreeMap<AppId, Problem>,
-    ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
+        blockers: &BTreeMap<AppId, DiagnosedProblem>,
+    ) -> Result<Option<CandidateFixWithResults>, SearchFailure> {
         let Some(scenario) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
         let blocking_apps = blockers.keys().copied().collect_set();
         let scenario = if blockers.is_empty() { scenario } else { scenario.without_eviction_blockers(&blocking_apps) };
@@ -146,27 +146,29 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         &self,
         scenario: Scenario,
         steps: Vec<ScenarioFixStep>,
-        blockers: BTreeMap<AppId, Problem>,
-    ) -> Result<TestedScenarioChanges, SearchFailure> {
+        blockers: BTreeMap<AppId, DiagnosedProblem>,
+    ) -> Result<CandidateFixWithResults, SearchFailure> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
         let served = scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app));
         let slow_plan = with_slow_pod_starts(&scenario, served.filter(is_tested));
-        let values =
-            effective_changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect_map();
+        let values = last_change_per_setting(&steps)
+            .into_iter()
+            .map(|change| (change.path(), change.value.clone()))
+            .collect_map();
         let candidate = CandidateFixCacheKey {
             changed_settings: values,
             changed_workloads: changed,
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
-        let ResultsByStartUp { normal_start: usual, slow_start: slow } =
+        let NormalAndSlowPodStartResults { normal_start: usual, slow_start: slow } =
             self.simulate_missing_seeds(candidate, &scenario, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.problems_under_faults(&scenario)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
-        Ok(TestedScenarioChanges {
+        Ok(CandidateFixWithResults {
             steps,
             unfixed_drain_blockers: blockers,
             scenario,
@@ -184,11 +186,11 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         candidate: CandidateFixCacheKey,
         scenario: &Scenario,
         slow_start_scenario: Option<&Scenario>,
-    ) -> Result<ResultsByStartUp, SearchFailure> {
+    ) -> Result<NormalAndSlowPodStartResults, SearchFailure> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
         let slow_start = slow_start_scenario.map(|scenario| ScenarioWithSeeds { scenario, seeds });
-        known.add_seeds(self.trial_runner.run_both_start_ups(
+        known.add_seeds(self.trial_runner.run_with_normal_and_slow_pod_starts(
             ScenarioWithSeeds { scenario, seeds },
             slow_start,
             &|| false,
@@ -201,8 +203,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     /// returns the last set of changes that caused no new blocked drain or lasting outage.
     pub(super) fn apply_fixes_until_none_left(
         &mut self,
-        mut state: TestedScenarioChanges,
-    ) -> Result<TestedScenarioChanges, SearchFailure> {
+        mut state: CandidateFixWithResults,
+    ) -> Result<CandidateFixWithResults, SearchFailure> {
         let mut harmless = state.clone();
         for round in 1..=MAX_FIX_SEARCH_ROUNDS {
             if self.is_out_of_time() {
@@ -211,14 +213,14 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             self.runner.report_progress("testing fixes, round", round as u64, 0);
             let Some(next) = self.apply_next_untried_fixes(&state)? else { break };
             state = next;
-            if !state.problems.values().any(|problem| self.is_new_permanent_problem(problem)) {
+            if !state.problems.values().any(|problem| self.made_problem_blocking_or_permanent(problem)) {
                 harmless = state.clone();
             }
         }
-        self.remove_useless_fix_steps(harmless)
+        self.remove_fix_steps_that_do_not_help(harmless)
     }
 
-    fn is_new_permanent_problem(&self, problem: &Problem) -> bool {
+    fn made_problem_blocking_or_permanent(&self, problem: &DiagnosedProblem) -> bool {
         is_upgrade_blocker_or_lasting_outage(problem)
             && self
                 .original_problems
@@ -229,8 +231,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     /// Applies the next untried scenario change for every problem, and simulates the result. `None` if none is left.
     fn apply_next_untried_fixes(
         &mut self,
-        state: &TestedScenarioChanges,
-    ) -> Result<Option<TestedScenarioChanges>, SearchFailure> {
+        state: &CandidateFixWithResults,
+    ) -> Result<Option<CandidateFixWithResults>, SearchFailure> {
         let index = ScenarioIndex::new(&state.scenario);
         let (mut kept, mut blockers, mut added) =
             (state.steps.clone(), state.unfixed_drain_blockers.clone(), Vec::new());
@@ -247,7 +249,9 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         let mut is_changed = !added.is_empty();
         for problem in stuck {
-            if self.is_new_permanent_problem(problem) && kept.iter().any(|step| step.subject == problem.subject) {
+            if self.made_problem_blocking_or_permanent(problem)
+                && kept.iter().any(|step| step.subject == problem.subject)
+            {
                 kept.retain(|step| step.subject != problem.subject);
                 let why =
                     problem.evidence.pending_reason.as_deref().unwrap_or("a replacement pod does not become Ready");
@@ -291,7 +295,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     fn steps_for_similar_workloads(
         &mut self,
         index: &ScenarioIndex<'_>,
-        state: &TestedScenarioChanges,
+        state: &CandidateFixWithResults,
     ) -> Vec<ScenarioFixStep> {
         let mut steps = Vec::new();
         for ProblemInferredFromSimilarWorkload { problem, observed_in } in
@@ -316,7 +320,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Returns the first fix in `remedy` that has not been tried yet, leaving out changes to settings that the user has
     /// protected with `--keep`.
-    fn next_untried_fix_step(&self, subject: &ProblemSubject, remedy: Remedy) -> Option<ScenarioFixStep> {
+    fn next_untried_fix_step(&self, subject: &AffectedObject, remedy: Remedy) -> Option<ScenarioFixStep> {
         if self.withdrawal_reasons.contains_key(subject) {
             return None;
         }
@@ -324,9 +328,10 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let values = self.tried_values.get(&change.path());
             values.is_none_or(|values| values.len() < MAX_FIX_ATTEMPTS_PER_SETTING && !values.contains(&change.value))
         };
-        let standard =
-            Some(self.allowed_changes(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));
-        let mut alternatives = remedy.alternatives.into_iter().map(|changes| self.allowed_changes(changes));
+        let standard = Some(self.drop_changes_blocked_by_protected_keys(remedy.best_practices))
+            .filter(|changes| changes.iter().any(is_untried));
+        let mut alternatives =
+            remedy.alternatives.into_iter().map(|changes| self.drop_changes_blocked_by_protected_keys(changes));
         let is_standard = standard.is_some();
         let changes = standard.or_else(|| alternatives.find(|changes| changes.iter().any(is_untried)))?;
         Some(ScenarioFixStep { changes, is_standard_practice: is_standard, subject: subject.clone() })
@@ -340,7 +345,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
-    fn allowed_changes(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
+    fn drop_changes_blocked_by_protected_keys(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
         let lacks =
             |setting| changes.iter().any(|change| change.setting == setting && self.changes_protected_key(change));
         let lacks_replica = lacks(change::REPLICAS_SETTING) || lacks(change::HPA_MIN_SETTING);
@@ -358,11 +363,11 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     /// Adds as many of the candidate fixes in `steps` to `state` as pass `is_acceptable`, found by bisection.
     pub(super) fn add_acceptable_fixes_by_bisection(
         &mut self,
-        mut state: TestedScenarioChanges,
+        mut state: CandidateFixWithResults,
         steps: &[ScenarioFixStep],
-        is_acceptable: &dyn Fn(&TestedScenarioChanges) -> bool,
+        is_acceptable: &dyn Fn(&CandidateFixWithResults) -> bool,
         rejection_reason: &str,
-    ) -> Result<TestedScenarioChanges, SearchFailure> {
+    ) -> Result<CandidateFixWithResults, SearchFailure> {
         let mut parts = vec![steps];
         while let Some(part) = parts.pop().filter(|_| !self.is_out_of_time()) {
             let candidate = self.evaluate_candidate([&state.steps, part].concat(), &state.unfixed_drain_blockers)?;
@@ -380,10 +385,10 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Removes the advised changes without which the results are no worse, one scenario key at a time, newest first.
     /// Changes that are standard practice are always kept.
-    fn remove_useless_fix_steps(
+    fn remove_fix_steps_that_do_not_help(
         &mut self,
-        mut state: TestedScenarioChanges,
-    ) -> Result<TestedScenarioChanges, SearchFailure> {
+        mut state: CandidateFixWithResults,
+    ) -> Result<CandidateFixWithResults, SearchFailure> {
         let key_of = |step: &ScenarioFixStep| {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };
@@ -398,7 +403,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect_vec();
             let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
             let needs =
-                |subject: &ProblemSubject| is_worse_problem(without.problems.get(subject), state.problems.get(subject));
+                |subject: &AffectedObject| is_worse_problem(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);
             let is_needed = |step: &ScenarioFixStep| match step.changes.iter().all(|change| change.workload().is_some())
             {

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use super::SeedResults;
 use crate::base::Collect;
 use crate::engine::Dist;
-use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
+use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::remedies::{ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
 use crate::scenario::{self, Scenario};
@@ -23,11 +23,11 @@ pub(super) struct ScenarioFixStep {
     pub(super) changes: Vec<SettingChange>,
     /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
     pub(super) is_standard_practice: bool,
-    pub(super) subject: ProblemSubject,
+    pub(super) subject: AffectedObject,
 }
 
 /// The scenario changes of all `steps`. If several steps set the same key, only the last value is kept.
-pub(super) fn effective_changes(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
+pub(super) fn last_change_per_setting(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
     let mut seen = BTreeSet::new();
     let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
     let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
@@ -40,10 +40,10 @@ pub(super) struct MultiSeedResults {
     pub(super) totals: SeedResults,
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
-    pub(super) problems: BTreeMap<ProblemSubject, Problem>,
+    pub(super) problems: BTreeMap<AffectedObject, DiagnosedProblem>,
     /// The failing seeds, each with the workloads or invariants that have a problem. That set is empty for a seed that
     /// only reached a simulation limit.
-    pub(super) failing_seeds: Vec<(u64, BTreeSet<ProblemSubject>)>,
+    pub(super) failing_seeds: Vec<(u64, BTreeSet<AffectedObject>)>,
 }
 
 impl MultiSeedResults {
@@ -62,10 +62,10 @@ impl MultiSeedResults {
         self.add_problems(more.problems.into_values());
     }
 
-    pub(super) fn add_problems(&mut self, problems: impl IntoIterator<Item = Problem>) {
+    pub(super) fn add_problems(&mut self, problems: impl IntoIterator<Item = DiagnosedProblem>) {
         for mut problem in problems {
             if let Some(mut other) = self.problems.remove(&problem.subject) {
-                let rank = |it: &Problem| (std::cmp::Reverse(it.severity), it.evidence.time_at_risk);
+                let rank = |it: &DiagnosedProblem| (std::cmp::Reverse(it.severity), it.evidence.time_at_risk);
                 if rank(&other) >= rank(&problem) {
                     std::mem::swap(&mut problem, &mut other);
                 }
@@ -79,13 +79,13 @@ impl MultiSeedResults {
 
 /// The results of one scenario with normal pod start-up times, and with slow ones.
 #[derive(Clone, Default)]
-pub(super) struct ResultsByStartUp {
+pub(super) struct NormalAndSlowPodStartResults {
     pub(super) normal_start: MultiSeedResults,
     pub(super) slow_start: MultiSeedResults,
 }
 
-impl ResultsByStartUp {
-    pub(super) fn add_seeds(&mut self, more: ResultsByStartUp) {
+impl NormalAndSlowPodStartResults {
+    pub(super) fn add_seeds(&mut self, more: NormalAndSlowPodStartResults) {
         self.normal_start.add_seeds(more.normal_start);
         self.slow_start.add_seeds(more.slow_start);
     }
@@ -98,7 +98,7 @@ pub(super) struct ScenarioWithSeeds<'a> {
 
 /// Simulation events take longer when there are many groups of simulated clients. A run's cost is therefore its event
 /// count times `1 + groups / N`, where N is this value. An estimate from the `clusters` benchmark.
-const CLIENT_GROUPS_TO_DOUBLE_EVENT_COST: u64 = 16;
+const CLIENT_GROUP_COUNT_THAT_DOUBLES_CPU_COST: u64 = 16;
 
 pub(super) struct CandidateFixRunner<'p, 'w> {
     scenario: &'p Scenario,
@@ -115,14 +115,14 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 
     /// Estimates the cost of one run: the highest event count of any run so far, multiplied by a factor that grows with
     /// the number of simulated client groups. Unlike wall-clock time, it is the same on every machine.
-    pub(super) fn run_cost_in_simulation_events(&self) -> u64 {
-        let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUPS_TO_DOUBLE_EVENT_COST;
+    pub(super) fn estimated_cpu_cost_per_run(&self) -> u64 {
+        let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUP_COUNT_THAT_DOUBLES_CPU_COST;
         self.max_events_per_run.get().saturating_mul(weight)
     }
 
     /// Returns a copy of the scenario with the fixes in `steps` applied, or `None` if they make it invalid.
     pub(super) fn scenario_with_steps(&self, steps: &[ScenarioFixStep]) -> Option<Scenario> {
-        let sets = effective_changes(steps).into_iter().map(SettingChange::to_cli_override).collect_vec();
+        let sets = last_change_per_setting(steps).into_iter().map(SettingChange::to_cli_override).collect_vec();
         if sets.is_empty() {
             return Some(self.scenario.clone());
         }
@@ -130,17 +130,19 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     }
 
     pub(super) fn run_seeds(&self, scenario: &Scenario, seeds: &[u64]) -> Result<MultiSeedResults, SearchFailure> {
-        Ok(self.run_both_start_ups(ScenarioWithSeeds { scenario, seeds }, None, &|| false)?.normal_start)
+        Ok(self
+            .run_with_normal_and_slow_pod_starts(ScenarioWithSeeds { scenario, seeds }, None, &|| false)?
+            .normal_start)
     }
 
     /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one
     /// parallel batch. Starts no further run once `is_out_of_time` returns true.
-    pub(super) fn run_both_start_ups(
+    pub(super) fn run_with_normal_and_slow_pod_starts(
         &self,
         normal_start: ScenarioWithSeeds<'_>,
         slow_start: Option<ScenarioWithSeeds<'_>>,
         is_out_of_time: &(dyn Fn() -> bool + Sync),
-    ) -> Result<ResultsByStartUp, SearchFailure> {
+    ) -> Result<NormalAndSlowPodStartResults, SearchFailure> {
         let (stop, sets) = (self.runner.stop_flag(), std::iter::once(normal_start).chain(slow_start).collect_vec());
         let indexes = sets.iter().map(|set| ScenarioIndex::new(set.scenario)).collect_vec();
         let runs = (0..sets.len()).flat_map(|at| sets[at].seeds.iter().map(move |seed| (at, *seed))).collect_vec();
@@ -162,7 +164,7 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
             all[*at].add_seeds(tried);
         }
         let [normal_start, slow_start] = all;
-        Ok(ResultsByStartUp { normal_start, slow_start })
+        Ok(NormalAndSlowPodStartResults { normal_start, slow_start })
     }
 }
 

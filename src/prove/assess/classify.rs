@@ -9,10 +9,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use super::control::{InjectedFault, NoUpgradeRunSample, NoUpgradeRunSpec, NoUpgradeRuns, WorstHarm};
-use super::cost::{NoUpgradeHarm, harm_limit_with_tolerance, to_nanos};
+use super::control::{
+    InjectedFault, NoUpgradeBaselineSimulator, NoUpgradeRunSample, NoUpgradeRunSpec, WorstHarmWithoutUpgrade,
+};
+use super::cost::{NoUpgradeHarm, add_tolerance_to_baseline_harm_ns, to_nanos};
 use super::unavoidable::{self, FailoverReplay};
-use super::violations::{HarmMetric, ViolatingRun, Violation, ViolationClass};
+use super::violations::{HarmAvoidability, HarmMetric, ViolatingRun, Violation};
 use crate::base::{Collect, DynSort, Span};
 use crate::config::{Value, ValueKind};
 use crate::fault::FaultTarget;
@@ -25,15 +27,15 @@ use crate::world::ids::AppId;
 
 /// The most runs without an upgrade that are repeated with the upgrade's leader failovers and API reconnections added,
 /// to see whether those explain the harm. The most harmful runs are chosen.
-const MAX_REPLAYED_NO_UPGRADE_RUNS: usize = 3;
+const MAX_BASELINE_RUNS_WITH_FAILOVER_REPLAY: usize = 3;
 
-pub(crate) fn scenario_limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
-    explicitly_limited_invariants(scenario, fault_count).contains(laws::NO_EXPOSURE)
+pub(crate) fn has_explicit_request_loss_window_limit(scenario: &Scenario, fault_count: u32) -> bool {
+    invariants_with_user_set_limits(scenario, fault_count).contains(laws::NO_EXPOSURE)
 }
 
 /// Compares failing runs with runs that have the same faults but no upgrade, for one scenario and one number of faults.
 pub(crate) struct HarmClassifier {
-    no_upgrade_runs: NoUpgradeRuns,
+    no_upgrade_runs: NoUpgradeBaselineSimulator,
     objective: Objective,
     /// The invariants for which `[objective.faults.N]` sets a limit. Violating one fails the plan even if the same
     /// faults also violate it without an upgrade.
@@ -50,7 +52,7 @@ pub(crate) struct HarmClassifier {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct HarmClassification {
+pub(crate) struct ViolationsAndNoUpgradeHarm {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
     pub(crate) harm_without_upgrade: Option<NoUpgradeHarm>,
     /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
@@ -68,7 +70,7 @@ struct HarmBeyondNoUpgradeRuns {
 
 impl HarmBeyondNoUpgradeRuns {
     /// The worst value of this metric (such as outage length) in the runs with the same faults but no upgrade.
-    fn worst_value_without_upgrade(&self, controls: &WorstHarm) -> Span {
+    fn worst_value_without_upgrade(&self, controls: &WorstHarmWithoutUpgrade) -> Span {
         match (self.measure, self.app) {
             (HarmMetric::TotalOutage, Some(app)) => controls.harm_to_workload(app).longest_outage,
             (HarmMetric::TimeAtRisk, Some(app)) => controls.harm_to_workload(app).time_at_risk,
@@ -87,10 +89,10 @@ struct RunToClassify<'r> {
 
 /// The worst harm that a run's faults do without an upgrade, with which that run is compared.
 struct HarmInNoUpgradeRuns {
-    without_upgrade: WorstHarm,
+    without_upgrade: WorstHarmWithoutUpgrade,
     /// The worst harm that the faults do without an upgrade, if the upgrade's leader failovers and API reconnections
     /// are also simulated. At least as bad as `without_upgrade`.
-    with_replayed_failovers: WorstHarm,
+    with_replayed_failovers: WorstHarmWithoutUpgrade,
     failovers: Vec<ControlPlaneFailover>,
 }
 
@@ -98,9 +100,9 @@ impl HarmClassifier {
     /// Creates a classifier of fault harm. `scenario` must already have the pass criteria for this number of faults.
     pub(crate) fn new(scenario: &Scenario, faults: u32) -> HarmClassifier {
         HarmClassifier {
-            no_upgrade_runs: NoUpgradeRuns::new(scenario),
+            no_upgrade_runs: NoUpgradeBaselineSimulator::new(scenario),
             objective: scenario.objective.clone(),
-            explicitly_limited_invariants: explicitly_limited_invariants(scenario, faults),
+            explicitly_limited_invariants: invariants_with_user_set_limits(scenario, faults),
             accepted_findings: accepted_outage_and_error_findings(scenario),
             at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
             fails_on_residual_risk: scenario.strict,
@@ -112,7 +114,7 @@ impl HarmClassifier {
     /// Creates a classifier with the same pass criteria for `scenario`, a smaller version of the failing scenario.
     pub(crate) fn for_minimized_scenario(&self, scenario: &Scenario) -> HarmClassifier {
         HarmClassifier {
-            no_upgrade_runs: NoUpgradeRuns::new(scenario),
+            no_upgrade_runs: NoUpgradeBaselineSimulator::new(scenario),
             objective: self.objective.clone(),
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
             accepted_findings: accepted_outage_and_error_findings(scenario),
@@ -128,17 +130,17 @@ impl HarmClassifier {
         outcome: &mut Outcome,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
-    ) -> Result<HarmClassification, RunError> {
+    ) -> Result<ViolationsAndNoUpgradeHarm, RunError> {
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
-            return Ok(HarmClassification::default());
+            return Ok(ViolationsAndNoUpgradeHarm::default());
         }
         let run = RunToClassify { outcome, faults, stop };
         if !outcome.reasons.iter().any(|reason| self.is_compared_with_no_upgrade_runs(&reason.law)) {
-            let flaws = self.harm_beyond_no_upgrade_runs(outcome, &WorstHarm::default());
-            let violations = self.build_violations(run, ViolationClass::Flaw, &flaws, None);
-            return Ok(HarmClassification { harm_without_upgrade: None, violations });
+            let flaws = self.harm_beyond_no_upgrade_runs(outcome, &WorstHarmWithoutUpgrade::default());
+            let violations = self.build_violations(run, HarmAvoidability::Flaw, &flaws, None);
+            return Ok(ViolationsAndNoUpgradeHarm { harm_without_upgrade: None, violations });
         }
-        let sample = self.no_upgrade_runs.standard_no_upgrade_runs(faults, stop)?;
+        let sample = self.no_upgrade_runs.sample_baseline_runs_without_upgrade(faults, stop)?;
         let (mut violations, mut refuting) = (Vec::new(), Vec::new());
         if !self.harm_beyond_no_upgrade_runs(outcome, &sample.worst).is_empty() {
             let compared = self.compare_with_no_upgrade_runs(run, &sample)?;
@@ -149,9 +151,9 @@ impl HarmClassifier {
                 flaws.clear();
             }
             violations = match (flaws.is_empty(), is_providers) {
-                (false, _) => self.build_violations(run, ViolationClass::Flaw, &flaws, Some(&compared)),
-                (true, false) => self.build_violations(run, ViolationClass::Unavoidable, &beyond, Some(&compared)),
-                (true, true) => self.build_violations(run, ViolationClass::Provider, &beyond, Some(&compared)),
+                (false, _) => self.build_violations(run, HarmAvoidability::Flaw, &flaws, Some(&compared)),
+                (true, false) => self.build_violations(run, HarmAvoidability::Unavoidable, &beyond, Some(&compared)),
+                (true, true) => self.build_violations(run, HarmAvoidability::Provider, &beyond, Some(&compared)),
             };
             refuting = if self.fails_on_residual_risk && flaws.is_empty() { beyond } else { flaws };
         }
@@ -171,21 +173,22 @@ impl HarmClassifier {
             Some(reason) if reason.law == LIMIT => Verdict::Undecided,
             Some(_) => Verdict::Refuted,
         };
-        Ok(HarmClassification { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
+        Ok(ViolationsAndNoUpgradeHarm { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
     }
 
     /// Builds the pass criteria for a counterexample file. Its replay is not compared with runs that have no upgrade,
-    /// so the harm in those runs, `control_cost`, becomes a fixed allowance. `time_at_risk` is the failing run's time
+    /// so the harm in those runs, `harm_without_upgrade`, becomes a fixed allowance. `time_at_risk` is the failing run's time
     /// at risk of dropping requests, which must still exceed the limit.
-    pub(crate) fn counterexample_objective(
+    pub(crate) fn pass_criteria_for_counterexample_replay(
         &self,
-        control_cost: &NoUpgradeHarm,
+        harm_without_upgrade: &NoUpgradeHarm,
         time_at_risk: Option<Span>,
     ) -> Objective {
         let mut objective = self.objective.clone();
         if self.is_compared_with_no_upgrade_runs(laws::NO_EXPOSURE) {
-            let limit =
-                |allowed: Span| control_cost.tolerated_time_at_risk_ns().map(|most| allowed + Span::nanos(most));
+            let limit = |allowed: Span| {
+                harm_without_upgrade.tolerated_request_loss_window_ns().map(|most| allowed + Span::nanos(most))
+            };
             let limit = objective.max_exposed.and_then(limit);
             // Raise the limit on time at risk of dropping requests only if the failing run still exceeds it, so that
             // the counterexample still fails. The limit is cluster-wide, and the run may have failed because of just
@@ -195,7 +198,9 @@ impl HarmClassifier {
             }
         }
         let is_ordinary = |law: &str| {
-            law != laws::NO_EXPOSURE && control_cost.laws.contains(law) && self.is_compared_with_no_upgrade_runs(law)
+            law != laws::NO_EXPOSURE
+                && harm_without_upgrade.laws.contains(law)
+                && self.is_compared_with_no_upgrade_runs(law)
         };
         objective.laws.retain(|law| !is_ordinary(law));
         objective
@@ -217,7 +222,11 @@ impl HarmClassifier {
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
-    fn harm_beyond_no_upgrade_runs(&self, outcome: &Outcome, controls: &WorstHarm) -> Vec<HarmBeyondNoUpgradeRuns> {
+    fn harm_beyond_no_upgrade_runs(
+        &self,
+        outcome: &Outcome,
+        controls: &WorstHarmWithoutUpgrade,
+    ) -> Vec<HarmBeyondNoUpgradeRuns> {
         let mut all: Vec<HarmBeyondNoUpgradeRuns> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
             let excess =
@@ -246,27 +255,32 @@ impl HarmClassifier {
         all
     }
 
-    fn exceeds_harm_without_upgrade(&self, excess: &HarmBeyondNoUpgradeRuns, controls: &WorstHarm) -> bool {
-        if excess.measure == HarmMetric::Invariant {
-            return !controls.cluster_harm.laws.contains(&excess.invariant);
+    fn exceeds_harm_without_upgrade(
+        &self,
+        harm_with_upgrade: &HarmBeyondNoUpgradeRuns,
+        worst_without_upgrade: &WorstHarmWithoutUpgrade,
+    ) -> bool {
+        if harm_with_upgrade.measure == HarmMetric::Invariant {
+            return !worst_without_upgrade.cluster_harm.laws.contains(&harm_with_upgrade.invariant);
         }
-        let accepts = |severity| excess.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
-        let is_accepted =
-            accepts(Severity::Outage) || excess.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
+        let accepts =
+            |severity| harm_with_upgrade.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
+        let is_accepted = accepts(Severity::Outage)
+            || harm_with_upgrade.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
         // Ignore a workload's outage or request errors if the user tolerates them (`--accept`). If any workload is
         // tolerated or has its own limit, also ignore the cluster-wide time at risk of dropping requests, because it
         // includes that workload.
         if is_accepted && !self.accepted_findings.is_empty()
-            || excess.app.is_none() && !self.at_risk_time_limits.is_empty()
+            || harm_with_upgrade.app.is_none() && !self.at_risk_time_limits.is_empty()
         {
             return false;
         }
-        let control = excess.worst_value_without_upgrade(controls);
-        let never_recovers = controls.cluster_harm.lasts && !control.is_zero();
-        let own = excess.app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
+        let control = harm_with_upgrade.worst_value_without_upgrade(worst_without_upgrade);
+        let never_recovers = worst_without_upgrade.cluster_harm.lasts && !control.is_zero();
+        let own = harm_with_upgrade.app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
         let limit = own.or(self.objective.max_exposed).unwrap_or_default()
-            + Span::nanos(harm_limit_with_tolerance(control.as_nanos()));
-        !never_recovers && excess.observed > limit
+            + Span::nanos(add_tolerance_to_baseline_harm_ns(control.as_nanos()));
+        !never_recovers && harm_with_upgrade.observed > limit
     }
 
     /// Simulates more runs with the same faults but no upgrade, to see whether any does as much harm as `run`. Called
@@ -276,7 +290,7 @@ impl HarmClassifier {
         run: RunToClassify<'_>,
         standard_controls: &NoUpgradeRunSample,
     ) -> Result<HarmInNoUpgradeRuns, RunError> {
-        let harms = |controls: &WorstHarm| {
+        let harms = |controls: &WorstHarmWithoutUpgrade| {
             let all = self.harm_beyond_no_upgrade_runs(run.outcome, controls);
             // If etcd lost quorum only during the upgrade, all harm is blamed on the upgrade, so compare no further
             // runs.
@@ -286,7 +300,7 @@ impl HarmClassifier {
         };
         let RunToClassify { outcome, faults, stop } = run;
         let (controls, mut sample) = (&self.no_upgrade_runs, Cow::Borrowed(standard_controls));
-        let mut paired = Some(NoUpgradeRuns::no_upgrade_run_with_same_seed(faults, outcome.seed));
+        let mut paired = Some(NoUpgradeBaselineSimulator::no_upgrade_run_spec_with_same_seed(faults, outcome.seed));
         for excess in harms(&standard_controls.worst) {
             let on_hosts =
                 excess.app.map(|app| controls.runs_with_faults_on_workload_nodes(app, faults)).unwrap_or_default();
@@ -303,7 +317,7 @@ impl HarmClassifier {
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
             for (replay, trial) in FailoverReplay::replays_at_each_time_offset(&overlapping)
-                .zip(no_upgrade_runs_to_replay(&sample, &excess).into_iter().cycle())
+                .zip(worst_baseline_runs_for_failover_replay(&sample, &excess).into_iter().cycle())
             {
                 if self.exceeds_harm_without_upgrade(&excess, &replayed)
                     && let Some(measured) =
@@ -323,7 +337,7 @@ impl HarmClassifier {
     fn build_violations(
         &self,
         run: RunToClassify<'_>,
-        class: ViolationClass,
+        class: HarmAvoidability,
         excesses: &[HarmBeyondNoUpgradeRuns],
         compared: Option<&HarmInNoUpgradeRuns>,
     ) -> Vec<Violation> {
@@ -354,9 +368,9 @@ impl HarmClassifier {
         };
         let lost_quorum = excesses.iter().find(|excess| excess.invariant == laws::ETCD_QUORUM);
         match (class, lost_quorum) {
-            (ViolationClass::Flaw, Some(cause)) => vec![violation(cause)],
-            (ViolationClass::Flaw, None) => excesses.iter().map(violation).collect_vec(),
-            (ViolationClass::Unavoidable | ViolationClass::Provider, _) => {
+            (HarmAvoidability::Flaw, Some(cause)) => vec![violation(cause)],
+            (HarmAvoidability::Flaw, None) => excesses.iter().map(violation).collect_vec(),
+            (HarmAvoidability::Unavoidable | HarmAvoidability::Provider, _) => {
                 excesses.iter().map(violation).max_by_key(|it| it.example.severity_sort_key()).into_iter().collect_vec()
             }
         }
@@ -372,22 +386,22 @@ fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, S
 
 /// Selects, from the runs with the same faults but no upgrade, those that harmed the workload most. They are then
 /// repeated with the upgrade's unavoidable leader failovers and API reconnections.
-fn no_upgrade_runs_to_replay<'s>(
+fn worst_baseline_runs_for_failover_replay<'s>(
     sample: &'s NoUpgradeRunSample,
     excess: &HarmBeyondNoUpgradeRuns,
 ) -> Vec<&'s NoUpgradeRunSpec> {
     let at_risk = HarmBeyondNoUpgradeRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
 
-    let was_harmed = |harm: &WorstHarm| !at_risk.worst_value_without_upgrade(harm).is_zero();
+    let was_harmed = |harm: &WorstHarmWithoutUpgrade| !at_risk.worst_value_without_upgrade(harm).is_zero();
     let mut runs = sample.runs.iter().filter(|run| !was_harmed(&sample.worst) || was_harmed(&run.harm)).collect_vec();
     runs.dyn_sort_by_key(|run| {
         Reverse((excess.worst_value_without_upgrade(&run.harm), at_risk.worst_value_without_upgrade(&run.harm)))
     });
-    runs.into_iter().take(MAX_REPLAYED_NO_UPGRADE_RUNS).map(|run| &run.parameters).collect_vec()
+    runs.into_iter().take(MAX_BASELINE_RUNS_WITH_FAILOVER_REPLAY).map(|run| &run.parameters).collect_vec()
 }
 
 /// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.
-fn explicitly_limited_invariants(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
+fn invariants_with_user_set_limits(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
     const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),
         ("max_exposed", laws::NO_EXPOSURE),

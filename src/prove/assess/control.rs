@@ -29,12 +29,12 @@ const MIN_NO_UPGRADE_RUNS: usize = 6;
 const MAX_NO_UPGRADE_RUNS: usize = 48;
 /// The most extra runs without an upgrade for one harmed workload. Each fails the node of one of the workload's pods,
 /// because in a large cluster the other runs without an upgrade may never hit those nodes.
-const MAX_NO_UPGRADE_RUNS_PER_WORKLOAD: u32 = 4;
+const MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD: u32 = 4;
 /// How long a run without an upgrade proceeds before its first fault is injected.
 const NO_UPGRADE_RUN_WARM_UP: Span = Span::mins(2);
 /// Each successive run without an upgrade injects its faults this much later. The value is not a multiple of any
 /// component's period, so the faults hit different points of heartbeat and sync cycles.
-const NO_UPGRADE_RUN_FAULT_DELAY_STEP: Span = Span::millis(7_300);
+const FAULT_DELAY_INCREMENT_PER_BASELINE_RUN: Span = Span::millis(7_300);
 
 /// A fault and the time at which the run under test injected it.
 pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
@@ -44,7 +44,7 @@ pub(crate) struct NoUpgradeRunSpec {
     /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
-    /// Delays this run's faults by this many times [`NO_UPGRADE_RUN_FAULT_DELAY_STEP`], to vary their timing between
+    /// Delays this run's faults by this many times [`FAULT_DELAY_INCREMENT_PER_BASELINE_RUN`], to vary their timing between
     /// runs.
     injection_delay_steps: u64,
     targets: Vec<FaultTarget>,
@@ -53,27 +53,27 @@ pub(crate) struct NoUpgradeRunSpec {
 #[derive(Clone, Debug)]
 pub(crate) struct NoUpgradeRunResult {
     pub(crate) parameters: NoUpgradeRunSpec,
-    pub(crate) harm: WorstHarm,
+    pub(crate) harm: WorstHarmWithoutUpgrade,
 }
 
 /// The worst harm among several runs that have the same faults and no upgrade.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct WorstHarm {
+pub(crate) struct WorstHarmWithoutUpgrade {
     pub(crate) cluster_harm: NoUpgradeHarm,
     workload_harm: BTreeMap<AppId, ClientDisruption>,
 }
 
-impl WorstHarm {
+impl WorstHarmWithoutUpgrade {
     pub(crate) fn harm_to_workload(&self, app: AppId) -> ClientDisruption {
         self.workload_harm.get(&app).copied().unwrap_or_default()
     }
 
-    pub(crate) fn merge_max(&mut self, other: &WorstHarm) {
+    pub(crate) fn merge_max(&mut self, other: &WorstHarmWithoutUpgrade) {
         self.cluster_harm.exposed = self.cluster_harm.exposed.max(other.cluster_harm.exposed);
         self.cluster_harm.lasts |= other.cluster_harm.lasts;
         self.cluster_harm.laws.extend(other.cluster_harm.laws.iter().cloned());
         for (app, harm) in &other.workload_harm {
-            self.workload_harm.entry(*app).or_default().keep_max_time_at_risk_and_outage(*harm);
+            self.workload_harm.entry(*app).or_default().merge_keeping_longest_durations(*harm);
         }
     }
 }
@@ -81,7 +81,7 @@ impl WorstHarm {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NoUpgradeRunSample {
     pub(crate) runs: Vec<Arc<NoUpgradeRunResult>>,
-    pub(crate) worst: WorstHarm,
+    pub(crate) worst: WorstHarmWithoutUpgrade,
 }
 
 impl NoUpgradeRunSample {
@@ -92,7 +92,7 @@ impl NoUpgradeRunSample {
 }
 
 /// Simulates and caches runs of one scenario with faults but no upgrade, to measure what the faults do on their own.
-pub(crate) struct NoUpgradeRuns {
+pub(crate) struct NoUpgradeBaselineSimulator {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<ClusterWithoutUpgrade>,
     /// Cached runs with one fault and no upgrade. Keyed by fault kind and by group of interchangeable targets, such as
@@ -110,13 +110,17 @@ struct ClusterWithoutUpgrade {
     initial_states: [OnceLock<Result<Simulation, RunError>>; MIN_NO_UPGRADE_RUNS],
 }
 
-impl NoUpgradeRuns {
-    pub(crate) fn new(scenario: &Scenario) -> NoUpgradeRuns {
+impl NoUpgradeBaselineSimulator {
+    pub(crate) fn new(scenario: &Scenario) -> NoUpgradeBaselineSimulator {
         let plane = &scenario.spec.control_plane;
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
         let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(scenario, version)).collect_vec();
-        NoUpgradeRuns { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
+        NoUpgradeBaselineSimulator {
+            clusters,
+            standard_run_cache: Mutex::default(),
+            additional_run_cache: Mutex::default(),
+        }
     }
 
     pub(crate) fn cluster_spec(&self) -> &Spec {
@@ -125,14 +129,16 @@ impl NoUpgradeRuns {
 
     /// The runs without an upgrade that every run with these faults is compared with. They vary the Kubernetes version,
     /// seed, fault targets and start time, but keep the intervals between the faults.
-    pub(crate) fn standard_no_upgrade_runs(
+    pub(crate) fn sample_baseline_runs_without_upgrade(
         &self,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<Arc<NoUpgradeRunSample>, RunError> {
         let alike = faults
             .iter()
-            .map(|(fault, _)| TargetedFault::equivalent_targets(fault.kind, fault.target, self.cluster_spec()))
+            .map(|(fault, _)| {
+                TargetedFault::interchangeable_fault_targets(fault.kind, fault.target, self.cluster_spec())
+            })
             .collect_vec();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
@@ -162,7 +168,7 @@ impl NoUpgradeRuns {
 
     /// The parameters of a run without an upgrade that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
-    pub(crate) fn no_upgrade_run_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> NoUpgradeRunSpec {
+    pub(crate) fn no_upgrade_run_spec_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> NoUpgradeRunSpec {
         let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
         NoUpgradeRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
@@ -191,7 +197,7 @@ impl NoUpgradeRuns {
             let cluster_index = self.clusters.len() - 1;
             NoUpgradeRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
         };
-        (0..replicas.min(MAX_NO_UPGRADE_RUNS_PER_WORKLOAD)).map(trial).collect_vec()
+        (0..replicas.min(MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD)).map(trial).collect_vec()
     }
 
     /// Simulates one more run with these faults and no upgrade, or returns it from the cache. `None` if the cluster
@@ -212,49 +218,51 @@ impl NoUpgradeRuns {
     }
 
     /// Simulates one run with these faults and no upgrade, adding the leader failovers and API reconnections of
-    /// `replay`. `None` if the cluster cannot become healthy.
+    /// `failover_replay`. `None` if the cluster cannot become healthy.
     pub(crate) fn simulate_without_upgrade(
         &self,
-        parameters: NoUpgradeRunSpec,
+        run_spec: NoUpgradeRunSpec,
         faults: &[InjectedFault<'_>],
-        replay: Option<FailoverReplay<'_>>,
+        failover_replay: Option<FailoverReplay<'_>>,
         stop: &AtomicBool,
     ) -> Result<Option<NoUpgradeRunResult>, RunError> {
         let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let begin =
-            Time::ZERO + NO_UPGRADE_RUN_WARM_UP + NO_UPGRADE_RUN_FAULT_DELAY_STEP * parameters.injection_delay_steps;
+        let begin = Time::ZERO
+            + NO_UPGRADE_RUN_WARM_UP
+            + FAULT_DELAY_INCREMENT_PER_BASELINE_RUN * run_spec.injection_delay_steps;
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
         let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
-        let cluster = &self.clusters[parameters.cluster_index];
+        let cluster = &self.clusters[run_spec.cluster_index];
         let scenario = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
-        let mut run = match cluster.start_simulation(&scenario, parameters.seed) {
+        let mut run = match cluster.start_simulation(&scenario, run_spec.seed) {
             Err(RunError::NeverHealthy(_)) => return Ok(None),
             run => run?,
         };
-        for ((fault, at), target) in faults.iter().zip(&parameters.targets) {
+        for ((fault, at), target) in faults.iter().zip(&run_spec.targets) {
             let (at, target) = (moved(*at), *target);
             run.add_fault(FaultSpec { target, trigger: Trigger::At(at), ..(*fault).clone() }, Some(at));
         }
-        let failing = parameters
+        let failing = run_spec
             .targets
             .iter()
             .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
-        for (at, change) in
-            replay.map(|replay| replay.cluster_changes_to_replay(&scenario.spec, failing)).unwrap_or_default()
+        for (at, change) in failover_replay
+            .map(|failover_replay| failover_replay.cluster_changes_to_replay(&scenario.spec, failing))
+            .unwrap_or_default()
         {
-            run.schedule_scripted_change(moved(at), change);
+            run.schedule_replayed_failover_change(moved(at), change);
         }
         if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(RunError::Stopped { at: run.now() });
         }
         // If requests still fail when this run ends, the same faults may do unlimited harm during the upgrade. Exempt
         // runs with a replayed leader failover or API reconnection, because those are only temporary.
-        let lasts = run.is_exposed() && replay.is_none();
+        let lasts = run.is_exposed() && failover_replay.is_none();
         let outcome = run.with_summary_statistics_only().complete(&scenario, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = NoUpgradeHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
-        let harm = WorstHarm { cluster_harm: cost, workload_harm: outcome.impact.workloads };
-        Ok(Some(NoUpgradeRunResult { parameters, harm }))
+        let harm = WorstHarmWithoutUpgrade { cluster_harm: cost, workload_harm: outcome.impact.workloads };
+        Ok(Some(NoUpgradeRunResult { parameters: run_spec, harm }))
     }
 }
 
@@ -275,15 +283,19 @@ impl ClusterWithoutUpgrade {
     fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
         let mut scenario = self.scenario.clone();
         let spec = Arc::make_mut(&mut scenario.spec);
-        spec.horizon =
-            faults_end.since(Time::ZERO) + settles_within(spec) + outage::dead_connection_timeout(spec) + spec.tail;
+        spec.horizon = faults_end.since(Time::ZERO)
+            + settles_within(spec)
+            + outage::max_time_connected_to_failed_node(spec)
+            + spec.tail;
         scenario
     }
 
     fn start_simulation(&self, scenario: &Scenario, seed: u64) -> Result<Simulation, RunError> {
         let new = || Simulation::new(scenario, seed, false);
         match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index)) {
-            Some(start) => Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.with_time_limit_of(scenario)),
+            Some(start) => {
+                Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.clone_with_time_limit_from(scenario))
+            }
             None => new(),
         }
     }
@@ -314,9 +326,10 @@ mod tests {
     fn interrupted_no_upgrade_runs_end_at_once_and_are_not_cached() {
         let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
         let scenario = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
-        let controls = NoUpgradeRuns::new(&scenario);
-        let sample =
-            |stop| controls.standard_no_upgrade_runs(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+        let controls = NoUpgradeBaselineSimulator::new(&scenario);
+        let sample = |stop| {
+            controls.sample_baseline_runs_without_upgrade(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop))
+        };
         assert!(matches!(sample(true), Err(RunError::Stopped { at }) if at == Time::ZERO));
         assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::violations::{
-    FaultKeys, HarmByInjectionTimePoint, ViolatingRun, ViolationClass, ViolationGroup, ViolationKey, Violations,
+    FaultKeys, HarmAvoidability, HarmVsFaultTimePlotPoint, ViolatingRun, ViolationGroup, ViolationGroupingKey,
+    Violations,
 };
 pub use super::violations::{HarmMetric, HarmMetric as Measure};
 use crate::base::{Collect, DynSort, Span, Time};
@@ -81,10 +82,10 @@ pub struct FlawFix {
 #[non_exhaustive]
 pub struct Chance {
     /// The point estimate of the probability.
-    #[serde(serialize_with = "probability::serialize")]
+    #[serde(serialize_with = "probability::serialize_probability_as_f32")]
     pub chance: f64,
     /// The confidence interval of the estimate.
-    #[serde(serialize_with = "probability::serialize_interval")]
+    #[serde(serialize_with = "probability::serialize_interval_as_f32")]
     pub chance_interval: [f64; 2],
 }
 
@@ -191,7 +192,7 @@ impl Default for FailureRate {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RiskPlotData {
     pub(crate) target_counts_by_kind: Vec<(&'static str, u64)>,
-    pub(crate) points: Vec<HarmByInjectionTimePoint>,
+    pub(crate) points: Vec<HarmVsFaultTimePlotPoint>,
     /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
     pub(crate) notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
     pub(crate) end: Time,
@@ -231,7 +232,7 @@ pub(crate) struct FaultKindAndNodeRole {
 }
 
 impl FaultKindAndNodeRole {
-    pub(crate) fn of_violation(key: &ViolationKey) -> FaultKindAndNodeRole {
+    pub(crate) fn of_violation(key: &ViolationGroupingKey) -> FaultKindAndNodeRole {
         FaultKindAndNodeRole { kind: key.kinds.clone(), control_plane: key.control_plane }
     }
 }
@@ -246,13 +247,13 @@ pub(crate) struct RunsForFaultKindAndNodeRole {
 
 /// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
 #[derive(Debug, Default)]
-pub(crate) struct VulnerableWindows {
+pub(crate) struct FaultVulnerabilityMeasurements {
     /// The length of the period over which the randomly timed faults were spread. It begins at the start of the run.
     pub(crate) injection_period: Span,
-    pub(crate) strata: BTreeMap<FaultKindAndNodeRole, RunsForFaultKindAndNodeRole>,
+    pub(crate) runs_by_fault_kind_and_node_role: BTreeMap<FaultKindAndNodeRole, RunsForFaultKindAndNodeRole>,
     /// For how long a fault on one target causes each violation, found by moving a known harmful fault earlier and
     /// later. Only for violations that none of the randomly timed faults reproduced.
-    pub(crate) searched_durations: BTreeMap<ViolationKey, Span>,
+    pub(crate) searched_durations: BTreeMap<ViolationGroupingKey, Span>,
 }
 
 impl Risks {
@@ -261,14 +262,14 @@ impl Risks {
     pub(in crate::prove) fn new(
         violations: &Violations,
         enumerated: &Violations,
-        windows: Option<&VulnerableWindows>,
+        windows: Option<&FaultVulnerabilityMeasurements>,
         plot_data: RiskPlotData,
         confidence: f64,
     ) -> Risks {
         let mut risks = Risks { map: plot_data, ..Risks::default() };
-        let measured = |key: &ViolationKey| {
+        let measured = |key: &ViolationGroupingKey| {
             let windows = windows.filter(|_| key.faults == 1)?;
-            let sampled = windows.strata.get(&FaultKindAndNodeRole::of_violation(key))?;
+            let sampled = windows.runs_by_fault_kind_and_node_role.get(&FaultKindAndNodeRole::of_violation(key))?;
             let hits = sampled.violations.violation_group_for_key(key).map_or(0, |group| group.runs);
             let window = Window::new(hits, sampled, windows.injection_period, confidence);
             Some(
@@ -285,17 +286,20 @@ impl Risks {
                 runs: group.runs,
                 window: measured(&group.key),
             };
-            let list =
-                if groups[0].key.class == ViolationClass::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
+            let list = if groups[0].key.class == HarmAvoidability::Flaw {
+                &mut risks.flaws
+            } else {
+                &mut risks.residual_risks
+            };
             let needs_sampling = enumerated.violation_group_for_key(&groups[0].key).is_none();
             list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect_vec()) });
         }
         let Some(windows) = windows else { return risks };
-        for (stratum, sampled) in &windows.strata {
+        for (stratum, sampled) in &windows.runs_by_fault_kind_and_node_role {
             let total = |hits, is_flaw: bool| {
-                let belongs = |key: &ViolationKey| {
+                let belongs = |key: &ViolationGroupingKey| {
                     FaultKindAndNodeRole::of_violation(key) == *stratum
-                        && (key.class == ViolationClass::Flaw) == is_flaw
+                        && (key.class == HarmAvoidability::Flaw) == is_flaw
                 };
                 let runs: u64 =
                     violations.groups.iter().filter(|group| belongs(&group.key)).map(|group| group.runs).sum();
@@ -376,12 +380,12 @@ impl Risk {
         by_fault.dyn_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
-            ViolationClass::Flaw => (fault_harm_title(key, example), String::new()),
-            ViolationClass::Unavoidable => (
-                format!("{} during {}", key.kinds, failover_kind_phrase(example)),
+            HarmAvoidability::Flaw => (fault_harm_title(key, example), String::new()),
+            HarmAvoidability::Unavoidable => (
+                format!("{} during {}", key.kinds, failover_or_reconnection_label(example)),
                 why_harm_is_unavoidable(example).to_owned(),
             ),
-            ViolationClass::Provider => {
+            HarmAvoidability::Provider => {
                 ("fault in the provider's control plane".to_owned(), MANAGED_CONTROL_PLANE_EXPLANATION.to_owned())
             }
         };
@@ -443,22 +447,22 @@ pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> V
     all
 }
 
-fn failure_mechanism_id(key: &ViolationKey) -> String {
+fn failure_mechanism_id(key: &ViolationGroupingKey) -> String {
     let harm = key.harm.as_ref().map(|(invariant, measure)| match measure {
         HarmMetric::TimeAtRisk => "time-at-risk",
         HarmMetric::TotalOutage => "total-outage",
         HarmMetric::Invariant => invariant,
     });
     let parts = match key.class {
-        ViolationClass::Flaw => [harm, key.workload.as_deref(), key.control_plane.then_some("control-plane")],
-        ViolationClass::Unavoidable => [Some("unavoidable"), Some(&*key.kinds), None],
-        ViolationClass::Provider => [Some("provider"), None, None],
+        HarmAvoidability::Flaw => [harm, key.workload.as_deref(), key.control_plane.then_some("control-plane")],
+        HarmAvoidability::Unavoidable => [Some("unavoidable"), Some(&*key.kinds), None],
+        HarmAvoidability::Provider => [Some("provider"), None, None],
     };
     let faults = if key.faults > 1 { format!("/{}-faults", key.faults) } else { String::new() };
     parts.into_iter().flatten().collect_vec().join("/").replace(' ', "") + &faults
 }
 
-fn fault_harm_title(key: &ViolationKey, example: &ViolatingRun) -> String {
+fn fault_harm_title(key: &ViolationGroupingKey, example: &ViolatingRun) -> String {
     let subject = key.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
     let harm = match example.measure {
         HarmMetric::TimeAtRisk => format!("{subject} drops requests"),
@@ -473,8 +477,8 @@ fn fault_harm_title(key: &ViolationKey, example: &ViolatingRun) -> String {
     }
 }
 
-fn failover_kind_phrase(example: &ViolatingRun) -> &'static str {
-    if example.failover { "a leader failover" } else { "an API reconnection" }
+fn failover_or_reconnection_label(run: &ViolatingRun) -> &'static str {
+    if run.failover { "a leader failover" } else { "an API reconnection" }
 }
 
 const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {

@@ -8,7 +8,7 @@
 use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::failovers::ControlPlaneFailoverKind::{ApiReconnection, LeaderFailover};
-use crate::sim::ScriptedClusterChange;
+use crate::sim::ReplayedFailoverChange;
 use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
 use crate::world::ids::MasterId;
@@ -21,18 +21,18 @@ use crate::world::spec::Spec;
 const FAILOVER_REPLAY_OFFSETS_S: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
 /// Extra time added to a leader failover when it is replayed in a run without an upgrade. In that run, the new leader
 /// may sync its caches faster than in the original run. An estimate.
-const REPLAYED_FAILOVER_MARGIN: Span = Span::secs(2);
+const EXTRA_FAILOVER_DURATION_IN_REPLAY: Span = Span::secs(2);
 /// How long a kubelet waits to retry a failed pod status update, which prolongs an API reconnection. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
 const POD_STATUS_RETRY_PERIOD: Span = Span::secs(10);
 /// How long after a leader failover or API reconnection its effects can last, such as a new leader's cache sync. An
 /// estimate.
-const FAILOVER_EFFECT_DURATION: Span = Span::secs(10);
+const POST_FAILOVER_SETTLING_TIME: Span = Span::secs(10);
 
 /// The leader failovers and API reconnections that can have added to the harm of a fault injected at `injected_at`.
 pub(crate) fn overlapping_failovers(impact: &RunClientImpact, injected_at: Time) -> Vec<ControlPlaneFailover> {
     let overlaps = |failover: &&ControlPlaneFailover| {
-        failover.to + FAILOVER_EFFECT_DURATION > injected_at && failover.from < impact.at_risk_until
+        failover.to + POST_FAILOVER_SETTLING_TIME > injected_at && failover.from < impact.at_risk_until
     };
     impact.failovers.iter().filter(overlaps).copied().collect_vec()
 }
@@ -60,8 +60,8 @@ impl<'h> FailoverReplay<'h> {
         self,
         spec: &Spec,
         failing_control_plane_node: Option<MasterId>,
-    ) -> Vec<(Time, ScriptedClusterChange)> {
-        let apply = ScriptedClusterChange::ApplyDisturbance;
+    ) -> Vec<(Time, ReplayedFailoverChange)> {
+        let apply = ReplayedFailoverChange::ApplyDisturbance;
         let mut all =
             self.controller_restarts_and_api_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
@@ -70,7 +70,7 @@ impl<'h> FailoverReplay<'h> {
         for failover in self.failovers.iter().filter(|failover| failover.kind == ApiReconnection) {
             let (from, to) = api_stall_period(failover, spec);
             let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
-            all.push((from, ScriptedClusterChange::MoveClientsToApiServer(master)));
+            all.push((from, ReplayedFailoverChange::MoveClientsToApiServer(master)));
             for (process, signal) in
                 [(ControlPlaneProcess::Etcd, Signal::Kill), (ControlPlaneProcess::ApiServer, Signal::Term)]
             {
@@ -119,7 +119,7 @@ fn controller_stop_and_restart_times(failover: &ControlPlaneFailover, spec: &Spe
     let controllers = &spec.control_plane.controllers;
     let lease_began = Time::ZERO + failover.to.since(Time::ZERO + controllers.lease_duration);
     let stop = failover.from.min(lease_began);
-    (stop, stop + lease_began.since(stop).min(controllers.retry_period * 32 / 10) + REPLAYED_FAILOVER_MARGIN)
+    (stop, stop + lease_began.since(stop).min(controllers.retry_period * 32 / 10) + EXTRA_FAILOVER_DURATION_IN_REPLAY)
 }
 
 /// The period in which an API server's clients may be unable to write, or may see no updates.

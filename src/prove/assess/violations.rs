@@ -14,7 +14,7 @@ pub type FaultKeys = Vec<(String, String)>;
 /// Why a run did more harm than the same faults without an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum ViolationClass {
+pub(crate) enum HarmAvoidability {
     /// Harm that a different upgrade plan could avoid.
     Flaw,
     /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
@@ -103,8 +103,8 @@ fn format_seconds(nanos: u64) -> String {
 
 /// Identifies a kind of violation. Runs that differ only in seed, fault target and injection time share a key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct ViolationKey {
-    pub(crate) class: ViolationClass,
+pub(crate) struct ViolationGroupingKey {
+    pub(crate) class: HarmAvoidability,
     pub(crate) faults: u32,
     /// The violated invariant and the metric of the harm. `None` if no upgrade plan can avoid the harm.
     pub(crate) harm: Option<(String, HarmMetric)>,
@@ -117,16 +117,16 @@ pub(crate) struct ViolationKey {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Violation {
-    pub(crate) key: ViolationKey,
+    pub(crate) key: ViolationGroupingKey,
     pub(crate) example: ViolatingRun,
 }
 
 impl Violation {
-    pub(crate) fn new(class: ViolationClass, faults: &[InjectedFault<'_>], example: ViolatingRun) -> Violation {
-        let flaw = Some(&example).filter(|_| class == ViolationClass::Flaw);
+    pub(crate) fn new(class: HarmAvoidability, faults: &[InjectedFault<'_>], example: ViolatingRun) -> Violation {
+        let flaw = Some(&example).filter(|_| class == HarmAvoidability::Flaw);
         let mut kinds = faults.iter().map(|(fault, _)| fault.kind.entry.name).collect_vec();
         kinds.dyn_sort();
-        let key = ViolationKey {
+        let key = ViolationGroupingKey {
             class,
             faults: faults.len() as u32,
             harm: flaw.map(|flaw| (flaw.invariant.clone(), flaw.measure)),
@@ -138,10 +138,10 @@ impl Violation {
     }
 }
 
-/// The violations that share a [`ViolationKey`]. Their runs differ only in seed, fault target and injection time.
+/// The violations that share a [`ViolationGroupingKey`]. Their runs differ only in seed, fault target and injection time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViolationGroup {
-    pub(crate) key: ViolationKey,
+    pub(crate) key: ViolationGroupingKey,
     pub(crate) runs: u64,
     /// The earliest and latest time at which a fault was injected in the runs with this violation, in nanoseconds.
     pub(crate) between_ns: [u64; 2],
@@ -151,7 +151,7 @@ pub(crate) struct ViolationGroup {
 
 /// A point of the risk plot: the worst violation for one fault kind and one second of injection time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HarmByInjectionTimePoint {
+pub(crate) struct HarmVsFaultTimePlotPoint {
     pub(crate) kind: String,
     pub(crate) second: u64,
     pub(crate) is_flaw: bool,
@@ -167,24 +167,29 @@ pub struct Violations {
     pub(crate) flawed: u64,
     /// The number of runs with only unavoidable harm (a residual risk).
     pub(crate) residual: u64,
-    /// The violations, grouped by kind of harm and by fault kinds, and sorted by [`ViolationKey`].
+    /// The violations, grouped by kind of harm and by fault kinds, and sorted by [`ViolationGroupingKey`].
     pub(crate) groups: Vec<ViolationGroup>,
     /// The worst violation for each fault kind and second of injection time, in that order, for charts.
-    pub(crate) marks: Vec<HarmByInjectionTimePoint>,
+    pub(crate) marks: Vec<HarmVsFaultTimePlotPoint>,
 }
 
 impl Violations {
     pub(crate) fn add_run(&mut self, run: Vec<Violation>) {
         let Some(first) = run.first() else { return };
-        let is_flaw = first.key.class == ViolationClass::Flaw;
+        let is_flaw = first.key.class == HarmAvoidability::Flaw;
         *(if is_flaw { &mut self.flawed } else { &mut self.residual }) += 1;
         for Violation { key, example } in run {
             if key.faults == 1 {
                 let (second, extra_ms) =
                     (example.at_ns / 1_000_000_000, example.harm_added_by_upgrade_ns().div_ceil(1_000_000));
-                self.add_plot_point(&HarmByInjectionTimePoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
+                self.add_plot_point(&HarmVsFaultTimePlotPoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
             }
-            self.merge_violations(&ViolationGroup { key, runs: 1, between_ns: [example.at_ns; 2], worst: example });
+            self.merge_violation_group(&ViolationGroup {
+                key,
+                runs: 1,
+                between_ns: [example.at_ns; 2],
+                worst: example,
+            });
         }
     }
 
@@ -192,15 +197,15 @@ impl Violations {
     pub(crate) fn add(&mut self, other: &Violations) {
         self.flawed = self.flawed.saturating_add(other.flawed);
         self.residual = self.residual.saturating_add(other.residual);
-        other.groups.iter().for_each(|group| self.merge_violations(group));
+        other.groups.iter().for_each(|group| self.merge_violation_group(group));
         other.marks.iter().for_each(|mark| self.add_plot_point(mark));
     }
 
-    pub(crate) fn violation_group_for_key(&self, key: &ViolationKey) -> Option<&ViolationGroup> {
+    pub(crate) fn violation_group_for_key(&self, key: &ViolationGroupingKey) -> Option<&ViolationGroup> {
         self.groups.binary_search_by(|group| group.key.cmp(key)).ok().map(|index| &self.groups[index])
     }
 
-    fn merge_violations(&mut self, other: &ViolationGroup) {
+    fn merge_violation_group(&mut self, other: &ViolationGroup) {
         match self.groups.binary_search_by(|group| group.key.cmp(&other.key)) {
             Err(index) => self.groups.insert(index, other.clone()),
             Ok(index) => {
@@ -215,7 +220,7 @@ impl Violations {
         }
     }
 
-    fn add_plot_point(&mut self, other: &HarmByInjectionTimePoint) {
+    fn add_plot_point(&mut self, other: &HarmVsFaultTimePlotPoint) {
         match self.marks.binary_search_by(|mark| (&mark.kind, mark.second).cmp(&(&other.kind, other.second))) {
             Err(index) => self.marks.insert(index, other.clone()),
             Ok(index) => {

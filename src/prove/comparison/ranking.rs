@@ -3,7 +3,7 @@
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
 //! significantly better in one criterion and no worse in any more important one.
 //!
-//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_CRITERIA`, and give it a `PerRunMetricAccessor`.
+//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_METRICS_MOST_IMPORTANT_FIRST`, and give it a `PerRunMetricAccessor`.
 
 use std::cmp::Ordering;
 
@@ -42,7 +42,7 @@ pub enum ComparedMetric {
 }
 
 /// The ranking criteria, most important first.
-const RANKING_CRITERIA: [ComparedMetric; 6] = [
+const RANKING_METRICS_MOST_IMPORTANT_FIRST: [ComparedMetric; 6] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
     ComparedMetric::Exposure,
@@ -65,7 +65,10 @@ pub struct Difference {
     pub interval: Option<(f64, f64)>,
     /// The range of the difference between two variants' probabilities of harm, from both confidence intervals. `None`
     /// for other metrics, or if a variant's risk was not measured.
-    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "probability::serialize_optional_interval")]
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        serialize_with = "probability::serialize_optional_interval_as_f32"
+    )]
     pub chance_interval: Option<[f64; 2]>,
 }
 
@@ -197,7 +200,7 @@ fn probability_difference_interval(first: Option<Chance>, second: Option<Chance>
 }
 
 fn deciding_rank_criterion(one: &VariantResult, other: &VariantResult) -> Option<ComparedMetric> {
-    RANKING_CRITERIA.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
+    RANKING_METRICS_MOST_IMPORTANT_FIRST.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
 }
 
 /// Sorts the variants' results, best first, and compares the best variant with each other variant.
@@ -217,7 +220,7 @@ pub(in crate::prove) fn rank_variants(
         PerRunMetricAccessor::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
         PerRunMetricAccessor::Amount(_) | PerRunMetricAccessor::HarmProbability(_) => Vec::new(),
     };
-    let p_by_criterion = RANKING_CRITERIA.map(|figure| (figure, p_values_of(figure)));
+    let p_by_criterion = RANKING_METRICS_MOST_IMPORTANT_FIRST.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
     let mut ranking = TopVariantComparison::default();
     for ((index, other), p) in others.iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted)) {
@@ -227,7 +230,9 @@ pub(in crate::prove) fn rank_variants(
             p.map_or(lead.is_significantly_positive(), |p| *p <= 1.0 - confidence)
         };
         let ranked_by = deciding_rank_criterion(first, other).map(difference);
-        let no_worse = RANKING_CRITERIA.into_iter().take_while(|figure| figure.compare_rows(first, other).is_le());
+        let no_worse = RANKING_METRICS_MOST_IMPORTANT_FIRST
+            .into_iter()
+            .take_while(|figure| figure.compare_rows(first, other).is_le());
         let beaten_by =
             no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);
         if index == 0 {

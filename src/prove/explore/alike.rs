@@ -25,12 +25,12 @@ pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Par
 
 /// About how many randomly chosen fault injections are simulated to the end of the upgrade. They check that no failure
 /// is missed by skipping similar injections, or by stopping a run once the cluster has recovered.
-const RANDOM_FAULTS_TO_SIMULATE_IN_FULL: u64 = 64;
+const RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP: u64 = 64;
 /// With at most this many possible fault injections, none is skipped, because simulating all takes only seconds.
-const MAX_INJECTIONS_WITHOUT_SKIPPING: u64 = 40_000;
+const MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::prove) enum FaultInjectionRole {
+pub(in crate::prove) enum SimulateOrSkipDecision {
     /// The fault injection is simulated, and its result also stands for equivalent injections that are skipped.
     Representative,
     /// The fault injection is part of a random sample that is simulated to the end of the upgrade. The sample checks
@@ -53,7 +53,7 @@ pub(in crate::prove) struct InjectionPoint<'a> {
 
 /// The properties by which two fault injection times count as equivalent, such as their upgrade phase.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct InjectionPointClass {
+struct FaultTimingEquivalenceKey {
     phase: Option<StepPhase>,
     node_group: Option<NodeGroupKey>,
     /// The number of nodes in the phase's node group that the upgrade has not reached yet, capped at two.
@@ -74,13 +74,13 @@ enum NodeGroupKey {
 }
 
 /// Groups equivalent fault injections (same kind, similar target and time), and decides which to simulate.
-pub(in crate::prove) struct EquivalenceClasses {
+pub(in crate::prove) struct FaultInjectionDeduplicator {
     injection_coverage: InjectionCoverage,
     workload_classes: IdVec<AppId, u32>,
     kind_and_target_indices: Vec<(usize, usize)>,
     targets: Vec<FaultTarget>,
     target_state_ids: BTreeMap<FaultTargetState, u32>,
-    injection_point_classes: BTreeMap<InjectionPointClass, u32>,
+    injection_point_classes: BTreeMap<FaultTimingEquivalenceKey, u32>,
     kind_count: usize,
     /// How many injections of each group of similar faults have been seen so far. The outer index identifies the kind
     /// of moment in the upgrade. The inner index combines the target's state, whether its workload's endpoints are
@@ -94,7 +94,7 @@ pub(in crate::prove) struct EquivalenceClasses {
     expected_injections: u64,
 }
 
-impl EquivalenceClasses {
+impl FaultInjectionDeduplicator {
     /// Creates an empty grouping of fault injections. `expected_injections` is their approximate total, from which a
     /// few are picked at random to be simulated to the end of the upgrade.
     pub(in crate::prove) fn new(
@@ -103,15 +103,15 @@ impl EquivalenceClasses {
         spec: &Spec,
 
         expected_injections: u64,
-    ) -> EquivalenceClasses {
+    ) -> FaultInjectionDeduplicator {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
         let places = targeted_faults
             .iter()
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
         let mut draw = Draws::new(ENUMERATED_SEED, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn = (0..RANDOM_FAULTS_TO_SIMULATE_IN_FULL).map(|_| draw.below(expected_injections)).collect_set();
-        EquivalenceClasses {
+        let drawn = (0..RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP).map(|_| draw.below(expected_injections)).collect_set();
+        FaultInjectionDeduplicator {
             injection_coverage,
             workload_classes: equivalence_classes(spec),
             kind_and_target_indices: targeted_faults,
@@ -132,9 +132,9 @@ impl EquivalenceClasses {
         &mut self,
         run: &Simulation,
         injection_points: &[InjectionPoint<'_>],
-    ) -> Vec<Vec<FaultInjectionRole>> {
+    ) -> Vec<Vec<SimulateOrSkipDecision>> {
         if self.injection_coverage == InjectionCoverage::Every || injection_points.is_empty() {
-            let roles = vec![FaultInjectionRole::Representative; self.kind_and_target_indices.len()];
+            let roles = vec![SimulateOrSkipDecision::Representative; self.kind_and_target_indices.len()];
             return vec![roles; injection_points.len()];
         }
         let snapshot = run.scene(&self.workload_classes);
@@ -146,7 +146,8 @@ impl EquivalenceClasses {
             let changing =
                 moment.adjacent_change.iter().flat_map(|beside| snapshot.apps_of(&beside.pods)).collect_vec();
             let class = |(target, situation): (&FaultTarget, &u32)| {
-                (*situation as usize * 2 + usize::from(targets_any_of(*target, &changing))) * self.kind_count
+                (*situation as usize * 2 + usize::from(fault_targets_any_of_workloads(*target, &changing)))
+                    * self.kind_count
             };
             let classes = self.targets.iter().zip(&target_states).map(class).collect_vec();
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
@@ -158,13 +159,13 @@ impl EquivalenceClasses {
                 self.seen_injections += 1;
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
-                let runs_all = self.expected_injections <= MAX_INJECTIONS_WITHOUT_SKIPPING;
+                let runs_all = self.expected_injections <= MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH;
                 selections.push(match is_drawn {
-                    true => FaultInjectionRole::CrossCheck,
+                    true => SimulateOrSkipDecision::CrossCheck,
                     false if runs_all || should_simulate_nth_equivalent_fault(*counts) => {
-                        FaultInjectionRole::Representative
+                        SimulateOrSkipDecision::Representative
                     }
-                    false => FaultInjectionRole::Skipped,
+                    false => SimulateOrSkipDecision::Skipped,
                 });
             }
             all.push(selections);
@@ -173,7 +174,7 @@ impl EquivalenceClasses {
     }
 }
 
-fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<'_>) -> InjectionPointClass {
+fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<'_>) -> FaultTimingEquivalenceKey {
     let group = |started: &StartedPhase| match started.unit {
         Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, snapshot.ahead(None)),
         Some(UpgradeUnitRef::Machine { pool, .. } | UpgradeUnitRef::Pool(pool)) => {
@@ -186,7 +187,7 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<
         .adjacent_change
         .map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
     let phase = moment.started_phase.map(|started| started.phase);
-    InjectionPointClass {
+    FaultTimingEquivalenceKey {
         phase,
         node_group: group,
         untouched_nodes: ahead.unwrap_or_default(),
@@ -195,7 +196,7 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<
     }
 }
 
-fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
+fn fault_targets_any_of_workloads(target: FaultTarget, apps: &[AppId]) -> bool {
     match target {
         FaultTarget::Pod { app, .. } | FaultTarget::App(app) => apps.contains(&app),
         _ => false,
@@ -204,8 +205,8 @@ fn targets_any_of(target: FaultTarget, apps: &[AppId]) -> bool {
 
 /// Whether to simulate the n-th of a series of equivalent fault injections. The 1st, 4th, 16th and so on are simulated,
 /// rather than only the first, because their random timings still differ.
-fn should_simulate_nth_equivalent_fault(member_number: u32) -> bool {
-    member_number.is_power_of_two() && member_number.trailing_zeros().is_multiple_of(2)
+fn should_simulate_nth_equivalent_fault(ordinal: u32) -> bool {
+    ordinal.is_power_of_two() && ordinal.trailing_zeros().is_multiple_of(2)
 }
 
 fn index_or_push<T: PartialEq>(known: &mut Vec<T>, item: T) -> usize {

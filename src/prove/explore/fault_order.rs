@@ -8,24 +8,28 @@ use crate::fault::catalog::MOST_DAMAGING_FAULT_KINDS;
 
 /// Which fault kinds to inject. `--fail-fast` injects the most damaging kinds first, and the remaining ones afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FaultKindSubset {
+pub(crate) enum FaultKindSeverityFilter {
     All,
     MostDamaging,
     Remaining,
 }
 
-impl FaultKindSubset {
+impl FaultKindSeverityFilter {
     /// The groups of fault kinds to inject, in order. With `fail_fast`, the most damaging kinds come first.
-    pub(crate) const fn fault_kind_subsets_in_order(fail_fast: bool) -> &'static [FaultKindSubset] {
-        if fail_fast { &[FaultKindSubset::MostDamaging, FaultKindSubset::Remaining] } else { &[FaultKindSubset::All] }
+    pub(crate) const fn fault_kind_passes_most_damaging_first(fail_fast: bool) -> &'static [FaultKindSeverityFilter] {
+        if fail_fast {
+            &[FaultKindSeverityFilter::MostDamaging, FaultKindSeverityFilter::Remaining]
+        } else {
+            &[FaultKindSeverityFilter::All]
+        }
     }
 
     pub(crate) fn includes(self, kind: &FaultEntry) -> bool {
         let is_worst = MOST_DAMAGING_FAULT_KINDS.iter().any(|worst| worst.entry.name == kind.entry.name);
         match self {
-            FaultKindSubset::All => true,
-            FaultKindSubset::MostDamaging => is_worst,
-            FaultKindSubset::Remaining => !is_worst,
+            FaultKindSeverityFilter::All => true,
+            FaultKindSeverityFilter::MostDamaging => is_worst,
+            FaultKindSeverityFilter::Remaining => !is_worst,
         }
     }
 }

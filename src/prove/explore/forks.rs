@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
-use super::fault_order::FaultKindSubset;
+use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SimulateOrSkipDecision};
+use super::fault_order::FaultKindSeverityFilter;
 use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
@@ -13,7 +13,9 @@ use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::placement::TargetedFault;
-use crate::prove::runs::batch::{RunResult, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed};
+use crate::prove::runs::batch::{
+    RunSummaryResult, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed,
+};
 use crate::prove::runs::tally::RunSummary;
 use crate::scenario::Scenario;
 use crate::sim::{
@@ -29,7 +31,7 @@ const MAX_RUN_FORKS_PER_BATCH: usize = 48;
 pub const MAX_EXHAUSTIVE_INJECTIONS: u64 = 400_000;
 /// The most fault injections that are considered when similar ones are skipped ([`InjectionCoverage::Classes`]). If
 /// there would be more, only every n-th injection time is used.
-const MAX_INJECTIONS_BEFORE_DEDUPLICATION: u64 = 100_000_000;
+const MAX_CANDIDATE_FAULT_INJECTIONS: u64 = 100_000_000;
 
 /// The inputs of a search that tries each fault kind, target and time. All its runs use one seed, [`ENUMERATED_SEED`].
 #[derive(Clone, Copy)]
@@ -47,23 +49,24 @@ impl FaultSearchInputs<'_> {
         catch_fixed_seed_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
     }
 
-    pub(super) fn new_equivalence_classes(&self, expected_injections: u64) -> EquivalenceClasses {
-        EquivalenceClasses::new(self.coverage, self.targeted_faults, &self.scenario.spec, expected_injections)
+    pub(super) fn new_equivalence_classes(&self, expected_injections: u64) -> FaultInjectionDeduplicator {
+        FaultInjectionDeduplicator::new(self.coverage, self.targeted_faults, &self.scenario.spec, expected_injections)
     }
 
     /// Simulates and classifies the run that `make_fork` returns, which has `faults`. With a fault-free `reference`,
     /// the run may stop early once the cluster has recovered.
-    pub(super) fn simulate_fork(
+    pub(super) fn simulate_forked_run_with_faults(
         &self,
         make_fork: &dyn Fn() -> Simulation,
         faults: &[(&FaultSpec, Time)],
         reference: Option<&FaultFreeReference>,
-    ) -> RunResult {
+    ) -> RunSummaryResult {
         let FaultSearchInputs { scenario, classifier, stop, .. } = *self;
         let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
         let (fork, options) = (|| make_fork().with_summary_statistics_only(), RunOptions::cancellable(stop));
         catch_run_failure(ENUMERATED_SEED, keys, || {
-            let recovered = reference.map(|reference| fork().run_until_recovered(scenario, reference, options));
+            let recovered =
+                reference.map(|reference| fork().run_until_cluster_recovers_from_fault(scenario, reference, options));
             let (run, stopped_early) = match recovered.transpose()?.flatten() {
                 Some(ended) => ended,
                 None => (fork().complete(scenario, options)?, false),
@@ -74,7 +77,7 @@ impl FaultSearchInputs<'_> {
     }
 }
 
-pub(crate) struct SingleFaultContext<'a> {
+pub(crate) struct SingleFaultSearchContext<'a> {
     pub(super) inputs: FaultSearchInputs<'a>,
     /// The specification of each fault kind on each target. Cached, because building one parses default settings.
     faults: Vec<FaultSpec>,
@@ -88,9 +91,11 @@ pub(crate) struct SingleFaultContext<'a> {
     pub(crate) fault_free_health: Option<FaultFreeReference>,
 }
 
-impl<'a> SingleFaultContext<'a> {
+impl<'a> SingleFaultSearchContext<'a> {
     /// Runs the scenario without faults to find the times at which to inject them.
-    pub(crate) fn from_fault_free_run(inputs: FaultSearchInputs<'a>) -> Result<SingleFaultContext<'a>, SearchFailure> {
+    pub(crate) fn from_fault_free_run(
+        inputs: FaultSearchInputs<'a>,
+    ) -> Result<SingleFaultSearchContext<'a>, SearchFailure> {
         let FaultSearchInputs { scenario, targeted_faults, stop, .. } = inputs;
         let FinishedRun { outcome, trace } = run_seed(scenario, ENUMERATED_SEED, true, stop)?;
         let injection_points = trace.map(|trace| InjectionTimes::of(&outcome, &trace)).unwrap_or_default();
@@ -103,9 +108,9 @@ impl<'a> SingleFaultContext<'a> {
         let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
         let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (MAX_INJECTIONS_BEFORE_DEDUPLICATION, catch_fixed_seed_run_failure(record)?),
+            InjectionCoverage::Classes => (MAX_CANDIDATE_FAULT_INJECTIONS, catch_fixed_seed_run_failure(record)?),
         };
-        Ok(SingleFaultContext {
+        Ok(SingleFaultSearchContext {
             inputs,
             faults: targeted_faults.iter().map(|fault| fault.when(Trigger::At(Time::ZERO))).collect_vec(),
             injection_points,
@@ -150,7 +155,7 @@ pub(crate) struct FaultInjection {
 }
 
 /// A copy of the fault-free run, paused just before a fault injection time, and the faults to inject there.
-pub(crate) struct PausedRunFork {
+pub(crate) struct PausedRunWithFaultsToInject {
     paused_run: Simulation,
     /// A unique ID of this paused copy: the sequence number of the first fault injection point at which it is paused.
     first_point_index: u64,
@@ -166,26 +171,26 @@ pub(crate) struct PausedRunFork {
 }
 
 /// A paused copy of the fault-free run, and one of the faults to inject into it.
-pub(crate) type PausedRunAndFaultToInject<'f> = (&'f PausedRunFork, &'f FaultInjection);
+pub(crate) type PausedRunAndFaultToInject<'f> = (&'f PausedRunWithFaultsToInject, &'f FaultInjection);
 
-impl PausedRunFork {
+impl PausedRunWithFaultsToInject {
     pub(crate) fn representative_injections(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.representatives.iter().map(move |placed| (self, placed))
     }
 
-    pub(crate) fn injections_to_run_in_full(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
+    pub(crate) fn injections_to_run_to_end_of_upgrade(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
     /// Fault injections with equal keys produce the same run, as when one fault is due at several upgrade phases that
     /// start together.
-    pub(crate) const fn duplicate_run_key(&self, injection: &FaultInjection) -> (u64, usize) {
+    pub(crate) const fn run_deduplication_key(&self, injection: &FaultInjection) -> (u64, usize) {
         (self.first_point_index, injection.fault_index)
     }
 
     pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
         let mut run = self.paused_run.clone();
-        run.add_fault_as_if_scheduled_earlier(self.scheduled_event_count, fault.clone(), self.at);
+        run.add_fault_with_backdated_queue_order(self.scheduled_event_count, fault.clone(), self.at);
         run
     }
 }
@@ -200,9 +205,9 @@ enum PendingInjectionPoint {
 }
 
 /// Advances the fault-free run, and yields copies of it that are paused at the fault injection points.
-pub(crate) struct RunForkGenerator<'a> {
-    context: &'a SingleFaultContext<'a>,
-    classes: EquivalenceClasses,
+pub(crate) struct PausedRunCopyGenerator<'a> {
+    context: &'a SingleFaultSearchContext<'a>,
+    classes: FaultInjectionDeduplicator,
     /// For each combination of fault kind and target, whether to inject it now. With `--fail-fast`, the upgrade is
     /// traversed twice: for the most damaging fault kinds, and then for the rest.
     is_fault_in_pass: Vec<bool>,
@@ -223,11 +228,11 @@ pub(crate) struct RunForkGenerator<'a> {
     sampling_stride: u64,
 }
 
-impl<'a> RunForkGenerator<'a> {
+impl<'a> PausedRunCopyGenerator<'a> {
     pub(crate) fn new(
-        context: &'a SingleFaultContext<'a>,
-        fault_pass: FaultKindSubset,
-    ) -> Result<RunForkGenerator<'a>, SearchFailure> {
+        context: &'a SingleFaultSearchContext<'a>,
+        fault_pass: FaultKindSeverityFilter,
+    ) -> Result<PausedRunCopyGenerator<'a>, SearchFailure> {
         let mut run = context.inputs.start_fault_free_run()?;
         let classes = context.inputs.new_equivalence_classes(context.injection_count());
         let at_start = run.scheduled_event_count();
@@ -236,7 +241,7 @@ impl<'a> RunForkGenerator<'a> {
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
             .collect_map();
         let taken = context.inputs.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
-        Ok(RunForkGenerator {
+        Ok(PausedRunCopyGenerator {
             context,
             classes,
             is_fault_in_pass: taken,
@@ -253,13 +258,16 @@ impl<'a> RunForkGenerator<'a> {
 
     /// Makes the generator return only one in `stride` of the faults that it would otherwise inject, for a quick
     /// sample.
-    pub(crate) fn with_sampling_stride(self, stride: u64) -> RunForkGenerator<'a> {
-        RunForkGenerator { sampling_stride: stride, ..self }
+    pub(crate) fn keeping_every_nth_fault(self, stride: u64) -> PausedRunCopyGenerator<'a> {
+        PausedRunCopyGenerator { sampling_stride: stride, ..self }
     }
 
     /// Advances the fault-free run, and returns paused copies of it that together have about `size` faults to inject.
     /// Returns fewer if the search is cancelled, and `None` once the upgrade has ended.
-    pub(crate) fn next_batch(&mut self, size: usize) -> Result<Option<Vec<PausedRunFork>>, SearchFailure> {
+    pub(crate) fn next_batch(
+        &mut self,
+        size: usize,
+    ) -> Result<Option<Vec<PausedRunWithFaultsToInject>>, SearchFailure> {
         let FaultSearchInputs { scenario, stop, .. } = self.context.inputs;
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
@@ -280,7 +288,7 @@ impl<'a> RunForkGenerator<'a> {
 
     /// Handles the start of upgrade `phases`: returns a copy of the run for the faults to inject now, and schedules the
     /// injection times in the middle and at the end of each phase.
-    fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunFork> {
+    fn on_phases_started(&mut self, phases: &[StartedPhase]) -> Option<PausedRunWithFaultsToInject> {
         let (scheduled, mut starts) = (self.fault_free_run.scheduled_event_count(), Vec::new());
         for &started in phases {
             // A fault cannot be triggered by a phase that has no `unit` (node or node group), such as a surge node's.
@@ -309,7 +317,7 @@ impl<'a> RunForkGenerator<'a> {
         at: Time,
         scheduled_event_count: u64,
         due_points: &[PendingInjectionPoint],
-    ) -> Option<PausedRunFork> {
+    ) -> Option<PausedRunWithFaultsToInject> {
         let (context, first) = (self.context, self.next_point_index);
         self.next_point_index += due_points.len() as u64;
         let taken = (first..).zip(due_points).filter(|(number, _)| number.is_multiple_of(context.stride));
@@ -326,19 +334,19 @@ impl<'a> RunForkGenerator<'a> {
                 let injection = FaultInjection { fault_index: aimed, trigger };
                 self.enumerated_injections += 1;
                 match selection {
-                    FaultInjectionRole::Representative => {
+                    SimulateOrSkipDecision::Representative => {
                         self.representative_count += 1;
                         if self.representative_count.is_multiple_of(self.sampling_stride) {
                             standing.push(injection);
                         }
                     }
-                    FaultInjectionRole::CrossCheck => sample.push(injection),
-                    FaultInjectionRole::Skipped => self.skipped_injections += 1,
+                    SimulateOrSkipDecision::CrossCheck => sample.push(injection),
+                    SimulateOrSkipDecision::Skipped => self.skipped_injections += 1,
                 }
             }
         }
         let branches = !standing.is_empty() || !sample.is_empty();
-        branches.then(|| PausedRunFork {
+        branches.then(|| PausedRunWithFaultsToInject {
             paused_run: self.fault_free_run.clone(),
             first_point_index: first,
             at,
@@ -379,14 +387,14 @@ impl PendingInjectionPoint {
 
 /// Calls `test` with the single faults of one kind in the scenario `book-ch18`.
 #[cfg(test)]
-pub(super) fn with_example_scenario(kind: &str, coverage: InjectionCoverage, test: fn(&SingleFaultContext<'_>)) {
+pub(super) fn with_example_scenario(kind: &str, coverage: InjectionCoverage, test: fn(&SingleFaultSearchContext<'_>)) {
     let text = crate::scenario::shipped::find("book-ch18").unwrap().text;
     let scenario = &crate::scenario::parse("book.toml", text, &[], None).unwrap();
     let kinds = crate::prove::ask::kinds(&[kind.to_owned()]).unwrap();
     let targeted_faults = &TargetedFault::all(&kinds, &scenario.spec);
     let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
     let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
-    test(&SingleFaultContext::from_fault_free_run(inputs).unwrap());
+    test(&SingleFaultSearchContext::from_fault_free_run(inputs).unwrap());
 }
 
 #[cfg(test)]
@@ -398,9 +406,9 @@ mod tests {
     fn a_forked_run_equals_a_full_run_with_the_same_fault() {
         with_example_scenario("orchestrator-crash", InjectionCoverage::Every, |context| {
             let scenario = context.inputs.scenario;
-            let mut forks = RunForkGenerator::new(context, FaultKindSubset::All).unwrap();
+            let mut forks = PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All).unwrap();
             while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {
-                for (fork, placed) in batch.iter().flat_map(PausedRunFork::representative_injections) {
+                for (fork, placed) in batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections) {
                     let mut own = scenario.clone();
                     own.faults.push(context.fault_spec(placed));
                     let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;

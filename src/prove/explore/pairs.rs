@@ -5,7 +5,7 @@
 //! fault causes. Each pair runs once, in time order. Unless all pairs are requested, only a few of each group of
 //! similar faults are injected.
 
-use super::alike::{EquivalenceClasses, FaultInjectionRole, InjectionPoint};
+use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SimulateOrSkipDecision};
 use super::forks::FaultSearchInputs;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
@@ -13,7 +13,7 @@ use crate::fault::{FaultSpec, Trigger};
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::progress;
 use crate::prove::runs::batch::{
-    BatchRunner, RunResult, SearchFailure, aggregate_runs, catch_fixed_seed_run_failure, catch_run_failure,
+    BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs, catch_fixed_seed_run_failure, catch_run_failure,
     none_if_timed_out,
 };
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
@@ -23,10 +23,10 @@ use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 pub use self::FaultPairResults as Pairs;
 
 /// How many choices for the first fault of a pair form one batch of runs. Each is combined with many second faults.
-const FIRST_FAULTS_PER_BATCH: usize = 16;
+const FAULT_PAIR_FIRST_FAULT_BATCH_SIZE: usize = 16;
 /// One in this many runs with two faults, chosen at random, continues to the end of the upgrade. The others stop once
 /// the cluster has recovered, and the full runs check that this hides no failure.
-const FAULT_PAIRS_PER_FULL_LENGTH_RUN: u64 = 64;
+const RUN_ONE_IN_N_FAULT_PAIRS_TO_COMPLETION: u64 = 64;
 
 /// The result of a search that injects two faults per run, systematically by fault kind, target and time.
 #[derive(Clone, Debug)]
@@ -90,12 +90,12 @@ pub(in crate::prove) fn search_fault_pairs(
                 }));
             }
         }
-        while waiting.len() >= FIRST_FAULTS_PER_BATCH || ended && !waiting.is_empty() {
+        while waiting.len() >= FAULT_PAIR_FIRST_FAULT_BATCH_SIZE || ended && !waiting.is_empty() {
             if runner.poll_is_out_of_time() || totals.so_far().refuted > 0 {
                 complete = false;
                 break;
             }
-            let batch = waiting.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.len())).collect_vec();
+            let batch = waiting.drain(..FAULT_PAIR_FIRST_FAULT_BATCH_SIZE.min(waiting.len())).collect_vec();
             firsts += batch.len() as u64;
             runner.report_progress(progress::FAULT_PAIR_PROGRESS_LABEL, totals.so_far().runs, 0);
             let run_pairs = |first: &FirstFaultOfPair| {
@@ -122,10 +122,10 @@ pub(in crate::prove) fn search_fault_pairs(
 }
 
 /// The indices of the faults to inject at the start of `phase`. Of a group of similar faults, only a few are listed.
-fn faults_to_inject(classes: &mut EquivalenceClasses, run: &Simulation, phase: &StartedPhase) -> Vec<usize> {
+fn faults_to_inject(classes: &mut FaultInjectionDeduplicator, run: &Simulation, phase: &StartedPhase) -> Vec<usize> {
     let point = InjectionPoint { started_phase: Some(phase), position_in_phase: 0, adjacent_change: None };
     let roles = classes.select_injections(run, &[point]).into_iter().flatten().enumerate();
-    roles.filter(|(_, role)| *role != FaultInjectionRole::Skipped).map(|(index, _)| index).collect_vec()
+    roles.filter(|(_, role)| *role != SimulateOrSkipDecision::Skipped).map(|(index, _)| index).collect_vec()
 }
 
 struct FaultPairSearch<'a> {
@@ -142,7 +142,7 @@ impl FaultPairSearch<'_> {
         Some(self.inputs.targeted_faults[fault_index].when(trigger))
     }
 
-    fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFaultOfPair) -> Vec<RunResult> {
+    fn run_pairs_with_first_fault(&self, paused_run: &Simulation, first: &FirstFaultOfPair) -> Vec<RunSummaryResult> {
         let Some(fault) = self.fault_at_phase_start(first.fault_index, &first.phase) else { return Vec::new() };
         let (scenario, at, mut results) = (self.inputs.scenario, first.phase.at, Vec::new());
         let run_pairs = || {
@@ -177,7 +177,7 @@ impl FaultPairSearch<'_> {
         first_at: Time,
         second_index: usize,
         phase: &StartedPhase,
-    ) -> RunResult {
+    ) -> RunSummaryResult {
         let Some(second) = self.fault_at_phase_start(second_index, phase) else { return Err(SearchFailure::Stopped) };
         let reference = self.reference.as_ref().filter(|_| !is_sampled_for_full_run(first_at, second_index, phase.at));
         let make_fork = || {
@@ -185,12 +185,12 @@ impl FaultPairSearch<'_> {
             run.add_fault(second.clone(), Some(phase.at));
             run
         };
-        self.inputs.simulate_fork(&make_fork, &[(first, first_at), (&second, phase.at)], reference)
+        self.inputs.simulate_forked_run_with_faults(&make_fork, &[(first, first_at), (&second, phase.at)], reference)
     }
 }
 
 /// Whether this fault pair is one of the random few that run to the end of the upgrade, not only until recovery.
 fn is_sampled_for_full_run(first_at: Time, second_index: usize, second_at: Time) -> bool {
     let pair = Name::new("a check of pairs").part(first_at.nanos()).part(second_at.nanos());
-    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(FAULT_PAIRS_PER_FULL_LENGTH_RUN) == 0
+    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(RUN_ONE_IN_N_FAULT_PAIRS_TO_COMPLETION) == 0
 }

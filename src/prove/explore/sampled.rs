@@ -13,7 +13,7 @@ use crate::fault::{FaultSpec, Trigger};
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
-use crate::prove::runs::batch::{BatchRunner, RunResult, SearchFailure, catch_run_failure, none_if_timed_out};
+use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, catch_run_failure, none_if_timed_out};
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
 use crate::scenario::Scenario;
 use crate::sim::{RunOptions, Simulation};
@@ -23,7 +23,7 @@ use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 pub use self::SamplingResult as Sampled;
 
 /// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed decides the verdict.
-const SAMPLED_SEEDS_PER_BATCH: u64 = 256;
+const MAX_RANDOM_SEEDS_PER_RUN_BATCH: u64 = 256;
 const SEEDS_IN_FIRST_BATCH: u64 = 8;
 
 /// The result of sampling seeds with a fixed number of faults.
@@ -37,10 +37,10 @@ pub struct SamplingResult {
     pub decision: Option<Decision>,
 }
 
-pub(in crate::prove) struct SamplingOptions<'a> {
+pub(in crate::prove) struct RandomFaultSamplingOptions<'a> {
     pub(in crate::prove) simulator: FaultedRunSimulator<'a>,
     pub(in crate::prove) fault_count: u32,
-    pub(in crate::prove) test: RateTest,
+    pub(in crate::prove) failure_rate_test: RateTest,
     pub(in crate::prove) targets_by_kind: &'a [Vec<TargetedFault>],
     pub(in crate::prove) injection_period: (Time, Time),
     pub(in crate::prove) seed_count_range: RangeInclusive<u64>,
@@ -60,7 +60,7 @@ impl SeedSampler {
     /// Runs batches of seeds until the sequential test of the failure rate decides or seed `last_seed` has been run.
     pub(in crate::prove) fn run_seeds_until_decided(
         &mut self,
-        options: &SamplingOptions<'_>,
+        options: &RandomFaultSamplingOptions<'_>,
         last_seed: u64,
         runner: &mut BatchRunner<'_, '_>,
     ) -> Result<(), SearchFailure> {
@@ -70,7 +70,7 @@ impl SeedSampler {
         while self.needs_more_seeds(options) && self.last_seed < last_seed && !runner.poll_is_out_of_time() {
             runner.report_progress(&what, self.run_counts.runs, most);
             let from = self.last_seed + 1;
-            let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, SAMPLED_SEEDS_PER_BATCH)).min(most);
+            let to = (from - 1 + from.clamp(SEEDS_IN_FIRST_BATCH, MAX_RANDOM_SEEDS_PER_RUN_BATCH)).min(most);
             let before = self.run_counts;
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
                 let batch = (from..=to).collect_vec();
@@ -80,11 +80,11 @@ impl SeedSampler {
                         .simulator
                         .run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
                 };
-                sum_until_rate_test_decides(
+                aggregate_until_sequential_test_decides(
                     runner.map_parallel(&batch, drawn),
                     before,
                     *options.seed_count_range.start(),
-                    options.test,
+                    options.failure_rate_test,
                 )
             });
             let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
@@ -93,7 +93,7 @@ impl SeedSampler {
             };
             self.run_counts.failed = self.run_counts.failed.saturating_add(tally.refuted);
             self.run_counts.runs = self.run_counts.runs.saturating_add(tally.runs);
-            self.decision = self.decision.or(options.test.decide(self.run_counts));
+            self.decision = self.decision.or(options.failure_rate_test.decide(self.run_counts));
             self.totals.add_tally(&tally);
             self.last_seed = to;
         }
@@ -102,7 +102,7 @@ impl SeedSampler {
 
     /// Whether more seeds must run before the failure rate is decided. One failing seed normally decides it, unless a
     /// minimum number of seeds is requested to estimate the rate.
-    fn needs_more_seeds(&self, options: &SamplingOptions<'_>) -> bool {
+    fn needs_more_seeds(&self, options: &RandomFaultSamplingOptions<'_>) -> bool {
         let (least, count) = (*options.seed_count_range.start(), self.run_counts);
         let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);
         is_asked && self.last_seed < *options.seed_count_range.end() && !self.ran_out_of_time
@@ -122,18 +122,18 @@ impl SeedSampler {
 }
 
 /// Sums runs in seed order until the sequential failure-rate test decides and `min_runs` runs are counted.
-fn sum_until_rate_test_decides(
-    runs: Vec<RunResult>,
-    mut count: TrialCounts,
+fn aggregate_until_sequential_test_decides(
+    runs: Vec<RunSummaryResult>,
+    mut trial_counts: TrialCounts,
     min_runs: u64,
-    test: RateTest,
+    failure_rate_test: RateTest,
 ) -> Result<BatchResult, SearchFailure> {
     let mut sum = RunAggregator::default();
     for run in runs {
         let seen = run?;
-        count.push(seen.refutes());
+        trial_counts.push(seen.refutes());
         sum.add(seen);
-        if count.runs >= min_runs && test.decide(count).is_some() {
+        if trial_counts.runs >= min_runs && failure_rate_test.decide(trial_counts).is_some() {
             break;
         }
     }
@@ -150,7 +150,7 @@ pub(in crate::prove) struct FaultedRunSimulator<'a> {
 }
 
 impl FaultedRunSimulator<'_> {
-    pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunResult {
+    pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunSummaryResult {
         let FaultedRunSimulator { scenario, classifier, stop } = self;
         if stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);

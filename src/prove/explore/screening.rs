@@ -3,8 +3,10 @@
 //! The full search takes many minutes, and a sample already finds avoidable harm in most upgrade plans. A sample can
 //! only make a plan fail: if it passes, the full search runs as if there had been no sample.
 
-use super::fault_order::FaultKindSubset;
-use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, PausedRunFork, RunForkGenerator, SingleFaultContext};
+use super::fault_order::FaultKindSeverityFilter;
+use super::forks::{
+    MAX_EXHAUSTIVE_INJECTIONS, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
+};
 use super::singles::{self, FAULT_INJECTIONS_PER_BATCH, SingleFaultSearch, SkippedInjections};
 use crate::base::Collect;
 use crate::prove::progress;
@@ -12,11 +14,11 @@ use crate::prove::runs::batch::{BatchRunner, SearchFailure, none_if_timed_out};
 use crate::prove::runs::tally::{RunAggregator, RunTotals};
 
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
-pub(in crate::prove) const FAULT_SAMPLE_BATCH_PREFIX: &str = "screening/";
+pub(in crate::prove) const FAULT_SCREENING_BATCH_NAME_PREFIX: &str = "screening/";
 
 /// The search algorithm version stored in a certificate (a saved result that others can verify) if the search began
 /// with a sample of single faults. It is one above the newest `SearchVersion`.
-pub(in crate::prove) const SEARCH_VERSION_WITH_FAULT_SAMPLE: u32 = 4;
+pub(in crate::prove) const SEARCH_ALGORITHM_VERSION_WITH_SCREENING: u32 = 4;
 
 /// If fault-free runs average at least this many simulation events, a sample of faults is tried before the slow full
 /// search. At this size, the default number of seeds takes over a minute of CPU time. An estimate.
@@ -34,14 +36,14 @@ pub(crate) enum SampleFaultsBeforeFullSearch {
 }
 
 /// Whether the totals of the fault-free runs show that a full search would be slow.
-pub(in crate::prove) fn would_full_fault_search_be_slow(fault_free: &RunTotals) -> bool {
-    fault_free.events / fault_free.runs.max(1) >= LARGE_CLUSTER_MIN_EVENTS_PER_RUN
+pub(in crate::prove) fn is_exhaustive_fault_search_expensive(fault_free_totals: &RunTotals) -> bool {
+    fault_free_totals.events / fault_free_totals.runs.max(1) >= LARGE_CLUSTER_MIN_EVENTS_PER_RUN
 }
 
 /// Simulates an evenly spaced sample of all single faults, and returns the result only if a sampled run fails.
 /// Simulates nothing if the full search is so small that a sample would save little time.
 pub(in crate::prove) fn find_failure_in_sampled_faults(
-    context: &SingleFaultContext<'_>,
+    context: &SingleFaultSearchContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Option<SingleFaultSearch>, SearchFailure> {
     if context.injection_count() <= MAX_EXHAUSTIVE_INJECTIONS {
@@ -55,21 +57,23 @@ pub(in crate::prove) fn find_failure_in_sampled_faults(
 
 /// Simulates up to `runs` fault injections, evenly spaced over the full search, and adds the results to `totals`.
 fn run_single_fault_sample(
-    context: &SingleFaultContext<'_>,
+    context: &SingleFaultSearchContext<'_>,
     runs: u64,
     totals: &mut RunAggregator,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
     runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, 0, 0);
-    let generator =
-        |stride| RunForkGenerator::new(context, FaultKindSubset::All).map(|it| it.with_sampling_stride(stride));
+    let generator = |stride| {
+        PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All).map(|it| it.keeping_every_nth_fault(stride))
+    };
     let mut counter = generator(u64::MAX)?;
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX))?.is_some() {}
     let stride = counter.representative_count.div_ceil(runs).max(1);
     let (mut forks, mut number) = (generator(stride)?, 0);
     while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH)? {
-        let sample = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
-        let (name, reference) = (format!("{FAULT_SAMPLE_BATCH_PREFIX}{number}"), context.fault_free_health.as_ref());
+        let sample = batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
+        let (name, reference) =
+            (format!("{FAULT_SCREENING_BATCH_NAME_PREFIX}{number}"), context.fault_free_health.as_ref());
         totals.add_tally(&singles::run_injection_batch(&name, context, reference, &sample, runner)?);
         number += 1;
         let sample_size = counter.representative_count / stride;

@@ -6,10 +6,12 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::fault_order::FaultKindSubset;
-use super::forks::{PausedRunAndFaultToInject, PausedRunFork, RunForkGenerator, SingleFaultContext};
+use super::fault_order::FaultKindSeverityFilter;
+use super::forks::{
+    PausedRunAndFaultToInject, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
+};
 use super::shortcuts::{
-    EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_LENGTH_RUN_BATCH_NAME_PREFIX,
+    DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
 };
 use crate::base::Collect;
 use crate::prove::options::InjectionCoverage;
@@ -47,7 +49,7 @@ pub struct SingleFaultSearch {
 
 impl SingleFaultSearch {
     pub(super) fn new(
-        context: &SingleFaultContext<'_>,
+        context: &SingleFaultSearchContext<'_>,
         tally: RunTotals,
         skipped: SkippedInjections,
         complete: bool,
@@ -78,7 +80,7 @@ pub struct SkippedInjections {
 /// Tries each fault kind, target and injection time, with one fault per run. The result is partial if the time budget
 /// runs out or, with `fail_fast`, if a run fails.
 pub(in crate::prove) fn search_single_faults(
-    context: &SingleFaultContext<'_>,
+    context: &SingleFaultSearchContext<'_>,
     fail_fast: bool,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<SingleFaultSearch, SearchFailure> {
@@ -89,7 +91,7 @@ pub(in crate::prove) fn search_single_faults(
 
 /// Runs the batches of single faults in order, and returns whether all batches were run.
 fn run_single_fault_batches(
-    context: &SingleFaultContext<'_>,
+    context: &SingleFaultSearchContext<'_>,
     fail_fast: bool,
     totals: &mut RunAggregator,
     skipped: &mut SkippedInjections,
@@ -98,25 +100,28 @@ fn run_single_fault_batches(
     let (mut batch_number, mut injections_done) = (0_u32, 0);
     let batch_size = |number: u32| FAULT_INJECTIONS_PER_BATCH.min(FAULT_RUNS_IN_FIRST_BATCH << number.min(16));
     let (reference, total) = (context.fault_free_health.as_ref(), context.injection_count());
-    let has_faults = |pass: &&FaultKindSubset| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
-    for pass in FaultKindSubset::fault_kind_subsets_in_order(fail_fast).iter().filter(has_faults) {
-        let (mut forks, skipped_before) = (RunForkGenerator::new(context, *pass)?, skipped.left_out);
+    let has_faults =
+        |pass: &&FaultKindSeverityFilter| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
+    for pass in FaultKindSeverityFilter::fault_kind_passes_most_damaging_first(fail_fast).iter().filter(has_faults) {
+        let (mut forks, skipped_before) = (PausedRunCopyGenerator::new(context, *pass)?, skipped.left_out);
         runner.report_progress(SINGLE_FAULT_PROGRESS_LABEL, injections_done, total);
         while let Some(batch) = forks.next_batch(batch_size(batch_number))? {
             let mut run = |prefix: &str, reference, injections: &[PausedRunAndFaultToInject<'_>]| {
                 run_injection_batch(&format!("{prefix}{batch_number}"), context, reference, injections, runner)
             };
-            let representatives = batch.iter().flat_map(PausedRunFork::representative_injections).collect_vec();
-            totals.add_tally(&run(EQUIVALENT_FAULTS_BATCH_PREFIX, reference, &representatives)?);
+            let representatives =
+                batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
+            totals.add_tally(&run(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, reference, &representatives)?);
             skipped.left_out = skipped_before + forks.skipped_injections;
-            let sample = batch.iter().flat_map(PausedRunFork::injections_to_run_in_full).collect_vec();
+            let sample =
+                batch.iter().flat_map(PausedRunWithFaultsToInject::injections_to_run_to_end_of_upgrade).collect_vec();
             if !sample.is_empty() {
-                let full_runs = run(FULL_LENGTH_RUN_BATCH_NAME_PREFIX, None, &sample)?;
+                let full_runs = run(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX, None, &sample)?;
                 skipped.checked += full_runs.runs;
                 skipped.refuted += full_runs.refuted;
                 totals.add_tally(&full_runs);
                 if reference.is_some() {
-                    run(EARLY_STOPPED_RUN_BATCH_PREFIX, reference, &sample)?;
+                    run(TRUNCATED_RUNS_BATCH_NAME_PREFIX, reference, &sample)?;
                 }
             }
             if fail_fast && totals.so_far().refuted > 0 {
@@ -134,7 +139,7 @@ fn run_single_fault_batches(
 /// Simulates one batch of single-fault runs, or loads its stored result. Duplicate injections are simulated once.
 pub(super) fn run_injection_batch(
     name: &str,
-    context: &SingleFaultContext<'_>,
+    context: &SingleFaultSearchContext<'_>,
     reference: Option<&FaultFreeReference>,
     injections: &[PausedRunAndFaultToInject<'_>],
     runner: &mut BatchRunner<'_, '_>,
@@ -144,12 +149,12 @@ pub(super) fn run_injection_batch(
             return Err(SearchFailure::Stopped);
         }
         let fault = context.fault_spec(injection);
-        context.inputs.simulate_fork(&|| fork.with_fault(&fault), &[(&fault, fork.at)], reference)
+        context.inputs.simulate_forked_run_with_faults(&|| fork.with_fault(&fault), &[(&fault, fork.at)], reference)
     };
     let batch = runner.run_batch_if_time_left(name, |runner| {
         let (mut index_by_key, mut distinct) = (BTreeMap::new(), Vec::new());
         let indices = injections.iter().map(|&(fork, injection)| {
-            *index_by_key.entry(fork.duplicate_run_key(injection)).or_insert_with(|| {
+            *index_by_key.entry(fork.run_deduplication_key(injection)).or_insert_with(|| {
                 distinct.push((fork, injection));
                 distinct.len() - 1
             })

@@ -9,7 +9,7 @@ use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, Trigger};
 use crate::prove::assess::risk::{
-    FaultKindAndNodeRole, RunsForFaultKindAndNodeRole, VulnerableWindows, group_by_failure_mechanism,
+    FaultKindAndNodeRole, FaultVulnerabilityMeasurements, RunsForFaultKindAndNodeRole, group_by_failure_mechanism,
 };
 use crate::prove::assess::violations::{ViolationGroup, Violations};
 use crate::prove::placement::TargetedFault;
@@ -18,7 +18,7 @@ use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 
 /// The name prefix of stored batches of runs that measure for how long during the upgrade a fault does harm.
-pub(crate) const VULNERABLE_WINDOW_BATCH_PREFIX: &str = "windows/";
+pub(crate) const FAULT_TIMING_RUNS_BATCH_NAME_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
 const FAULT_RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
@@ -52,12 +52,12 @@ pub(crate) struct VulnerableWindowOptions<'a> {
 pub(crate) fn measure_vulnerable_windows(
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
-) -> Result<(VulnerableWindows, RunTotals), SearchFailure> {
+) -> Result<(FaultVulnerabilityMeasurements, RunTotals), SearchFailure> {
     // Inject faults over a period 10% longer than the upgrade, because it takes up to that much longer on other seeds
     // (an estimate). A fault after the end of the upgrade causes no violation.
-    let mut windows = VulnerableWindows {
+    let mut windows = FaultVulnerabilityMeasurements {
         injection_period: options.upgrade_end.since(Time::ZERO) * 11 / 10,
-        ..VulnerableWindows::default()
+        ..FaultVulnerabilityMeasurements::default()
     };
     let mut sum = RunAggregator::default();
     none_if_timed_out(sample_and_bisect_vulnerable_periods(&mut windows, &mut sum, options, runner))?;
@@ -65,7 +65,7 @@ pub(crate) fn measure_vulnerable_windows(
 }
 
 fn sample_and_bisect_vulnerable_periods(
-    windows: &mut VulnerableWindows,
+    windows: &mut FaultVulnerabilityMeasurements,
     totals: &mut RunAggregator,
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
@@ -77,7 +77,7 @@ fn sample_and_bisect_vulnerable_periods(
         .min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
-        let targets = faults_in_category(options.targeted_faults, &stratum);
+        let targets = faults_matching_kind_and_node_role(options.targeted_faults, &stratum);
         let mut sampled = RunsForFaultKindAndNodeRole {
             targets: targets.len() as u64,
             runs,
@@ -86,8 +86,11 @@ fn sample_and_bisect_vulnerable_periods(
         let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
         let period_ms = windows.injection_period.as_nanos() / 1_000_000;
         let one = |index: &u64| {
-            let mut draw =
-                Draws::new(index + 1, 1).at(0, Name::new(VULNERABLE_WINDOW_BATCH_PREFIX).with(Name::new(&name)), 0);
+            let mut draw = Draws::new(index + 1, 1).at(
+                0,
+                Name::new(FAULT_TIMING_RUNS_BATCH_NAME_PREFIX).with(Name::new(&name)),
+                0,
+            );
             let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
             let targeted = targets[draw.below(targets.len() as u64) as usize];
             options.simulator.run(index + 1, &[(targeted.when(Trigger::At(at)), at)])
@@ -96,16 +99,16 @@ fn sample_and_bisect_vulnerable_periods(
             runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
             let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
             let batch = runner
-                .run_batch_if_time_left(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}{name}/{from}"), |runner| {
+                .run_batch_if_time_left(&format!("{FAULT_TIMING_RUNS_BATCH_NAME_PREFIX}{name}/{from}"), |runner| {
                     aggregate_runs(runner.map_parallel(&indices, one))
                 })?;
             totals.add_tally(&batch.tally);
             sampled.violations.add(&batch.violations);
         }
-        windows.strata.insert(stratum, sampled);
+        windows.runs_by_fault_kind_and_node_role.insert(stratum, sampled);
     }
     let was_hit = |group: &&ViolationGroup| {
-        let sampled = windows.strata.get(&FaultKindAndNodeRole::of_violation(&group.key));
+        let sampled = windows.runs_by_fault_kind_and_node_role.get(&FaultKindAndNodeRole::of_violation(&group.key));
         group.key.faults != 1
             || sampled.is_some_and(|sampled| sampled.violations.violation_group_for_key(&group.key).is_some())
     };
@@ -118,7 +121,7 @@ fn sample_and_bisect_vulnerable_periods(
         .collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
         let batch = runner
-            .run_batch_if_time_left(&format!("{VULNERABLE_WINDOW_BATCH_PREFIX}search/{number}"), |_| {
+            .run_batch_if_time_left(&format!("{FAULT_TIMING_RUNS_BATCH_NAME_PREFIX}search/{number}"), |_| {
                 find_harmful_fault_time_bounds(options, group)
             })?;
         totals.add_tally(&batch.tally);
@@ -133,10 +136,13 @@ fn sample_and_bisect_vulnerable_periods(
     Ok(())
 }
 
-fn faults_in_category(targeted_faults: &[TargetedFault], stratum: &FaultKindAndNodeRole) -> Vec<TargetedFault> {
+fn faults_matching_kind_and_node_role(
+    targeted_faults: &[TargetedFault],
+    kind_and_role: &FaultKindAndNodeRole,
+) -> Vec<TargetedFault> {
     let belongs = |targeted_faults: &&TargetedFault| {
-        targeted_faults.kind.entry.name == stratum.kind
-            && matches!(targeted_faults.target, FaultTarget::Master(_)) == stratum.control_plane
+        targeted_faults.kind.entry.name == kind_and_role.kind
+            && matches!(targeted_faults.target, FaultTarget::Master(_)) == kind_and_role.control_plane
     };
     targeted_faults.iter().filter(belongs).copied().collect_vec()
 }
@@ -150,9 +156,10 @@ fn find_harmful_fault_time_bounds(
     let (example, spec, mut sum) = (&group.worst, &options.simulator.scenario.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |targeted: &TargetedFault| targeted.target.label(spec) == label.unwrap_or_default();
-    let Some(targeted) = faults_in_category(options.targeted_faults, &FaultKindAndNodeRole::of_violation(&group.key))
-        .into_iter()
-        .find(is_target)
+    let Some(targeted) =
+        faults_matching_kind_and_node_role(options.targeted_faults, &FaultKindAndNodeRole::of_violation(&group.key))
+            .into_iter()
+            .find(is_target)
     else {
         return Ok(sum.into_batch_result());
     };

@@ -6,7 +6,7 @@ use super::wording::PDB_INVARIANT;
 use crate::base::{Collect, DynSort, Span};
 use crate::observe::harm::RequestFailureSymptom;
 use crate::observe::laws;
-use crate::prove::remedies::{Cause, ScenarioIndex};
+use crate::prove::remedies::{RootCause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, Reason, UpgradeResult};
@@ -20,27 +20,27 @@ const VERSION_SKEW_INVARIANT: &str = "version-skew";
 
 /// The workload, or the cluster-wide invariant, that a problem concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ProblemSubject {
+pub(crate) enum AffectedObject {
     Workload(AppId),
     /// The cluster as a whole, with the name of the violated invariant.
     Cluster(String),
 }
 
-impl ProblemSubject {
+impl AffectedObject {
     pub(crate) const fn workload(&self) -> Option<AppId> {
         match self {
-            ProblemSubject::Workload(app) => Some(*app),
-            ProblemSubject::Cluster(_) => None,
+            AffectedObject::Workload(app) => Some(*app),
+            AffectedObject::Cluster(_) => None,
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Problem {
-    pub(crate) subject: ProblemSubject,
+pub(crate) struct DiagnosedProblem {
+    pub(crate) subject: AffectedObject,
     pub(crate) severity: Severity,
     /// The causes, main cause first. Never empty.
-    pub(crate) causes: Vec<Cause>,
+    pub(crate) causes: Vec<RootCause>,
     pub(crate) accepted: bool,
     /// What the run observed about the workload, such as lost requests and downtime. Empty for a cluster-wide problem.
     pub(crate) evidence: ObservedWorkloadProblems,
@@ -49,20 +49,36 @@ pub(crate) struct Problem {
     pub(crate) runbook: Option<ResponsibleRunbookLine>,
 }
 
-impl Problem {
+impl DiagnosedProblem {
     /// Creates a problem that the user has not accepted, with no observations (such as lost requests) attached yet.
-    pub(crate) fn new(subject: ProblemSubject, severity: Severity, causes: Vec<Cause>) -> Problem {
+    pub(crate) fn new(subject: AffectedObject, severity: Severity, causes: Vec<RootCause>) -> DiagnosedProblem {
         let evidence = ObservedWorkloadProblems::default();
-        Problem { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
+        DiagnosedProblem {
+            subject,
+            severity,
+            causes,
+            accepted: false,
+            evidence,
+            cluster_violation: None,
+            runbook: None,
+        }
     }
 
-    fn for_workload(app: AppId, severity: Severity, causes: Vec<Cause>, evidence: &ObservedWorkloadProblems) -> Self {
-        Problem { evidence: evidence.clone(), ..Problem::new(ProblemSubject::Workload(app), severity, causes) }
+    fn for_workload(
+        app: AppId,
+        severity: Severity,
+        causes: Vec<RootCause>,
+        evidence: &ObservedWorkloadProblems,
+    ) -> Self {
+        DiagnosedProblem {
+            evidence: evidence.clone(),
+            ..DiagnosedProblem::new(AffectedObject::Workload(app), severity, causes)
+        }
     }
 
     /// Whether the problem is only that DNS queries are delayed, which the scenario's clients tolerate.
     pub(crate) fn is_tolerated_dns_delay(&self) -> bool {
-        self.accepted && self.causes == [Cause::StaleDnsConntrack] && self.evidence.symptoms.is_empty()
+        self.accepted && self.causes == [RootCause::StaleDnsConntrack] && self.evidence.symptoms.is_empty()
     }
 
     pub(crate) fn workload_blocking_upgrade(&self) -> Option<AppId> {
@@ -72,7 +88,7 @@ impl Problem {
 
 /// Finds a run's problems and their causes. A failing run has at least one. A passing run has only problems that the
 /// user accepted.
-pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<Problem> {
+pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProblem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)
         || outcome.upgrade.result == UpgradeResult::Horizon && violates(LIMIT) && violates(PDB_INVARIANT);
@@ -90,12 +106,14 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
             explained.extend([laws::NO_LOSS, laws::NO_EXPOSURE, laws::AVAILABILITY]);
             explained.extend(evidence.quorum_loss.map(|_| laws::APP_QUORUM));
         }
-        let is_covered =
-            traffic.as_ref().is_some_and(|problem| !problem.accepted && problem.causes.contains(&Cause::PdbBypassed));
+        let is_covered = traffic
+            .as_ref()
+            .is_some_and(|problem| !problem.accepted && problem.causes.contains(&RootCause::PdbBypassed));
         match blocker.or(overridden) {
-            Some(cause) => problems.push(Problem::for_workload(app, Severity::Blocks, vec![cause], evidence)),
+            Some(cause) => problems.push(DiagnosedProblem::for_workload(app, Severity::Blocks, vec![cause], evidence)),
             None => {
-                let violation = Problem::for_workload(app, Severity::Violation, vec![Cause::PdbBypassed], evidence);
+                let violation =
+                    DiagnosedProblem::for_workload(app, Severity::Violation, vec![RootCause::PdbBypassed], evidence);
                 problems.extend(traffic.into_iter().chain((is_bypassed && !is_covered).then_some(violation)));
             }
         }
@@ -112,28 +130,31 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
     problems
 }
 
-fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> Problem {
-    let is_subnet_full = index.scenario.layout.full_subnet_named_in(&reason.message).is_some();
+fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> DiagnosedProblem {
+    let is_subnet_full = index.scenario.layout.exhausted_subnet_named_in_error(&reason.message).is_some();
     let (severity, cause) = match reason.law.as_str() {
-        laws::COMPLETION if is_subnet_full => (Severity::Blocks, Cause::SubnetFull),
-        laws::COMPLETION => (Severity::Blocks, Cause::UpgradeStopped),
-        laws::ETCD_QUORUM => (Severity::Outage, Cause::QuorumLost),
-        laws::API_PATH => (Severity::Outage, Cause::ApiDown),
-        VERSION_SKEW_INVARIANT => (Severity::Violation, Cause::VersionSkew),
-        _ => (Severity::Violation, Cause::OtherInvariant),
+        laws::COMPLETION if is_subnet_full => (Severity::Blocks, RootCause::SubnetFull),
+        laws::COMPLETION => (Severity::Blocks, RootCause::UpgradeStopped),
+        laws::ETCD_QUORUM => (Severity::Outage, RootCause::QuorumLost),
+        laws::API_PATH => (Severity::Outage, RootCause::ApiDown),
+        VERSION_SKEW_INVARIANT => (Severity::Violation, RootCause::VersionSkew),
+        _ => (Severity::Violation, RootCause::OtherInvariant),
     };
-    let subject = ProblemSubject::Cluster(reason.law.clone());
-    Problem { cluster_violation: Some(reason.clone()), ..Problem::new(subject, severity, vec![cause]) }
+    let subject = AffectedObject::Cluster(reason.law.clone());
+    DiagnosedProblem {
+        cluster_violation: Some(reason.clone()),
+        ..DiagnosedProblem::new(subject, severity, vec![cause])
+    }
 }
 
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
-fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool) -> Option<Cause> {
+fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool) -> Option<RootCause> {
     let (spec, at_stop) = (index.app(app), &outcome.workloads.get(&app)?.at_stop);
     if at_stop.webhook_rejects_writes {
-        return Some(Cause::WebhookDown);
+        return Some(RootCause::WebhookDown);
     }
     if at_stop.webhook_denies_evictions {
-        return Some(Cause::EvictionDenied);
+        return Some(RootCause::EvictionDenied);
     }
     if index.has_operator_pdb(app)
         && pdbs_block
@@ -155,18 +176,18 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
     let waiting = || match () {
         () if peers().any(|peer| peer.pending_reason.is_some()) && spec.spread == Spread::Together => {
-            Cause::AllPodsOnOneNode
+            RootCause::AllPodsOnOneNode
         }
-        () if peers().any(|peer| peer.pending_reason.is_some()) => Cause::PdbAwaitsPending,
-        () if peers().any(|peer| peer.at_stop.has_unready_pod) => Cause::PdbAwaitsReady,
-        () => Cause::DrainTimeout,
+        () if peers().any(|peer| peer.pending_reason.is_some()) => RootCause::PdbAwaitsPending,
+        () if peers().any(|peer| peer.at_stop.has_unready_pod) => RootCause::PdbAwaitsReady,
+        () => RootCause::DrainTimeout,
     };
     let is_annotated = pods.do_not_disrupt.is_some() || pods.safe_to_evict == Some(false);
     [
-        drain.as_ref().filter(|drain| spec.keeper == PodController::Nobody && !drain.force).map(|_| Cause::BarePod),
+        drain.as_ref().filter(|drain| spec.keeper == PodController::Nobody && !drain.force).map(|_| RootCause::BarePod),
         permanent_pdb_block_cause(index, app).filter(|_| pdbs_block),
-        drain.as_ref().filter(|drain| spec.local_data && !drain.delete_emptydir_data).map(|_| Cause::EmptyDir),
-        (at_stop.tool_awaits_annotation && is_annotated).then_some(Cause::DoNotDisrupt),
+        drain.as_ref().filter(|drain| spec.local_data && !drain.delete_emptydir_data).map(|_| RootCause::EmptyDir),
+        (at_stop.tool_awaits_annotation && is_annotated).then_some(RootCause::DoNotDisrupt),
         at_stop.is_held_by_pdb.then(waiting),
     ]
     .into_iter()
@@ -175,23 +196,23 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
 }
 
 /// How PodDisruptionBudgets block every eviction of a workload's pods, however healthy they are.
-fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Cause> {
+fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<RootCause> {
     match *index.pdbs(app) {
         [] => None,
         [_] if index.scenario.layout.operators.deletes_pods_on_eviction(app) => None,
-        [budget] => (index.scenario.spec.evictions_allowed(budget) == 0).then_some(Cause::PdbAllowsNoEviction),
-        [_, _, ..] => Some(Cause::PdbOverlap),
+        [budget] => (index.scenario.spec.evictions_allowed(budget) == 0).then_some(RootCause::PdbAllowsNoEviction),
+        [_, _, ..] => Some(RootCause::PdbOverlap),
     }
 }
 
-/// Returns the workload's outage or dropped requests as a `Problem`, if they violate the scenario's limits or the user
+/// Returns the workload's outage or dropped requests as a `DiagnosedProblem`, if they violate the scenario's limits or the user
 /// has accepted them. Otherwise returns `None`.
 fn traffic_problem(
     index: &ScenarioIndex<'_>,
     app: AppId,
     evidence: &ObservedWorkloadProblems,
     violates: &dyn Fn(&str) -> bool,
-) -> Option<Problem> {
+) -> Option<DiagnosedProblem> {
     let severity =
         evidence.ready_pods_if_unavailable.map(|_| Severity::Outage).or(evidence.quorum_loss.map(|_| Severity::Outage));
     let severity = severity.or(evidence.request_failure_severity())?;
@@ -216,17 +237,18 @@ fn traffic_problem(
             causes.push(cause);
         }
     }
-    (counts || accepted).then(|| Problem { accepted, ..Problem::for_workload(app, severity, causes, evidence) })
+    (counts || accepted)
+        .then(|| DiagnosedProblem { accepted, ..DiagnosedProblem::for_workload(app, severity, causes, evidence) })
 }
 
 /// Why a workload is still unavailable after the upgrade.
-fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> Cause {
+fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
     let spec = index.app(app);
     match evidence.pending_reason {
-        _ if spec.keeper == PodController::Nobody => Cause::NotRecreated,
-        Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => Cause::LocalVolume,
-        Some(_) => Cause::Unschedulable,
-        None => Cause::NeverReady,
+        _ if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
+        Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => RootCause::LocalVolume,
+        Some(_) => RootCause::Unschedulable,
+        None => RootCause::NeverReady,
     }
 }
 
@@ -235,7 +257,7 @@ fn cause_of_symptom(
     app: AppId,
     evidence: &ObservedWorkloadProblems,
     symptom: RequestFailureSymptom,
-) -> Cause {
+) -> RootCause {
     let spec = index.app(app);
     if let Some(cause) = operators::request_failure_cause(index, app, evidence, symptom) {
         return cause;
@@ -248,55 +270,55 @@ fn cause_of_symptom(
     match symptom {
         RequestFailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
         RequestFailureSymptom::NoHealthyTargets if lacks_pods => no_endpoints_cause(index, app, evidence),
-        RequestFailureSymptom::NoHealthyTargets => Cause::NoLoadBalancerTargets,
+        RequestFailureSymptom::NoHealthyTargets => RootCause::NoLoadBalancerTargets,
         RequestFailureSymptom::PodFailed
         | RequestFailureSymptom::DeletedPodStopped
         | RequestFailureSymptom::ConnectionsClosed
         | RequestFailureSymptom::NodeOrLoadBalancer
             if spec.is_daemon() =>
         {
-            Cause::DaemonSetPod
+            RootCause::DaemonSetPod
         }
-        RequestFailureSymptom::PodFailed => Cause::NotEvicted,
+        RequestFailureSymptom::PodFailed => RootCause::NotEvicted,
         RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed
             if spec.sidecar_goes_first =>
         {
-            Cause::SidecarStopsFirst
+            RootCause::SidecarStopsFirst
         }
         RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed if fills_grace => {
-            Cause::PreStopUsesUpGracePeriod
+            RootCause::PreStopUsesUpGracePeriod
         }
-        RequestFailureSymptom::ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => Cause::IgnoresSigterm,
+        RequestFailureSymptom::ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => RootCause::IgnoresSigterm,
         RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed
             if spec.pre_stop.is_zero() =>
         {
-            Cause::NoPreStop
+            RootCause::NoPreStop
         }
-        RequestFailureSymptom::DeletedPodStopped => Cause::ShortPreStop,
-        RequestFailureSymptom::ConnectionsClosed => Cause::CutConnections,
-        RequestFailureSymptom::PodNotListening if spec.readiness.is_none() => Cause::NoReadinessProbe,
-        RequestFailureSymptom::PodNotListening => Cause::EarlyReadiness,
-        RequestFailureSymptom::NodeOrLoadBalancer => Cause::TransitNodeDown,
-        RequestFailureSymptom::Overload => Cause::Overload,
-        RequestFailureSymptom::Dns => Cause::DnsResolutionFailure,
-        RequestFailureSymptom::StaleDnsConntrack => Cause::StaleDnsConntrack,
-        RequestFailureSymptom::StaleDnsCache => Cause::CachedAddresses,
-        RequestFailureSymptom::ServerError => Cause::BadVersion,
+        RequestFailureSymptom::DeletedPodStopped => RootCause::ShortPreStop,
+        RequestFailureSymptom::ConnectionsClosed => RootCause::CutConnections,
+        RequestFailureSymptom::PodNotListening if spec.readiness.is_none() => RootCause::NoReadinessProbe,
+        RequestFailureSymptom::PodNotListening => RootCause::EarlyReadiness,
+        RequestFailureSymptom::NodeOrLoadBalancer => RootCause::TransitNodeDown,
+        RequestFailureSymptom::Overload => RootCause::Overload,
+        RequestFailureSymptom::Dns => RootCause::DnsResolutionFailure,
+        RequestFailureSymptom::StaleDnsConntrack => RootCause::StaleDnsConntrack,
+        RequestFailureSymptom::StaleDnsCache => RootCause::CachedAddresses,
+        RequestFailureSymptom::ServerError => RootCause::BadVersion,
     }
 }
 
-fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> Cause {
+fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
     let spec = index.app(app);
     let was_deleted =
         evidence.downtime.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
     match () {
-        () if spec.keeper == PodController::Nobody => Cause::NotRecreated,
-        () if spec.replicas <= 1 => Cause::SingleReplica,
-        () if spec.is_daemon() => Cause::DaemonSetPod,
-        () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => Cause::Recreate,
-        () if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
-        () if spec.spread == Spread::Together => Cause::AllPodsOnOneNode,
-        () if !index.pdb_protects_a_pod(app) && was_deleted => Cause::NoPdb,
-        () => Cause::NotEvicted,
+        () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
+        () if spec.replicas <= 1 => RootCause::SingleReplica,
+        () if spec.is_daemon() => RootCause::DaemonSetPod,
+        () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => RootCause::Recreate,
+        () if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
+        () if spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,
+        () if !index.pdb_protects_a_pod(app) && was_deleted => RootCause::NoPdb,
+        () => RootCause::NotEvicted,
     }
 }

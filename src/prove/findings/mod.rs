@@ -11,10 +11,10 @@ mod wording;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub(super) use diagnosis::{Problem, ProblemSubject, diagnose_problems};
+pub(super) use diagnosis::{AffectedObject, DiagnosedProblem, diagnose_problems};
 pub(super) use wording::describe_problem;
 
-use super::remedies::{Cause, ScenarioIndex};
+use super::remedies::{RootCause, ScenarioIndex};
 use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;
@@ -42,7 +42,7 @@ pub(super) fn add_findings(
     let mut blockers = unaccepted_drain_blockers(&problems).collect_set();
     report.add_problems(&problems, finished, false);
     report.report_delayed_dns_queries(finished);
-    let mut safe = report.workloads_without_problems(finished);
+    let mut safe = report.unharmed_workloads_if_upgrade_completed(finished);
     for _ in 0..MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS {
         if safe.is_some() || unaccepted_drain_blockers(&problems).next().is_none() {
             break;
@@ -59,7 +59,7 @@ pub(super) fn add_findings(
         problems.retain(|problem| !report.subjects.contains(&problem.subject));
         blockers.extend(unaccepted_drain_blockers(&problems));
         report.add_problems(&problems, &again, true);
-        safe = report.workloads_without_problems(&again);
+        safe = report.unharmed_workloads_if_upgrade_completed(&again);
     }
     finished.outcome.safe_workloads =
         safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect_vec();
@@ -73,16 +73,18 @@ pub(super) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
     (finding.accepted, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
 }
 
-fn unaccepted_drain_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId> {
-    problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::workload_blocking_upgrade)
+fn unaccepted_drain_blockers(problems: &[DiagnosedProblem]) -> impl Iterator<Item = AppId> {
+    problems.iter().filter(|problem| !problem.accepted).filter_map(DiagnosedProblem::workload_blocking_upgrade)
 }
 
 /// Returns a problem, marked as accepted, for each workload that the user allows to block drains. No run shows these
 /// problems, because the pods of these workloads are made evictable when the scenario is loaded.
-fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item = Problem> {
-    scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
-        accepted: true,
-        ..Problem::new(ProblemSubject::Workload(app), severity, vec![Cause::ManualEviction])
+fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item = DiagnosedProblem> {
+    scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| {
+        DiagnosedProblem {
+            accepted: true,
+            ..DiagnosedProblem::new(AffectedObject::Workload(app), severity, vec![RootCause::ManualEviction])
+        }
     })
 }
 
@@ -92,11 +94,11 @@ struct FindingCollector<'a> {
     index: &'a ScenarioIndex<'a>,
     original_scenario: &'a Scenario,
     findings: Vec<Finding>,
-    subjects: BTreeSet<ProblemSubject>,
+    subjects: BTreeSet<AffectedObject>,
 }
 
 impl FindingCollector<'_> {
-    fn add_problems(&mut self, problems: &[Problem], run: &FinishedRun, after_unblocking: bool) {
+    fn add_problems(&mut self, problems: &[DiagnosedProblem], run: &FinishedRun, after_unblocking: bool) {
         for problem in problems {
             let found = describe_problem(self.index, self.original_scenario, problem, run.trace.as_ref());
             let at_s = found.at_s.filter(|_| !after_unblocking);
@@ -110,12 +112,12 @@ impl FindingCollector<'_> {
     fn report_delayed_dns_queries(&mut self, run: &mut FinishedRun) {
         let mut problems = Vec::new();
         for (&app, evidence) in run.outcome.workloads.iter().filter(|(_, it)| !it.delayed_queries.total.is_zero()) {
-            run.outcome.requests.exposed_s += evidence.delayed_queries.beyond_other_risks.as_secs_f64();
-            let subject = ProblemSubject::Workload(app);
+            run.outcome.requests.exposed_s += evidence.delayed_queries.without_other_request_loss_risk.as_secs_f64();
+            let subject = AffectedObject::Workload(app);
             if !self.subjects.contains(&subject) {
-                let mut problem = Problem::new(subject, Severity::Errors, vec![Cause::StaleDnsConntrack]);
+                let mut problem = DiagnosedProblem::new(subject, Severity::Errors, vec![RootCause::StaleDnsConntrack]);
                 problem.evidence.time_at_risk = evidence.delayed_queries.total;
-                problems.push(Problem { accepted: true, ..problem });
+                problems.push(DiagnosedProblem { accepted: true, ..problem });
             }
         }
         // Restore `subjects` (the workloads already reported) afterwards, so that these DNS servers can be reported
@@ -126,9 +128,9 @@ impl FindingCollector<'_> {
     }
 
     /// Returns the workloads that receive requests and had no problem in `run`. `None` if the upgrade did not complete.
-    fn workloads_without_problems(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
+    fn unharmed_workloads_if_upgrade_completed(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
-            self.subjects.contains(&ProblemSubject::Workload(*app))
+            self.subjects.contains(&AffectedObject::Workload(*app))
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())
         };
         let apps = self.index.scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));

@@ -1,55 +1,58 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
-use super::Problem;
+use super::DiagnosedProblem;
 use crate::base::words::{abbreviated_list, counted, format_duration};
 use crate::base::{Collect, Span};
 use crate::observe::harm::RequestFailureSymptom;
-use crate::prove::remedies::{Cause, ScenarioIndex};
+use crate::prove::remedies::{RootCause, ScenarioIndex};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    LastVolumeCopyPolicy, LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp, worst_case_time,
+    LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp, VolumeReplicaDrainPolicy,
+    max_or_high_quantile_duration,
 };
 
 /// Returns why an operator's PodDisruptionBudgets block a drain even when the application is healthy, if they do.
 pub(in crate::prove) fn permanent_drain_block_cause(
     index: &ScenarioIndex<'_>,
     application: &ReplicatedApp,
-) -> Option<Cause> {
+) -> Option<RootCause> {
     let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
     let hands_over = application.leader.as_ref().is_some_and(|leader| leader.switchover == LeaderSwitchover::OnCordon);
     match application.pdb {
         OperatorPdbPolicy::None => None,
-        _ if !index.pdbs(application.app).is_empty() => Some(Cause::PdbOverlap),
-        OperatorPdbPolicy::ByRole => (members == 1 || members > 1 && !hands_over).then_some(Cause::OperatorPdbLeader),
-        OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block) => {
-            (application.data_copy_count(&index.scenario.spec) == 1).then_some(Cause::LastVolumeCopy)
+        _ if !index.pdbs(application.app).is_empty() => Some(RootCause::PdbOverlap),
+        OperatorPdbPolicy::ByRole => {
+            (members == 1 || members > 1 && !hands_over).then_some(RootCause::OperatorPdbLeader)
+        }
+        OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Block) => {
+            (application.data_copy_count(&index.scenario.spec) == 1).then_some(RootCause::LastVolumeCopy)
         }
         OperatorPdbPolicy::PerNode(
-            LastVolumeCopyPolicy::Move | LastVolumeCopyPolicy::MoveAll | LastVolumeCopyPolicy::Allow,
+            VolumeReplicaDrainPolicy::Move | VolumeReplicaDrainPolicy::MoveAll | VolumeReplicaDrainPolicy::Allow,
         )
         | OperatorPdbPolicy::UntilInSync => None,
     }
 }
 
 /// How the operator of a workload blocks an upgrade that has stopped, or would block it at a later node.
-pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<Cause> {
+pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<RootCause> {
     let (application, at_stop) = (index.replicated_application(app)?, &outcome.workloads.get(&app)?.at_stop);
     let waiting = || {
         let mut peers = application.workloads().filter_map(|app| outcome.workloads.get(&app));
         match application.pdb {
-            OperatorPdbPolicy::PerNode(_) => Cause::LastVolumeCopy,
-            _ if peers.any(|peer| peer.pending_reason.is_some()) => Cause::PdbAwaitsPending,
+            OperatorPdbPolicy::PerNode(_) => RootCause::LastVolumeCopy,
+            _ if peers.any(|peer| peer.pending_reason.is_some()) => RootCause::PdbAwaitsPending,
             OperatorPdbPolicy::None | OperatorPdbPolicy::ByRole | OperatorPdbPolicy::UntilInSync => {
-                Cause::OperatorPdbWaits
+                RootCause::OperatorPdbWaits
             }
         }
     };
     // A node's storage pod cannot be evicted before the pods that mount its volumes. If a PDB blocks one of those pods,
     // that pod's workload is to blame and the storage is not.
-    let mut users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
+    let mut users = application.node_storage.iter().flat_map(|storage| &storage.mounted_by);
     let is_behind_user = users.any(|user| outcome.workloads.get(user).is_some_and(|it| it.at_stop.is_held_by_pdb));
     let permanent =
         permanent_drain_block_cause(index, application).filter(|_| at_stop.awaits_drain || at_stop.is_held_by_pdb);
@@ -61,22 +64,24 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
 pub(in crate::prove) fn why_drains_can_break_quorum(
     index: &ScenarioIndex<'_>,
     application: &ReplicatedApp,
-) -> Option<Cause> {
+) -> Option<RootCause> {
     let spec = &index.scenario.spec;
     let tolerance = application.tolerated_member_failures(spec)?;
     let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
     let is_ready_early = |app: &AppId| {
         index.app(*app).readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period)
-            < worst_case_time(&application.catch_up_time)
+            < max_or_high_quantile_duration(&application.catch_up_time)
     };
     match application.pdb {
-        _ if tolerance == 0 => Some(Cause::QuorumTooSmall),
+        _ if tolerance == 0 => Some(RootCause::QuorumTooSmall),
         OperatorPdbPolicy::ByRole | OperatorPdbPolicy::PerNode(_) | OperatorPdbPolicy::UntilInSync => None,
         OperatorPdbPolicy::None if application.delays_shutdown_until_safe => None,
-        OperatorPdbPolicy::None if application.workloads().any(is_unprotected) => Some(Cause::QuorumUnprotected),
+        OperatorPdbPolicy::None if application.workloads().any(is_unprotected) => Some(RootCause::QuorumUnprotected),
         OperatorPdbPolicy::None if index.scenario.layout.operators.deletes_pods_on_eviction(application.app) => None,
-        OperatorPdbPolicy::None => application.members.iter().any(is_ready_early).then_some(Cause::ReadyBeforeInSync),
+        OperatorPdbPolicy::None => {
+            application.members.iter().any(is_ready_early).then_some(RootCause::ReadyBeforeInSync)
+        }
     }
 }
 
@@ -85,17 +90,17 @@ pub(super) fn quorum_loss_cause(
     index: &ScenarioIndex<'_>,
     app: AppId,
     evidence: &ObservedWorkloadProblems,
-) -> Option<Cause> {
+) -> Option<RootCause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
     let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.scenario.spec) == 1;
     Some(match why_drains_can_break_quorum(index, application) {
-        _ if has_one_copy => Cause::QuorumTooSmall,
-        Some(cause @ (Cause::QuorumTooSmall | Cause::QuorumUnprotected)) => cause,
-        Some(_) | None if evidence.pdb_violation.is_some() => Cause::PdbBypassed,
+        _ if has_one_copy => RootCause::QuorumTooSmall,
+        Some(cause @ (RootCause::QuorumTooSmall | RootCause::QuorumUnprotected)) => cause,
+        Some(_) | None if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
         Some(_) | None if state.members_lagging > 0 && application.pdb != OperatorPdbPolicy::UntilInSync => {
-            Cause::ReadyBeforeInSync
+            RootCause::ReadyBeforeInSync
         }
-        Some(_) | None => Cause::NotEvicted,
+        Some(_) | None => RootCause::NotEvicted,
     })
 }
 
@@ -106,19 +111,19 @@ pub(super) fn request_failure_cause(
     app: AppId,
     evidence: &ObservedWorkloadProblems,
     symptom: RequestFailureSymptom,
-) -> Option<Cause> {
+) -> Option<RootCause> {
     let application = index.replicated_application(app)?;
     let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
-    let leader_change = application.leader.as_ref().filter(|_| members > 1).map(|_| Cause::LeaderChange);
+    let leader_change = application.leader.as_ref().filter(|_| members > 1).map(|_| RootCause::LeaderChange);
     match symptom {
-        RequestFailureSymptom::ServerError if members == 1 => Some(Cause::SingleReplica),
+        RequestFailureSymptom::ServerError if members == 1 => Some(RootCause::SingleReplica),
         RequestFailureSymptom::ServerError if evidence.downtime.is_some() && evidence.quorum_loss.is_none() => {
-            Some(if index.pdb_protects_a_pod(app) { Cause::NotEvicted } else { Cause::NoPdb })
+            Some(if index.pdb_protects_a_pod(app) { RootCause::NotEvicted } else { RootCause::NoPdb })
         }
         RequestFailureSymptom::ServerError => quorum_loss_cause(index, app, evidence)
             .or(leader_change)
             .or_else(|| why_drains_can_break_quorum(index, application))
-            .or(Some(Cause::NotEvicted)),
+            .or(Some(RootCause::NotEvicted)),
         RequestFailureSymptom::NoEndpoints
         | RequestFailureSymptom::NoHealthyTargets
         | RequestFailureSymptom::DeletedPodStopped
@@ -137,9 +142,13 @@ pub(super) fn request_failure_cause(
 
 /// Returns explanatory details for a problem of a replicated application or an eviction webhook, such as whose
 /// evictions the webhook denies. `None` for other problems.
-pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
+pub(super) fn operator_problem_evidence(
+    index: &ScenarioIndex<'_>,
+    app: AppId,
+    problem: &DiagnosedProblem,
+) -> Option<String> {
     let cause = *problem.causes.first()?;
-    if cause == Cause::EvictionDenied {
+    if cause == RootCause::EvictionDenied {
         let hooks = index.scenario.layout.operators.eviction_hooks.iter();
         let own =
             hooks.filter(|hook| index.scenario.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
@@ -147,12 +156,12 @@ pub(super) fn operator_problem_evidence(index: &ScenarioIndex<'_>, app: AppId, p
         return Some(format!("It denies evictions of {}.", abbreviated_list(&names, 3, "more workload")));
     }
     let application = index.replicated_application(app)?;
-    if cause == Cause::PdbOverlap && application.pdb != OperatorPdbPolicy::None {
+    if cause == RootCause::PdbOverlap && application.pdb != OperatorPdbPolicy::None {
         return Some("One of them is the operator's own.".to_owned());
     }
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
-    let lagging = (cause == Cause::ReadyBeforeInSync).then(|| {
-        let time = format_duration(worst_case_time(&application.catch_up_time).as_secs_f64());
+    let lagging = (cause == RootCause::ReadyBeforeInSync).then(|| {
+        let time = format_duration(max_or_high_quantile_duration(&application.catch_up_time).as_secs_f64());
         let pods_were = match state.members_lagging {
             1 => "1 pod was".to_owned(),
             count => format!("{} were", counted(count.into(), "pod")),

@@ -1,8 +1,8 @@
 //! Traces a problem to the line of a runbook.
 
-use super::Problem;
+use super::DiagnosedProblem;
 use super::wording::problem_start_event;
-use crate::prove::remedies::Cause;
+use crate::prove::remedies::RootCause;
 use crate::scenario::Severity;
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::RunbookLine;
@@ -19,9 +19,9 @@ pub(crate) struct ResponsibleRunbookLine {
 
 impl ResponsibleRunbookLine {
     /// Finds the command behind a problem. `None` if the strategy is not a runbook, or no command came before it.
-    pub(super) fn find(problem: &Problem, upgrade: &Upgrade) -> Option<ResponsibleRunbookLine> {
+    pub(super) fn find(problem: &DiagnosedProblem, upgrade: &Upgrade) -> Option<ResponsibleRunbookLine> {
         let cause = *problem.causes.first()?;
-        let lacks_room = matches!(cause, Cause::PdbAwaitsPending | Cause::Unschedulable);
+        let lacks_room = matches!(cause, RootCause::PdbAwaitsPending | RootCause::Unschedulable);
         if let Some((line, node)) = upgrade.first_drain_without_uncordon().filter(|_| lacks_room) {
             let fix = format!("run `kubectl uncordon {node}` before the next drain, or add a node");
             return Some(ResponsibleRunbookLine { line, is_cause: true, fix: Some(fix) });
@@ -33,16 +33,18 @@ impl ResponsibleRunbookLine {
             None => upgrade.runbook_line_at(problem_start_event(problem)?.at.secs_f64()),
         }?;
         let fix = match cause {
-            Cause::UpgradeStopped | Cause::EmptyDir => upgrade.runbook_stop.as_ref().and_then(|stop| stop.fix.clone()),
-            Cause::NotEvicted => {
+            RootCause::UpgradeStopped | RootCause::EmptyDir => {
+                upgrade.runbook_stop.as_ref().and_then(|stop| stop.fix.clone())
+            }
+            RootCause::NotEvicted => {
                 Some("drain each node before it stops. Only client retries can hide a fault".to_owned())
             }
-            Cause::VersionSkew => {
+            RootCause::VersionSkew => {
                 Some("upgrade every control-plane node before any kubelet, one minor version at a time".to_owned())
             }
             _ => None,
         };
-        let is_cause = problem.cluster_violation.is_some() || fix.is_some() || cause == Cause::PdbBypassed;
+        let is_cause = problem.cluster_violation.is_some() || fix.is_some() || cause == RootCause::PdbBypassed;
         Some(ResponsibleRunbookLine { line, is_cause, fix })
     }
 }

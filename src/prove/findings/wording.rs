@@ -1,12 +1,12 @@
 //! Turns a diagnosed upgrade problem into the text shown to the user: headline, details and chain of causes.
 
-use super::{Problem, ProblemSubject};
+use super::{AffectedObject, DiagnosedProblem};
 use crate::base::words::{counted, format_duration, listed};
 use crate::base::{Collect, Span};
 use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, WorkloadDowntime};
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, laws, tell};
-use crate::prove::remedies::{Cause, ScenarioIndex};
+use crate::prove::remedies::{RootCause, ScenarioIndex};
 use crate::scenario::{ObjectName, Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
@@ -24,22 +24,25 @@ const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
 pub(crate) fn describe_problem(
     index: &ScenarioIndex<'_>,
     original_scenario: &Scenario,
-    problem: &Problem,
+    problem: &DiagnosedProblem,
     trace: Option<&Trace>,
 ) -> Finding {
     let (scenario, evidence, app) = (index.scenario, &problem.evidence, problem.subject.workload());
     let (object, subject) = match &problem.subject {
-        ProblemSubject::Workload(app) => {
+        AffectedObject::Workload(app) => {
             (scenario.workload_object_name(*app).clone(), scenario.workload_object_name(*app).qualified())
         }
-        ProblemSubject::Cluster(law) => {
+        AffectedObject::Cluster(law) => {
             (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() }, law.clone())
         }
     };
-    let cause = problem.causes.first().copied().unwrap_or(Cause::OtherInvariant);
+    let cause = problem.causes.first().copied().unwrap_or(RootCause::OtherInvariant);
     let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
     let is_about_traffic = matches!(problem.severity, Severity::Outage | Severity::Errors);
-    let seconds = evidence.quorum_loss.map(|(_, lost)| lost).or(downtime_of_outage(problem).map(|down| down.duration));
+    let seconds = evidence
+        .quorum_loss
+        .map(|(_, lost)| lost)
+        .or(downtime_if_no_pod_was_serving(problem).map(|down| down.duration));
     let seconds = seconds.unwrap_or(evidence.time_at_risk);
     let runbook_line = problem.runbook.as_ref();
     let runbook_location = runbook_line
@@ -77,10 +80,10 @@ pub(crate) fn describe_problem(
     }
 }
 
-fn violated_invariant(problem: &Problem) -> &str {
+fn violated_invariant(problem: &DiagnosedProblem) -> &str {
     let evidence = &problem.evidence;
     match (&problem.subject, problem.severity) {
-        (ProblemSubject::Cluster(law), _) => law,
+        (AffectedObject::Cluster(law), _) => law,
         (_, Severity::Blocks) if evidence.pdb_violation.is_none() => laws::COMPLETION,
         (_, Severity::Blocks | Severity::Violation) => PDB_INVARIANT,
         (_, Severity::Outage | Severity::Errors) if evidence.ready_pods_if_unavailable.is_some() => laws::AVAILABILITY,
@@ -92,7 +95,7 @@ fn violated_invariant(problem: &Problem) -> &str {
 
 /// Returns the period in which the workload had no Ready pod, if the problem is an outage for lack of Ready pods or
 /// healthy load balancer targets.
-fn downtime_of_outage(problem: &Problem) -> Option<&WorkloadDowntime> {
+fn downtime_if_no_pod_was_serving(problem: &DiagnosedProblem) -> Option<&WorkloadDowntime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
         || evidence
@@ -102,14 +105,14 @@ fn downtime_of_outage(problem: &Problem) -> Option<&WorkloadDowntime> {
     evidence.downtime.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
 }
 
-pub(super) fn problem_start_event(problem: &Problem) -> Option<ObservedEvent> {
+pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<ObservedEvent> {
     let evidence = &problem.evidence;
     match problem.severity {
         Severity::Blocks => evidence.at_stop.first_refused_eviction.or(evidence.pdb_violation),
         Severity::Outage | Severity::Errors => {
             let quorum_loss = evidence.quorum_loss.map(|(state, _)| state.trace_event);
             quorum_loss
-                .or(downtime_of_outage(problem).map(|down| down.start_event))
+                .or(downtime_if_no_pod_was_serving(problem).map(|down| down.start_event))
                 .or(evidence.symptoms.first().map(|(_, first)| *first))
         }
         Severity::Violation => evidence.pdb_violation,
@@ -119,19 +122,19 @@ pub(super) fn problem_start_event(problem: &Problem) -> Option<ObservedEvent> {
 fn describe_events_leading_to_problem(
     trace: &Trace,
     first_trace_event: ObservedEvent,
-    problem: &Problem,
+    problem: &DiagnosedProblem,
 ) -> Vec<String> {
-    let recovery = downtime_of_outage(problem).into_iter().flat_map(|down| &down.recovery_stages);
+    let recovery = downtime_if_no_pod_was_serving(problem).into_iter().flat_map(|down| &down.recovery_stages);
     let mut lines = tell::causal_chain_to(trace, &first_trace_event);
-    lines.extend(recovery.map(|(_, step)| tell::describe_record(step, &trace.names)));
+    lines.extend(recovery.map(|(_, step)| tell::describe_trace_record(step, &trace.names)));
     lines
 }
 
-fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> String {
+fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> String {
     let evidence = &problem.evidence;
     let at_risk = format_duration(evidence.time_at_risk.as_secs_f64());
-    match (problem.severity, evidence.ready_pods_if_unavailable, downtime_of_outage(problem)) {
-        (Severity::Blocks, ..) if problem.causes == [Cause::WebhookDown] => "blocks writes to the API".to_owned(),
+    match (problem.severity, evidence.ready_pods_if_unavailable, downtime_if_no_pod_was_serving(problem)) {
+        (Severity::Blocks, ..) if problem.causes == [RootCause::WebhookDown] => "blocks writes to the API".to_owned(),
         (Severity::Blocks, ..) if evidence.pdb_violation.is_some() => {
             "blocks the drain until its pods are deleted by force".to_owned()
         }
@@ -157,8 +160,8 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) ->
 }
 
 /// How the addresses of the subnet that stopped the upgrade are used.
-fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &Problem) -> Option<String> {
-    let subnet = index.scenario.layout.full_subnet_named_in(&problem.cluster_violation.as_ref()?.message)?;
+fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Option<String> {
+    let subnet = index.scenario.layout.exhausted_subnet_named_in_error(&problem.cluster_violation.as_ref()?.message)?;
     let (used, each) = (subnet.addresses_used_at_start(&index.scenario.spec), subnet.max_addresses_per_node());
     Some(format!(
         "The existing nodes take {used} of the {} addresses of subnet {}, and another node takes up to {each}.",
@@ -166,13 +169,13 @@ fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &Problem) -> Option
     ))
 }
 
-fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Option<String> {
+fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Option<String> {
     let pending = problem.evidence.pending_reason.as_ref().map(|why| format!("A pod is Pending or missing: {why}."));
     if let Some(details) = super::operators::operator_problem_evidence(index, app, problem) {
         return Some(pending.map_or(details.clone(), |pending| format!("{details} {pending}")));
     }
     match problem.causes.first()? {
-        Cause::PdbAllowsNoEviction => index.pdbs(app).first().map(|budget| {
+        RootCause::PdbAllowsNoEviction => index.pdbs(app).first().map(|budget| {
             let pods: u32 = budget.apps.iter().map(|app| index.app(*app).replicas).sum();
             let rule = match budget.rule {
                 PdbRule::MinAvailable(least) => format!("minAvailable: {least}"),
@@ -180,14 +183,14 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> 
             };
             format!("It sets {rule} and selects {}.", counted(pods.into(), "pod"))
         }),
-        Cause::StaleDnsConntrack if problem.is_tolerated_dns_delay() => Some(
+        RootCause::StaleDnsConntrack if problem.is_tolerated_dns_delay() => Some(
             "Resolvers send those queries again, usually after 5 s, so this does not affect the verdict.".to_owned(),
         ),
-        Cause::PdbOverlap => {
+        RootCause::PdbOverlap => {
             let names = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect_vec();
             Some(format!("The overlapping ones are {}.", listed(&names)))
         }
-        _ => pending.or_else(|| describe_longest_startup_wait(index, app, downtime_of_outage(problem)?)),
+        _ => pending.or_else(|| describe_longest_startup_wait(index, app, downtime_if_no_pod_was_serving(problem)?)),
     }
 }
 
@@ -215,7 +218,7 @@ fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime
 }
 
 /// The callers whose requests failed, and the backends that were reached through the workload.
-fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &Problem) -> Vec<String> {
+fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Vec<String> {
     let groups = problem.evidence.client_groups_at_risk.iter().map(|group| &index.scenario.spec.groups[*group]);
     let others = groups.flat_map(|group| match group.place {
         ClientPlacement::App(caller) => [Some(group.app), Some(caller)],

@@ -99,7 +99,7 @@ pub(in crate::prove) fn build_counterexample(
     let (stop, is_out_of_time) = (runner.stop_flag(), runner.is_out_of_time_callback());
     if let (Some(classifier), Some(cost)) = (classifier, &failing_run.ordinary) {
         let at_risk = (failing_run.law == laws::NO_EXPOSURE).then_some(Span::nanos(failing_run.exposed_ns));
-        adjusted.objective = classifier.counterexample_objective(cost, at_risk);
+        adjusted.objective = classifier.pass_criteria_for_counterexample_replay(cost, at_risk);
     }
     let scenario = &adjusted;
     let table = with_faults(scenario, &failing_run.faults);
@@ -116,7 +116,7 @@ pub(in crate::prove) fn build_counterexample(
     };
     let mut minimizer = Minimizer::new(run, table, classifier, pass_criteria_table(original), stop);
     let mut finished = replay_with_trace(&minimizer, failing_run, stop, is_out_of_time)?;
-    let chain = minimizer.record_original_run(&finished);
+    let chain = minimizer.record_original_and_explain_failure(&finished);
     // `chain` is `None` if the replayed run no longer violates the invariant. That should never happen, and would leave
     // nothing to minimize.
     if chain.is_some() && minimize {
@@ -143,7 +143,7 @@ pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = scenario.table.clone();
     // Remove the `[assumed]` table, which marks settings as guessed, so that a replay does not try other values for
     // them.
-    edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_TABLE_KEY]));
+    edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_VALUES_TOML_KEY]));
     edit::set_key(&mut table, "name", edit::string_value(&scenario.name));
     edit::set_key(&mut table, "objective", pass_criteria_table(scenario));
     let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {

@@ -134,7 +134,7 @@ impl<'s> Minimizer<'s> {
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
     /// violate the invariant.
-    pub(crate) fn record_original_run(&mut self, failing_run: &FinishedRun) -> Option<Vec<String>> {
+    pub(crate) fn record_original_and_explain_failure(&mut self, failing_run: &FinishedRun) -> Option<Vec<String>> {
         (self.run_count, self.event_count) = (1, failing_run.outcome.events);
         (self.main_loss_cause, self.causal_chain_ends) =
             (main_loss_cause(&failing_run.outcome), normalized_causal_chain_ends(&self.causal_chain(failing_run)));
@@ -173,10 +173,12 @@ impl<'s> Minimizer<'s> {
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
-    /// Whether the scenario in `table` passes the fault-free criteria once the injected faults are removed from it.
-    fn holds_without_faults(&mut self, table: &Table) -> Result<bool, SearchFailure> {
-        let mut fault_free = table.clone();
-        for fault in edit::child_paths(table, &key_path(&["fault"])).iter().skip(self.original.scenario_faults).rev() {
+    /// Whether the scenario in `scenario_toml` passes the fault-free criteria once the injected faults are removed from it.
+    fn scenario_passes_without_injected_faults(&mut self, scenario_toml: &Table) -> Result<bool, SearchFailure> {
+        let mut fault_free = scenario_toml.clone();
+        for fault in
+            edit::child_paths(scenario_toml, &key_path(&["fault"])).iter().skip(self.original.scenario_faults).rev()
+        {
             edit::remove_value_at_path(&mut fault_free, fault);
         }
         edit::set_key(&mut fault_free, "objective", self.fault_free_objective.clone());
@@ -185,8 +187,14 @@ impl<'s> Minimizer<'s> {
 
     /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
     /// do without an upgrade.
-    fn is_worse_than_faults_alone(&self, table: &Table, outcome: &Outcome) -> Result<bool, SearchFailure> {
-        let (Some(classifier), Ok(scenario)) = (self.classifier, self.parse_scenario(table)) else { return Ok(true) };
+    fn fails_beyond_no_upgrade_baseline(
+        &self,
+        scenario_toml: &Table,
+        outcome: &Outcome,
+    ) -> Result<bool, SearchFailure> {
+        let (Some(classifier), Ok(scenario)) = (self.classifier, self.parse_scenario(scenario_toml)) else {
+            return Ok(true);
+        };
         let injected = |index: usize| {
             let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
             injection.map_or(Time::ZERO, |(_, at)| *at)
@@ -259,8 +267,8 @@ impl<'s> Minimizer<'s> {
         let is_same = self.needs_every_fault(&table)?
             && (!self.original_holds_without_faults
                 || self.injected_fault_count() == 0
-                || self.holds_without_faults(&table)?)
-            && self.is_worse_than_faults_alone(&table, &outcome)?
+                || self.scenario_passes_without_injected_faults(&table)?)
+            && self.fails_beyond_no_upgrade_baseline(&table, &outcome)?
             && self.has_same_causal_chain(&table)?;
         if !is_same {
             return Ok(false);
@@ -272,7 +280,7 @@ impl<'s> Minimizer<'s> {
 
     /// Merges the latest change of setting `key` with an earlier one, so that the report says `1 instead of 8` rather
     /// than listing every step.
-    fn merge_last_simplification(&mut self, key: &str) {
+    fn merge_repeated_reductions_of_setting(&mut self, key: &str) {
         let Some((last, before)) = self.applied_steps.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
         let first = before[place].split(NEW_VS_OLD_VALUE_SEPARATOR).last().unwrap_or_default();
@@ -288,7 +296,7 @@ impl<'s> Minimizer<'s> {
             return Ok(());
         }
         self.original_holds_without_faults =
-            self.injected_fault_count() > 0 && self.holds_without_faults(&self.table.clone())?;
+            self.injected_fault_count() > 0 && self.scenario_passes_without_injected_faults(&self.table.clone())?;
         self.remove_faults()?;
         self.bulk_remove_workloads()?;
         self.simplify_faults()?;
@@ -312,7 +320,7 @@ impl<'s> Minimizer<'s> {
             // With several unnecessary faults, none could ever be removed.
             if let Some(outcome) = self.failing_outcome(&table)?
                 && (self.injected_fault_count() > 1 || !self.original_holds_without_faults)
-                && self.is_worse_than_faults_alone(&table, &outcome)?
+                && self.fails_beyond_no_upgrade_baseline(&table, &outcome)?
             {
                 self.table = table;
                 self.applied_steps.push("removed an unnecessary fault".to_owned());
@@ -365,22 +373,22 @@ impl<'s> Minimizer<'s> {
     }
 
     fn shrink_cluster(&mut self) -> Result<(), SearchFailure> {
-        self.try_remove_children(&key_path(&["app"]))?;
-        self.try_remove_children(&key_path(&["node_pool"]))?;
+        self.try_remove_each_toml_entry(&key_path(&["app"]))?;
+        self.try_remove_each_toml_entry(&key_path(&["node_pool"]))?;
         // Lower the node and replica counts only if a fault is injected. Otherwise a tiny cluster, such as one with a
         // single replica, could fail for a different and trivial reason.
         if self.injected_fault_count() == 0 {
             return Ok(());
         }
         for pool in edit::child_paths(&self.table, &key_path(&["node_pool"])) {
-            self.try_lower_count(&[pool, key_path(&["count"])].concat())?;
+            self.try_lower_integer_setting(&[pool, key_path(&["count"])].concat())?;
         }
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
-            self.try_lower_count(&[app, key_path(&["replicas"])].concat())?;
+            self.try_lower_integer_setting(&[app, key_path(&["replicas"])].concat())?;
         }
         // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on it.
         if self.original.invariant != laws::ETCD_QUORUM {
-            self.try_lower_count(&key_path(&["cluster", "control_plane", "replicas"]))?;
+            self.try_lower_integer_setting(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }
         Ok(())
     }
@@ -388,17 +396,17 @@ impl<'s> Minimizer<'s> {
     fn shrink_request_load(&mut self) -> Result<(), SearchFailure> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             let groups = [app, key_path(&["traffic"])].concat();
-            self.try_remove_children(&groups)?;
+            self.try_remove_each_toml_entry(&groups)?;
             for group in edit::child_paths(&self.table, &groups) {
-                self.try_lower_count(&[group, key_path(&["rps"])].concat())?;
+                self.try_lower_integer_setting(&[group, key_path(&["rps"])].concat())?;
             }
         }
         Ok(())
     }
 
-    /// Tries to remove each entry of the table or array at `parent`, starting with the last.
-    fn try_remove_children(&mut self, parent: &[PathSegment]) -> Result<(), SearchFailure> {
-        for path in edit::child_paths(&self.table, parent).iter().rev() {
+    /// Tries to remove each entry of the table or array at `parent_path`, starting with the last.
+    fn try_remove_each_toml_entry(&mut self, parent_path: &[PathSegment]) -> Result<(), SearchFailure> {
+        for path in edit::child_paths(&self.table, parent_path).iter().rev() {
             let mut table = self.table.clone();
             if edit::remove_value_at_path(&mut table, path) {
                 self.adopt_if_still_failing(table, format!("removed {}", edit::format_path(path)))?;
@@ -408,9 +416,9 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Tries to lower the count at this scenario key to 1, 2, 3 or half its value while the run still fails.
-    fn try_lower_count(&mut self, path: &[PathSegment]) -> Result<(), SearchFailure> {
+    fn try_lower_integer_setting(&mut self, toml_path: &[PathSegment]) -> Result<(), SearchFailure> {
         let mut table = self.table.clone();
-        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::value_at_path_mut(&mut table, path) else {
+        let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::value_at_path_mut(&mut table, toml_path) else {
             return Ok(());
         };
         let now = *now;
@@ -420,12 +428,12 @@ impl<'s> Minimizer<'s> {
         sizes.dedup();
         for size in sizes {
             let mut table = self.table.clone();
-            if let Some(value) = edit::value_at_path_mut(&mut table, path) {
+            if let Some(value) = edit::value_at_path_mut(&mut table, toml_path) {
                 value.kind = ValueKind::Integer(size);
             }
-            let key = format!("{} = ", edit::format_path(path));
+            let key = format!("{} = ", edit::format_path(toml_path));
             if self.adopt_if_still_failing(table, format!("{key}{size}{NEW_VS_OLD_VALUE_SEPARATOR}{now}"))? {
-                self.merge_last_simplification(&key);
+                self.merge_repeated_reductions_of_setting(&key);
                 break;
             }
         }
@@ -517,7 +525,7 @@ at = "workers-1:gate"
         let found =
             sim::run(&minimizer.parse_scenario(&table).expect("the scenario is valid"), 1, RunOptions::default())
                 .expect("the scenario runs");
-        assert!(minimizer.record_original_run(&found).is_some());
+        assert!(minimizer.record_original_and_explain_failure(&found).is_some());
         let mut fault_free = table.clone();
         edit::remove_value_at_path(&mut fault_free, &key_path(&["fault"]));
         let with = minimizer

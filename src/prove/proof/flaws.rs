@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use super::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
+use super::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
 use crate::base::Collect;
 use crate::fault::FaultEntry;
 use crate::observe::harm::WorkloadDowntime;
@@ -11,10 +11,10 @@ use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::objective::with_objective_for;
 use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
-use crate::prove::findings::{Problem, ProblemSubject, diagnose_problems};
+use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::progress;
-use crate::prove::remedies::{self, Cause, ScenarioIndex, SettingChange};
+use crate::prove::remedies::{self, RootCause, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
 use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_fixed_seed_run_failure};
 use crate::scenario::{self, Scenario};
@@ -33,12 +33,12 @@ const QUICK_SEARCH_SEED_COUNT: u64 = 8;
 
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
 /// run was not replayed.
-pub(crate) fn diagnose_each_fault_harm(
+pub(crate) fn replay_and_diagnose_each_risk(
     scenario: &Scenario,
     options: &ProveOptions,
     flaws: &[Risk],
     stop: Option<&AtomicBool>,
-) -> Result<Vec<Option<Problem>>, sim::RunError> {
+) -> Result<Vec<Option<DiagnosedProblem>>, sim::RunError> {
     let (index, run_options) = (ScenarioIndex::new(scenario), RunOptions { stop, ..RunOptions::default() });
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
@@ -59,22 +59,26 @@ pub(crate) fn diagnose_each_fault_harm(
 
 /// Selects the diagnosed problem that explains `flaw` (avoidable harm from a fault). Keeps only the causes that the
 /// user can fix, such as a missing spare replica, and drops the fault's direct effects.
-fn problem_explaining_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIndex<'_>) -> Option<Problem> {
+fn problem_explaining_flaw(
+    flaw: &Risk,
+    problems: &[DiagnosedProblem],
+    index: &ScenarioIndex<'_>,
+) -> Option<DiagnosedProblem> {
     let example = &flaw.example;
-    let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
-        (ProblemSubject::Workload(app), Some(name)) => index.app(*app).name == *name,
-        (ProblemSubject::Cluster(law), None) => *law == example.invariant,
-        (ProblemSubject::Workload(_), None) => {
+    let is_named = |problem: &&DiagnosedProblem| match (&problem.subject, &example.workload) {
+        (AffectedObject::Workload(app), Some(name)) => index.app(*app).name == *name,
+        (AffectedObject::Cluster(law), None) => *law == example.invariant,
+        (AffectedObject::Workload(_), None) => {
             example.invariant == laws::APP_QUORUM && problem.evidence.quorum_loss.is_some()
         }
-        (ProblemSubject::Cluster(_), Some(_)) => false,
+        (AffectedObject::Cluster(_), Some(_)) => false,
     };
     // If no diagnosed problem is about the harmed workload, fall back to the workload that was at risk of dropping
     // requests for longest. It may be a proxy in front of the harmed one.
     let worst =
         || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
-    let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
+    let has = |causes: &[RootCause]| problem.causes.iter().any(|cause| causes.contains(cause));
     // If the workload cannot run on control-plane nodes, a control-plane fault does not hit its pods. They can then
     // become NotReady only because their kubelets lost the connection to the API server.
     let avoids_control_plane = |app| !index.scenario.layout.node_group_allows_workload(&index.scenario.spec, app, None);
@@ -82,23 +86,25 @@ fn problem_explaining_flaw(flaw: &Risk, problems: &[Problem], index: &ScenarioIn
         && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::was_readiness_failure_only)
         && problem.subject.workload().is_some_and(avoids_control_plane);
     let main = match example.measure {
-        HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareEtcdMember),
-        HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(Cause::NoSpareAppMember),
+        HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(RootCause::NoSpareEtcdMember),
+        HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(RootCause::NoSpareAppMember),
         HarmMetric::Invariant => None,
-        _ if kubelets_lost_api => Some(Cause::KubeletsOnFailedApiServer),
-        _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
-        _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop, Cause::ShortLameduck]) => {
-            Some(Cause::SlowEndpointUpdate)
+        _ if kubelets_lost_api => Some(RootCause::KubeletsOnFailedApiServer),
+        _ if has(&[RootCause::SingleReplica, RootCause::PdbBypassed]) => None,
+        _ if flaw.control_plane && has(&[RootCause::NoPreStop, RootCause::ShortPreStop, RootCause::ShortLameduck]) => {
+            Some(RootCause::SlowEndpointUpdate)
         }
-        HarmMetric::TotalOutage => Some(Cause::NoSpareReplica),
-        HarmMetric::TimeAtRisk if has(&[Cause::ShortPreStop, Cause::ShortLameduck]) => Some(Cause::SlowEndpointUpdate),
+        HarmMetric::TotalOutage => Some(RootCause::NoSpareReplica),
+        HarmMetric::TimeAtRisk if has(&[RootCause::ShortPreStop, RootCause::ShortLameduck]) => {
+            Some(RootCause::SlowEndpointUpdate)
+        }
         HarmMetric::TimeAtRisk => None,
     };
     // Remove the two causes that only describe the injected fault (a pod that fails, and its restart). Both also occur
     // without an upgrade.
-    problem.causes.retain(|cause| !matches!(cause, Cause::NotEvicted | Cause::EarlyReadiness));
+    problem.causes.retain(|cause| !matches!(cause, RootCause::NotEvicted | RootCause::EarlyReadiness));
     if main.is_some() || problem.causes.is_empty() {
-        problem.causes = vec![main.unwrap_or(Cause::SlowRecovery)];
+        problem.causes = vec![main.unwrap_or(RootCause::SlowRecovery)];
     }
     Some(problem)
 }
@@ -109,7 +115,7 @@ pub(crate) fn add_causes_and_fixes(
     scenario: &Scenario,
     options: &ProveOptions,
     flaws: &mut [Risk],
-    problems: &[Option<Problem>],
+    problems: &[Option<DiagnosedProblem>],
     exec: Option<&ExecOptions<'_>>,
 ) -> Result<(), SearchFailure> {
     let mut tester = exec.map(|exec| FixTester {
@@ -158,7 +164,7 @@ struct FixTester<'a, 'w> {
 }
 
 impl FixTester<'_, '_> {
-    fn find_fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<FlawFix>, SearchFailure> {
+    fn find_fix(&mut self, flaw: &Risk, problem: &DiagnosedProblem) -> Result<Option<FlawFix>, SearchFailure> {
         let Some(kind) = fault_kind_of_worst_run(flaw, self.proof_options) else { return Ok(None) };
         let document = scenario::document(self.scenario);
         // No workload change helps while etcd has no quorum. So for a control-plane fault, start from the changes that
@@ -189,7 +195,10 @@ impl FixTester<'_, '_> {
                 }
                 (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
                 let options = match flaw.needs_sampling {
-                    true => ProveOptions { kinds: vec![kind], ..self.proof_options.for_nested_search() },
+                    true => ProveOptions {
+                        kinds: vec![kind],
+                        ..self.proof_options.with_single_fault_and_no_static_checks()
+                    },
                     false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
                 };
                 let found = match search_faults_for_flaws_only(&changed, &options, self.execution_options) {
@@ -242,17 +251,23 @@ pub(crate) fn search_faults_for_flaws_only(
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
     let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search_for_violation(scenario, options, SearchMode::with_depth(FaultAnalysisDepth::ClassifyHarm), &mut exec)
+    search_for_violation(
+        scenario,
+        options,
+        FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm),
+        &mut exec,
+    )
 }
 
 /// Replays the runs in which a fault did avoidable harm, and returns the problem that was diagnosed for each harm.
-pub(crate) fn diagnose_fault_harms(
+pub(crate) fn diagnose_avoidable_fault_risks(
     scenario: &Scenario,
     options: &ProveOptions,
     proof: &Proof,
     stop: &AtomicBool,
-) -> Result<Vec<Problem>, SearchFailure> {
-    let all =
-        catch_fixed_seed_run_failure(|| diagnose_each_fault_harm(scenario, options, &proof.risks.flaws, Some(stop)))?;
+) -> Result<Vec<DiagnosedProblem>, SearchFailure> {
+    let all = catch_fixed_seed_run_failure(|| {
+        replay_and_diagnose_each_risk(scenario, options, &proof.risks.flaws, Some(stop))
+    })?;
     Ok(all.into_iter().flatten().collect_vec())
 }

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
+use super::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
 use super::summary::verdicts_by_fault_count;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::objective::with_objective_for;
@@ -73,8 +73,8 @@ pub(crate) fn prove_with_optional_fault_sample(
     screening: SampleFaultsBeforeFullSearch,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    let mode = SearchMode { options: search_options, screening, depth: FaultAnalysisDepth::Fixes };
-    prove_in_mode(scenario, options, mode, exec)
+    let mode = FaultSearchConfig { options: search_options, screening, depth: FaultAnalysisDepth::Fixes };
+    search_faults_and_review_assumptions(scenario, options, mode, exec)
 }
 
 /// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
@@ -83,14 +83,19 @@ pub(crate) fn prove_without_counterexample(
     options: &ProveOptions,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_in_mode(scenario, options, SearchMode::with_depth(FaultAnalysisDepth::ClassifyHarm), exec)
+    search_faults_and_review_assumptions(
+        scenario,
+        options,
+        FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm),
+        exec,
+    )
 }
 
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.
-pub(in crate::prove) fn prove_in_mode(
+pub(in crate::prove) fn search_faults_and_review_assumptions(
     scenario: &Scenario,
     options: &ProveOptions,
-    mode: SearchMode,
+    mode: FaultSearchConfig,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let (stop, over) = (exec.stop, exec.over);
@@ -125,7 +130,7 @@ pub(in crate::prove) fn prove_in_mode(
     proof.risks.add_workload_locations(scenario);
     let found = &mut proof.risks.flaws;
     let problems = run_to_completion_even_if_out_of_time(stop, over, |stop| {
-        flaws::diagnose_each_fault_harm(&effective, options, found, stop)
+        flaws::replay_and_diagnose_each_risk(&effective, options, found, stop)
     })?;
     let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = mode.depth == FaultAnalysisDepth::Fixes && !is_cut_short;

@@ -6,18 +6,18 @@ use crate::base::{Collect, Time};
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
-use crate::prove::assess::classify::{HarmClassifier, scenario_limits_time_at_risk};
+use crate::prove::assess::classify::{HarmClassifier, has_explicit_request_loss_window_limit};
 use crate::prove::assess::objective::{describe_pass_criteria, with_objective_for};
 use crate::prove::assess::outage;
-use crate::prove::assess::risk::{FailureRate, RiskPlotData, Risks, VulnerableWindows};
+use crate::prove::assess::risk::{FailureRate, FaultVulnerabilityMeasurements, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
 use crate::prove::assess::weighing::{self, FailureProbability};
 use crate::prove::checks::{self, StaticFinding};
-use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultContext};
-use crate::prove::explore::sampled::{FaultedRunSimulator, SamplingOptions, SeedSampler};
-use crate::prove::explore::screening::{self, FAULT_SAMPLE_BATCH_PREFIX, SampleFaultsBeforeFullSearch};
+use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultSearchContext};
+use crate::prove::explore::sampled::{FaultedRunSimulator, RandomFaultSamplingOptions, SeedSampler};
+use crate::prove::explore::screening::{self, FAULT_SCREENING_BATCH_NAME_PREFIX, SampleFaultsBeforeFullSearch};
 use crate::prove::explore::shortcuts::{
-    EARLY_STOPPED_RUN_BATCH_PREFIX, EQUIVALENT_FAULTS_BATCH_PREFIX, FULL_LENGTH_RUN_BATCH_NAME_PREFIX,
+    DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
 };
 use crate::prove::explore::{pairs, singles, windows};
 use crate::prove::minimize::counterexample::{self, Counterexample};
@@ -35,11 +35,11 @@ use crate::statistics::sequential::{RateTest, TrialCounts};
 
 /// About how many seeds run without faults before the search starts to inject faults. Applies only with `--fail-fast`
 /// or an initial sample of faults; otherwise all fault-free seeds run first.
-const INITIAL_FAULT_FREE_SEEDS: u64 = 32;
+const SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS: u64 = 32;
 
 /// Limits the cost of measuring for how long a fault is harmful. Those runs get a budget of the simulation events that
 /// the search has used so far, divided by this number.
-const VULNERABLE_PERIOD_EVENT_BUDGET_DIVISOR: u64 = 12;
+const SEARCH_TO_FAULT_TIMING_BUDGET_RATIO: u64 = 12;
 
 /// How far a search over seeds and faults analyzes the failures that it finds. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,21 +56,25 @@ pub(in crate::prove) enum FaultAnalysisDepth {
 
 /// Which fault injections a search simulates, and how far it analyzes the failures that it finds.
 #[derive(Clone, Copy)]
-pub(in crate::prove) struct SearchMode {
+pub(in crate::prove) struct FaultSearchConfig {
     pub(in crate::prove) options: SearchOptions,
     pub(in crate::prove) screening: SampleFaultsBeforeFullSearch,
     pub(in crate::prove) depth: FaultAnalysisDepth,
 }
 
-impl SearchMode {
+impl FaultSearchConfig {
     /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
-    pub(in crate::prove) fn with_depth(depth: FaultAnalysisDepth) -> SearchMode {
-        SearchMode { options: SearchOptions::default(), screening: SampleFaultsBeforeFullSearch::Disabled, depth }
+    pub(in crate::prove) fn full_search_with_analysis_depth(depth: FaultAnalysisDepth) -> FaultSearchConfig {
+        FaultSearchConfig {
+            options: SearchOptions::default(),
+            screening: SampleFaultsBeforeFullSearch::Disabled,
+            depth,
+        }
     }
 }
 
 /// The scenario with the pass criteria for one number of faults, and the classifier for its failing runs.
-struct FaultCountSetup {
+struct ScenarioAndClassifierForFaultCount {
     scenario: Scenario,
     classifier: HarmClassifier,
 }
@@ -79,9 +83,9 @@ struct FaultCountSetup {
 struct ProofSearch<'a, 'w> {
     scenario: &'a Scenario,
     options: &'a ProveOptions,
-    mode: SearchMode,
+    mode: FaultSearchConfig,
     /// The scenario and harm classifier for each number of faults per run. Index 0 is for one fault, index 1 for two.
-    setups: &'a [FaultCountSetup],
+    setups: &'a [ScenarioAndClassifierForFaultCount],
     targeted_faults: &'a [TargetedFault],
     /// Whether the cluster was large enough to try a sample of single faults before the full search.
     was_screened: bool,
@@ -92,7 +96,7 @@ struct ProofSearch<'a, 'w> {
     upgrade_period: Option<(Time, Time)>,
     /// The drains, leader failovers and API server restarts of the fault-free upgrade, by label, for charts.
     notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
-    windows: Option<VulnerableWindows>,
+    windows: Option<FaultVulnerabilityMeasurements>,
     /// Why no fault could be injected, if one was requested.
     no_injection_reason: Option<&'static str>,
     runner: BatchRunner<'a, 'w>,
@@ -102,16 +106,16 @@ struct ProofSearch<'a, 'w> {
 pub(in crate::prove) fn search_for_violation(
     scenario: &Scenario,
     options: &ProveOptions,
-    mode: SearchMode,
+    mode: FaultSearchConfig,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let checks = if options.statics { checks::all(scenario) } else { Vec::new() };
     let setup = |faults| {
         let scenario = with_objective_for(scenario, options, faults, &[]);
-        FaultCountSetup { classifier: HarmClassifier::new(&scenario, faults), scenario }
+        ScenarioAndClassifierForFaultCount { classifier: HarmClassifier::new(&scenario, faults), scenario }
     };
     let setups = (1..=options.faults).map(setup).collect_vec();
-    let targeted_faults = TargetedFault::all_except_on_load_generator_nodes(&options.kinds, &scenario.spec);
+    let targeted_faults = TargetedFault::all_combinations_sparing_load_generators(&options.kinds, &scenario.spec);
     let (stop, is_out_of_time) = (exec.stop, exec.over);
     let mut search = ProofSearch {
         scenario,
@@ -151,7 +155,7 @@ impl<'a> ProofSearch<'a, '_> {
         let is_fail_fast = self.mode.options.fail_fast && self.options.faults > 0 && !has_fault_rate;
         let mut fault_free = SeedSampler::default();
         if is_fail_fast {
-            self.sample_seeds(&mut fault_free, 0, INITIAL_FAULT_FREE_SEEDS)?;
+            self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
             if !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.inject_single_faults()?;
             }
@@ -159,9 +163,12 @@ impl<'a> ProofSearch<'a, '_> {
             && self.mode.options == SearchOptions::default()
             && !has_fault_rate
         {
-            self.sample_seeds(&mut fault_free, 0, INITIAL_FAULT_FREE_SEEDS)?;
+            self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
             let is_open = !fault_free.has_failing_seed() && !self.runner.has_timed_out();
-            if self.options.faults > 0 && is_open && screening::would_full_fault_search_be_slow(fault_free.totals()) {
+            if self.options.faults > 0
+                && is_open
+                && screening::is_exhaustive_fault_search_expensive(fault_free.totals())
+            {
                 self.try_sample_of_single_faults()?;
             }
         }
@@ -197,7 +204,7 @@ impl<'a> ProofSearch<'a, '_> {
         Ok(())
     }
 
-    fn setup_for(&self, fault_count: u32) -> Option<&'a FaultCountSetup> {
+    fn scenario_and_classifier_for(&self, fault_count: u32) -> Option<&'a ScenarioAndClassifierForFaultCount> {
         self.setups.get(fault_count.checked_sub(1)? as usize)
     }
 
@@ -205,13 +212,14 @@ impl<'a> ProofSearch<'a, '_> {
     where
         'a: 'f,
     {
-        let (FaultCountSetup { scenario, classifier }, stop) = (&self.setups[fault_count - 1], self.runner.stop_flag());
+        let (ScenarioAndClassifierForFaultCount { scenario, classifier }, stop) =
+            (&self.setups[fault_count - 1], self.runner.stop_flag());
         FaultSearchInputs { scenario, classifier, targeted_faults, coverage: self.mode.options.reach, stop }
     }
 
     /// Runs the fault-free upgrade to find when to inject single faults. `None` if the time budget ran out.
-    fn find_injection_points(&mut self) -> Result<Option<SingleFaultContext<'a>>, SearchFailure> {
-        let context = SingleFaultContext::from_fault_free_run(self.fault_search_inputs(1, self.targeted_faults));
+    fn find_injection_points(&mut self) -> Result<Option<SingleFaultSearchContext<'a>>, SearchFailure> {
+        let context = SingleFaultSearchContext::from_fault_free_run(self.fault_search_inputs(1, self.targeted_faults));
         none_if_timed_out(self.runner.fail_if_cancelled(context))
     }
 
@@ -258,7 +266,7 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     fn targets_of(&self, kind: &'static FaultEntry) -> Vec<TargetedFault> {
-        TargetedFault::all_except_on_load_generator_nodes(&[kind], &self.scenario.spec)
+        TargetedFault::all_combinations_sparing_load_generators(&[kind], &self.scenario.spec)
     }
 
     fn fault_targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {
@@ -273,14 +281,14 @@ impl<'a> ProofSearch<'a, '_> {
         last_seed: u64,
     ) -> Result<(), SearchFailure> {
         let least = if self.options.faults_per_hour.is_some() { weighing::MIN_SEEDS } else { 0 };
-        let stage_options = SamplingOptions {
+        let stage_options = RandomFaultSamplingOptions {
             simulator: FaultedRunSimulator {
                 scenario: &with_objective_for(self.scenario, self.options, fault_count, &[]),
-                classifier: self.setup_for(fault_count).map(|setup| &setup.classifier),
+                classifier: self.scenario_and_classifier_for(fault_count).map(|setup| &setup.classifier),
                 stop: self.runner.stop_flag(),
             },
             fault_count,
-            test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
+            failure_rate_test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
             targets_by_kind: &self.fault_targets_by_kind(),
             injection_period: self.upgrade_period.unwrap_or_default(),
             seed_count_range: least.min(self.options.seeds)..=self.options.seeds,
@@ -305,14 +313,14 @@ impl<'a> ProofSearch<'a, '_> {
             targeted_faults: self.targeted_faults,
             known_violations: &self.violations_so_far(),
             upgrade_end: end,
-            total_runs: events / VULNERABLE_PERIOD_EVENT_BUDGET_DIVISOR / per_run.max(1),
+            total_runs: events / SEARCH_TO_FAULT_TIMING_BUDGET_RATIO / per_run.max(1),
             max_runs_per_stratum: self.options.seeds,
         };
         let (windows, tally) = windows::measure_vulnerable_windows(&stage_options, &mut self.runner)?;
         if tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
             let position = self.stages.partition_point(|stage| stage.faults <= 1);
             let aimed = self.targeted_faults.len() as u64;
-            self.stages.insert(position, ProofStage::from_randomly_timed_fault_runs(tally, aimed));
+            self.stages.insert(position, ProofStage::from_runs_with_one_randomly_timed_fault(tally, aimed));
         }
         self.windows = Some(windows);
         Ok(())
@@ -327,16 +335,17 @@ impl<'a> ProofSearch<'a, '_> {
             self.runner.report_progress("minimizing the counterexample", 0, 0);
         }
         let adjusted = with_objective_for(self.scenario, self.options, faults, &[]);
-        let classifier = self.setup_for(faults).map(|setup| &setup.classifier);
+        let classifier = self.scenario_and_classifier_for(faults).map(|setup| &setup.classifier);
         counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner).map(Some)
     }
 
     /// The invariant violations found so far. To count each only once, omits the runs that repeat a fault injection:
     /// the re-runs that test early stopping, and the initial sample of faults if the full search followed it.
     fn violations_so_far(&self) -> Violations {
-        let is_repeated = |batch: &str| batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX) && !self.stopped_after_screening;
+        let is_repeated =
+            |batch: &str| batch.starts_with(FAULT_SCREENING_BATCH_NAME_PREFIX) && !self.stopped_after_screening;
         self.runner
-            .violations_of_batches(|batch| !batch.starts_with(EARLY_STOPPED_RUN_BATCH_PREFIX) && !is_repeated(batch))
+            .violations_of_batches(|batch| !batch.starts_with(TRUNCATED_RUNS_BATCH_NAME_PREFIX) && !is_repeated(batch))
     }
 
     fn fault_risks(&self) -> Risks {
@@ -344,10 +353,10 @@ impl<'a> ProofSearch<'a, '_> {
         // The chart of harm over time should show one seed: the one on which faults were injected systematically. Add
         // points from other seeds only for fault kinds that did no harm on that seed.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
-            true => batch.starts_with(FAULT_SAMPLE_BATCH_PREFIX),
+            true => batch.starts_with(FAULT_SCREENING_BATCH_NAME_PREFIX),
             false => {
-                batch.starts_with(EQUIVALENT_FAULTS_BATCH_PREFIX)
-                    || batch.starts_with(FULL_LENGTH_RUN_BATCH_NAME_PREFIX)
+                batch.starts_with(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX)
+                    || batch.starts_with(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX)
             }
         });
         let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
@@ -402,7 +411,7 @@ impl<'a> ProofSearch<'a, '_> {
             own: faults == 0 || scenario.objective_with_faults.iter().any(|(number, _)| *number <= faults),
             says: describe_pass_criteria(
                 &with_objective_for(scenario, options, faults, &[]),
-                faults > 0 && !scenario_limits_time_at_risk(scenario, faults),
+                faults > 0 && !has_explicit_request_loss_window_limit(scenario, faults),
             ),
         });
         let (weighed, risks) = (self.failure_probability(), self.fault_risks());
@@ -425,7 +434,7 @@ impl<'a> ProofSearch<'a, '_> {
             levels: Vec::new(),
             findings: Vec::new(),
             risks,
-            quiet_day: NoUpgradeComparison::from_stages(&self.stages),
+            quiet_day: NoUpgradeComparison::per_fault_combination_worst_first(&self.stages),
             next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),

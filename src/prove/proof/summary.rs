@@ -14,7 +14,7 @@ use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.
-const MAX_ALWAYS_LISTED_FAULT_COUNT: u32 = 2;
+const ALWAYS_REPORT_VERDICTS_UP_TO_FAULT_COUNT: u32 = 2;
 
 /// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
 pub(super) fn unfired_fault_hints(scenario: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
@@ -68,7 +68,7 @@ pub(super) fn summary_sentence(
 /// The proof's verdict for runs with no fault, with one fault, and so on. Call it after the proof's overall verdict and
 /// caveats are set.
 pub(super) fn verdicts_by_fault_count(proof: &Proof) -> Vec<FaultCountVerdict> {
-    (0..=proof.scope.faults.max(MAX_ALWAYS_LISTED_FAULT_COUNT))
+    (0..=proof.scope.faults.max(ALWAYS_REPORT_VERDICTS_UP_TO_FAULT_COUNT))
         .map(|faults| verdict_for_fault_count(proof, faults))
         .collect_vec()
 }

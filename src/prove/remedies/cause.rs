@@ -6,19 +6,19 @@ pub(crate) struct CauseDescription {
     pub(crate) explanation: &'static str,
 }
 
-/// Defines `Cause` and its `description` from a table with one row per cause: variant, stable name and explanation.
+/// Defines `RootCause` and its `description` from a table with one row per cause: variant, stable name and explanation.
 macro_rules! causes {
     ($($cause:ident $name:literal $explanation:literal)*) => {
         /// Why a workload or the cluster has a problem.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum Cause {
+        pub(crate) enum RootCause {
             $($cause,)*
         }
 
-        impl Cause {
+        impl RootCause {
             pub(crate) const fn description(self) -> CauseDescription {
                 match self {
-                    $(Cause::$cause => CauseDescription { name: $name, explanation: $explanation },)*
+                    $(RootCause::$cause => CauseDescription { name: $name, explanation: $explanation },)*
                 }
             }
         }

@@ -74,7 +74,8 @@ pub(crate) const PDB_SETTING: TunableSetting = TunableSetting {
     manifest_field: "PodDisruptionBudget spec.maxUnavailable",
 };
 /// The `maxUnavailable` setting of a PodDisruptionBudget that selects several workloads (a `[[budget]]` table).
-pub(crate) const SHARED_PDB_SETTING: TunableSetting = TunableSetting { key: "max_unavailable", ..PDB_SETTING };
+pub(crate) const STANDALONE_PDB_MAX_UNAVAILABLE_SETTING: TunableSetting =
+    TunableSetting { key: "max_unavailable", ..PDB_SETTING };
 pub(crate) const PRE_STOP_SETTING: TunableSetting = TunableSetting {
     key: "pre_stop",
     effect: "keeps the pod serving until kube-proxy and load balancers stop routing to it",
@@ -215,7 +216,7 @@ pub(crate) const CONTROL_PLANE_NODES_SETTING: TunableSetting = TunableSetting {
     cost: "more control-plane nodes to run",
     manifest_field: "",
 };
-pub(crate) const API_HEALTH_CHECK_SETTING: TunableSetting = TunableSetting {
+pub(crate) const API_SERVER_LB_HEALTH_CHECK_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.check",
     effect: "takes an API server out of rotation when it cannot reach etcd or is shutting down",
     cost: "the load balancer must be able to make HTTPS health checks",

@@ -1,7 +1,7 @@
 //! Suggested changes to the upgrade strategy, the node pools and the control plane.
 
 use super::change::{self, SettingChange, TunableSetting};
-use super::{Cause, Remedy, ScenarioIndex};
+use super::{Remedy, RootCause, ScenarioIndex};
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::SettingKind;
 use crate::world::ids::AppId;
@@ -13,7 +13,7 @@ const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
 /// What a suggested change to the upgrade tool's settings should achieve, such as upgrading one node at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum StrategyGoal {
+pub(super) enum ToolAdjustment {
     OneWorkerAtATime,
     OneControlPlaneNodeAtATime,
     /// Add a node before draining one.
@@ -29,7 +29,7 @@ pub(super) enum StrategyGoal {
 
 /// How a suggested fix changes a setting of the upgrade tool, such as lowering `max_unavailable` to 1.
 #[derive(Clone, Copy)]
-enum SuggestedValue {
+enum SettingValueSuggestion {
     Flag(bool),
     /// Lower a count or percentage to 1.
     LowerToOne,
@@ -44,81 +44,81 @@ enum SuggestedValue {
 /// The upgrade tool settings that a fix can suggest, each with its purpose and suggested value. Settings that an
 /// administrator cannot change, such as the EKS `eviction_limit` or the GKE `drain_limit`, are deliberately absent. The
 /// durations are estimates. The delay after a drain is longer than any load balancer preset takes to deregister a node.
-const SUGGESTED_STRATEGY_SETTINGS: [(StrategyGoal, &str, SuggestedValue); 22] = [
-    (StrategyGoal::OneWorkerAtATime, "max_unavailable", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneWorkerAtATime, "workers_at_once", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneWorkerAtATime, "serial", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneWorkerAtATime, "parallel", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneWorkerAtATime, "concurrency", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneWorkerAtATime, "agent_concurrency", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneWorkerAtATime, "worker_concurrency", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneControlPlaneNodeAtATime, "masters_at_once", SuggestedValue::LowerToOne),
-    (StrategyGoal::OneControlPlaneNodeAtATime, "server_concurrency", SuggestedValue::LowerToOne),
-    (StrategyGoal::Surge, "max_surge", SuggestedValue::AtLeastOne),
-    (StrategyGoal::LongerDrainTimeout, "drain_timeout", SuggestedValue::TimeoutSecs(3600)),
-    (StrategyGoal::LongerDrainTimeout, "node_drain_timeout", SuggestedValue::TimeoutSecs(3600)),
-    (StrategyGoal::UseEvictionApi, "drain", SuggestedValue::Flag(true)),
-    (StrategyGoal::UseEvictionApi, "drain_nodes", SuggestedValue::Flag(true)),
-    (StrategyGoal::UseEvictionApi, "respect_pdb", SuggestedValue::Flag(true)),
-    (StrategyGoal::UseEvictionApi, "cloudonly", SuggestedValue::Flag(false)),
-    (StrategyGoal::UseEvictionApi, "disable_eviction", SuggestedValue::Flag(false)),
-    (StrategyGoal::UseEvictionApi, "drain_disable_eviction", SuggestedValue::Flag(false)),
-    (StrategyGoal::PostDrainDelay, "post_drain_delay", SuggestedValue::DelaySecs(180)),
-    (StrategyGoal::PostDrainDelay, "node_soak_duration", SuggestedValue::DelaySecs(180)),
-    (StrategyGoal::EmptyDir, "delete_emptydir_data", SuggestedValue::Flag(true)),
-    (StrategyGoal::IgnoreDaemonSets, "ignore_daemonsets", SuggestedValue::Flag(true)),
+const UPGRADE_TOOL_SETTING_SUGGESTIONS: [(ToolAdjustment, &str, SettingValueSuggestion); 22] = [
+    (ToolAdjustment::OneWorkerAtATime, "max_unavailable", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneWorkerAtATime, "workers_at_once", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneWorkerAtATime, "serial", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneWorkerAtATime, "parallel", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneWorkerAtATime, "concurrency", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneWorkerAtATime, "agent_concurrency", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneWorkerAtATime, "worker_concurrency", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneControlPlaneNodeAtATime, "masters_at_once", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::OneControlPlaneNodeAtATime, "server_concurrency", SettingValueSuggestion::LowerToOne),
+    (ToolAdjustment::Surge, "max_surge", SettingValueSuggestion::AtLeastOne),
+    (ToolAdjustment::LongerDrainTimeout, "drain_timeout", SettingValueSuggestion::TimeoutSecs(3600)),
+    (ToolAdjustment::LongerDrainTimeout, "node_drain_timeout", SettingValueSuggestion::TimeoutSecs(3600)),
+    (ToolAdjustment::UseEvictionApi, "drain", SettingValueSuggestion::Flag(true)),
+    (ToolAdjustment::UseEvictionApi, "drain_nodes", SettingValueSuggestion::Flag(true)),
+    (ToolAdjustment::UseEvictionApi, "respect_pdb", SettingValueSuggestion::Flag(true)),
+    (ToolAdjustment::UseEvictionApi, "cloudonly", SettingValueSuggestion::Flag(false)),
+    (ToolAdjustment::UseEvictionApi, "disable_eviction", SettingValueSuggestion::Flag(false)),
+    (ToolAdjustment::UseEvictionApi, "drain_disable_eviction", SettingValueSuggestion::Flag(false)),
+    (ToolAdjustment::PostDrainDelay, "post_drain_delay", SettingValueSuggestion::DelaySecs(180)),
+    (ToolAdjustment::PostDrainDelay, "node_soak_duration", SettingValueSuggestion::DelaySecs(180)),
+    (ToolAdjustment::EmptyDir, "delete_emptydir_data", SettingValueSuggestion::Flag(true)),
+    (ToolAdjustment::IgnoreDaemonSets, "ignore_daemonsets", SettingValueSuggestion::Flag(true)),
 ];
 
-impl StrategyGoal {
-    fn to_tunable_setting(self, key: &'static str) -> TunableSetting {
+impl ToolAdjustment {
+    fn describe_setting_effect_and_cost(self, setting_key: &'static str) -> TunableSetting {
         let slower = "the upgrade takes longer";
         let (effect, cost) = match self {
-            StrategyGoal::OneWorkerAtATime => ("upgrades one node at a time", slower),
-            StrategyGoal::OneControlPlaneNodeAtATime => ("upgrades one control-plane node at a time", slower),
-            StrategyGoal::Surge => ("adds a node before each drain", "one more node during the upgrade"),
-            StrategyGoal::LongerDrainTimeout => ("gives drains more time to wait for PodDisruptionBudgets", slower),
-            StrategyGoal::UseEvictionApi => {
+            ToolAdjustment::OneWorkerAtATime => ("upgrades one node at a time", slower),
+            ToolAdjustment::OneControlPlaneNodeAtATime => ("upgrades one control-plane node at a time", slower),
+            ToolAdjustment::Surge => ("adds a node before each drain", "one more node during the upgrade"),
+            ToolAdjustment::LongerDrainTimeout => ("gives drains more time to wait for PodDisruptionBudgets", slower),
+            ToolAdjustment::UseEvictionApi => {
                 ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
             }
-            StrategyGoal::PostDrainDelay => {
+            ToolAdjustment::PostDrainDelay => {
                 ("gives load balancers time to deregister a drained node before it stops", slower)
             }
-            StrategyGoal::EmptyDir => (
+            ToolAdjustment::EmptyDir => (
                 "lets `kubectl drain` evict pods with emptyDir volumes (--delete-emptydir-data)",
                 "the data in those volumes is lost",
             ),
-            StrategyGoal::IgnoreDaemonSets => (
+            ToolAdjustment::IgnoreDaemonSets => (
                 "lets `kubectl drain` skip DaemonSet pods (--ignore-daemonsets)",
                 "those pods run until the node stops",
             ),
         };
-        TunableSetting { key, effect, cost, manifest_field: "" }
+        TunableSetting { key: setting_key, effect, cost, manifest_field: "" }
     }
 }
 
 impl ScenarioIndex<'_> {
-    pub(super) fn cluster_wide_remedy(&self, cause: Cause) -> Remedy {
+    pub(super) fn cluster_wide_remedy(&self, cause: RootCause) -> Remedy {
         let control_plane = |manual: &str| {
             Remedy::with_only_manual_steps(manual)
                 .with_best_practice_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
-                .with_best_practice_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
+                .with_best_practice_changes(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
         };
         match cause {
-            Cause::QuorumLost => control_plane(
+            RootCause::QuorumLost => control_plane(
                 "upgrade one control-plane node at a time, and wait until its etcd member has rejoined. Five members \
                  also tolerate a failure meanwhile. Take an etcd snapshot first",
             ),
-            Cause::NoSpareEtcdMember => self.etcd_tolerance_remedy(),
-            Cause::ApiDown => {
+            RootCause::NoSpareEtcdMember => self.etcd_quorum_loss_remedy(),
+            RootCause::ApiDown => {
                 control_plane("upgrade one control-plane node at a time, and make the API load balancer check /readyz")
             }
-            Cause::VersionSkew => Remedy::with_only_manual_steps(
+            RootCause::VersionSkew => Remedy::with_only_manual_steps(
                 "upgrade the control plane before the nodes, one minor version at a time (strategy.hops)",
             ),
-            Cause::SubnetFull => self.full_subnet_remedy(),
-            Cause::UpgradeStopped => {
+            RootCause::SubnetFull => self.full_subnet_remedy(),
+            RootCause::UpgradeStopped => {
                 Remedy::with_only_manual_steps("resolve the error above, then run the upgrade again")
-                    .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::IgnoreDaemonSets))
+                    .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::IgnoreDaemonSets))
             }
             other => Remedy::with_only_manual_steps(super::manual_fix(other)),
         }
@@ -131,24 +131,24 @@ impl ScenarioIndex<'_> {
             .then(|| change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", nodes, summary))
     }
 
-    /// Returns changes to the upgrade tool's settings that achieve `purpose`, such as `max_unavailable = 1`. Skips
+    /// Returns changes to the upgrade tool's settings that achieve `adjustment`, such as `max_unavailable = 1`. Skips
     /// settings that the tool lacks or that already have a suitable value.
-    pub(super) fn strategy_changes_toward(&self, purpose: StrategyGoal) -> Vec<SettingChange> {
-        let change = |(_, key, target): &(StrategyGoal, &'static str, SuggestedValue)| {
-            let value = self.suggested_strategy_value_toml(key, *target)?;
+    pub(super) fn tool_setting_changes_for(&self, adjustment: ToolAdjustment) -> Vec<SettingChange> {
+        let change = |(_, key, target): &(ToolAdjustment, &'static str, SettingValueSuggestion)| {
+            let value = self.suggested_toml_for_upgrade_tool_setting(key, *target)?;
             let summary = format!("strategy.{key} = {value}");
-            Some(purpose.to_tunable_setting(key).change_to("strategy", value, summary))
+            Some(adjustment.describe_setting_effect_and_cost(key).change_to("strategy", value, summary))
         };
-        SUGGESTED_STRATEGY_SETTINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect_vec()
+        UPGRADE_TOOL_SETTING_SUGGESTIONS.iter().filter(|(of, ..)| *of == adjustment).filter_map(change).collect_vec()
     }
 
     /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
-    pub(super) fn strategy_setting_exceeds_one_node(&self, key: &str) -> bool {
-        self.suggested_strategy_value_toml(key, SuggestedValue::LowerToOne).is_some()
+    pub(super) fn is_upgrade_tool_setting_above_one_node(&self, key: &str) -> bool {
+        self.suggested_toml_for_upgrade_tool_setting(key, SettingValueSuggestion::LowerToOne).is_some()
     }
 
     /// The value to suggest for the strategy setting `key`, as TOML. `None` if it is absent or needs no change.
-    fn suggested_strategy_value_toml(&self, key: &str, suggestion: SuggestedValue) -> Option<String> {
+    fn suggested_toml_for_upgrade_tool_setting(&self, key: &str, suggestion: SettingValueSuggestion) -> Option<String> {
         let values = &self.scenario.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
@@ -160,13 +160,13 @@ impl ScenarioIndex<'_> {
         let span = || matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
         let minutes = |seconds: u64| format!("\"{}m\"", seconds / 60);
         match suggestion {
-            SuggestedValue::Flag(value) => {
+            SettingValueSuggestion::Flag(value) => {
                 (matches!(kind, SettingKind::Bool) && values.flag(key) != value).then(|| value.to_string())
             }
-            SuggestedValue::LowerToOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
-            SuggestedValue::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
-            SuggestedValue::DelaySecs(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
-            SuggestedValue::TimeoutSecs(seconds) => {
+            SettingValueSuggestion::LowerToOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
+            SettingValueSuggestion::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
+            SettingValueSuggestion::DelaySecs(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
+            SettingValueSuggestion::TimeoutSecs(seconds) => {
                 (!span()?.is_zero() && span()? < Span::secs(seconds)).then(|| minutes(seconds))
             }
         }

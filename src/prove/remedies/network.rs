@@ -2,9 +2,9 @@
 //! Service's virtual IP that is announced over layer 2, as by MetalLB.
 
 use super::change::{self, SettingChange};
-use super::cluster::StrategyGoal;
+use super::cluster::ToolAdjustment;
 use super::workload::{PRE_STOP_SLEEP_MARGIN_S, seconds_rounded_up};
-use super::{Cause, Remedy, ScenarioIndex};
+use super::{Remedy, RootCause, ScenarioIndex};
 use crate::base::Span;
 use crate::observe::harm::RequestFailureSymptom;
 use crate::world::ids::AppId;
@@ -15,7 +15,7 @@ use crate::world::spec::{ExternalPolicy, L2Announcement};
 const MIN_DNS_LAMEDUCK_S: u64 = 5;
 /// The readiness probe period to suggest for a DNS server such as CoreDNS. With a failure threshold of 1, a terminating
 /// pod then becomes unready at least 3 s before its 5 s shutdown delay (`lameduck`) ends. An estimate.
-const DNS_READINESS_PERIOD: Span = Span::secs(2);
+const SUGGESTED_DNS_READINESS_PROBE_PERIOD: Span = Span::secs(2);
 /// If clients cache pod IPs from DNS for at most this long, the suggested fix is a preStop sleep longer than the cache
 /// time. For longer cache times, no such sleep is suggested. An estimate.
 const MAX_DNS_CACHE_TTL_FOR_PRE_STOP_FIX: Span = Span::mins(2);
@@ -51,21 +51,25 @@ impl ScenarioIndex<'_> {
     }
 
     /// The root cause of failed requests, if it is specific to cluster DNS or to a Service's announced virtual IP.
-    pub(crate) fn dns_or_virtual_ip_failure_cause(&self, app: AppId, symptom: RequestFailureSymptom) -> Option<Cause> {
+    pub(crate) fn dns_or_virtual_ip_failure_cause(
+        &self,
+        app: AppId,
+        symptom: RequestFailureSymptom,
+    ) -> Option<RootCause> {
         let is_early_exit =
             matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
         let spec = self.app(app);
         if is_early_exit && self.is_cluster_dns(app) && spec.pre_stop.is_zero() && !spec.is_daemon() {
-            return Some(Cause::ShortLameduck);
+            return Some(RootCause::ShortLameduck);
         }
         let follows_endpoints =
             self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
         let fails_at_node = symptom == RequestFailureSymptom::NodeOrLoadBalancer;
         [
-            (fails_at_node && self.can_node_without_pod_announce_vip(app), Cause::L2AnnouncedWithoutPod),
-            (fails_at_node, Cause::L2Failover),
-            (symptom == RequestFailureSymptom::NoHealthyTargets, Cause::L2EarlyFailback),
-            (is_early_exit && follows_endpoints && !spec.is_daemon(), Cause::L2MovesAfterPodExit),
+            (fails_at_node && self.can_node_without_pod_announce_vip(app), RootCause::L2AnnouncedWithoutPod),
+            (fails_at_node, RootCause::L2Failover),
+            (symptom == RequestFailureSymptom::NoHealthyTargets, RootCause::L2EarlyFailback),
+            (is_early_exit && follows_endpoints && !spec.is_daemon(), RootCause::L2MovesAfterPodExit),
         ]
         .into_iter()
         .find_map(|(applies, cause)| applies.then_some(cause))
@@ -80,9 +84,19 @@ impl ScenarioIndex<'_> {
         }
 
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + MIN_DNS_LAMEDUCK_S;
-        let mut changes = vec![self.duration_change(app, change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
+        let mut changes = vec![self.workload_duration_setting_change(
+            app,
+            change::COREDNS_LAMEDUCK_SETTING,
+            seconds,
+            "lameduck period",
+        )];
         if self.app(app).grace < Span::secs(grace) {
-            changes.push(self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period"));
+            changes.push(self.workload_duration_setting_change(
+                app,
+                change::GRACE_PERIOD_SETTING,
+                grace,
+                "grace period",
+            ));
         }
         changes
     }
@@ -91,7 +105,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
         let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
         Remedy::with_only_manual_steps("keep terminating DNS pods answering until kube-proxy stops routing to them")
-            .with_best_practice_changes(self.missing_safeguard_changes(app))
+            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
             .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
             .with_alternative(self.lameduck_changes(app, doubled))
     }
@@ -105,14 +119,14 @@ impl ScenarioIndex<'_> {
         let network = &self.scenario.layout.network;
         let can_fail = network.is_unready_in_lameduck(app) || network.lameduck_duration(app).is_zero();
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
-        let seconds = seconds_rounded_up(DNS_READINESS_PERIOD);
+        let seconds = seconds_rounded_up(SUGGESTED_DNS_READINESS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period =
             self.workload_setting_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
         let summary = "failureThreshold: 1 in the readiness probe";
         let threshold = self.workload_setting_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
         remedy
-            .with_best_practice_changes((probe.period > DNS_READINESS_PERIOD).then_some(period))
+            .with_best_practice_changes((probe.period > SUGGESTED_DNS_READINESS_PROBE_PERIOD).then_some(period))
             .with_best_practice_changes((probe.failures > 1).then_some(threshold))
             .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
     }
@@ -128,7 +142,7 @@ impl ScenarioIndex<'_> {
             "make clients look up the pods more often, or call them through a Service with a cluster IP",
         )
         .with_best_practice_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-        .with_best_practice_changes(self.missing_safeguard_changes(app))
+        .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
     }
 
     /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
@@ -136,11 +150,11 @@ impl ScenarioIndex<'_> {
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
         Remedy::with_only_manual_steps("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
             .with_best_practice_changes(self.cluster_traffic_policy_change(app))
-            .with_best_practice_changes(self.missing_safeguard_changes(app))
+            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
-    pub(super) fn vip_before_pod_network_remedy(&self, app: AppId) -> Remedy {
+    pub(super) fn remedy_for_vip_announced_before_cni(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
         let waiting_speaker = self.workload_setting_change(app, change::VIP_AWAITS_NODE_NETWORK_SETTING, true, summary);
@@ -156,7 +170,7 @@ impl ScenarioIndex<'_> {
             "announce the address from several nodes with BGP or a load balancer, or {accept}"
         ))
         .with_each_as_alternative(
-            self.strategy_changes_toward(StrategyGoal::PostDrainDelay).into_iter().filter(|_| honors_label),
+            self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay).into_iter().filter(|_| honors_label),
         )
     }
 }

@@ -2,14 +2,14 @@
 //! only the fixes that can be made through the operator's custom resource.
 
 use super::change::{self, SettingChange, TunableSetting};
-use super::cluster::StrategyGoal;
+use super::cluster::ToolAdjustment;
 use super::workload::seconds_rounded_up;
-use super::{Cause, Remedy, ScenarioIndex};
+use super::{Remedy, RootCause, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    CustomResource, EvictionHookResponse, LastVolumeCopyPolicy, OperatorPdbPolicy, PodsSelectedByService,
-    ReplicatedApp, worst_case_time,
+    CustomResource, EvictionHookResponse, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp,
+    VolumeReplicaDrainPolicy, max_or_high_quantile_duration,
 };
 
 /// A suggested delay, such as a readiness probe's initial delay, is this many times the simulated duration of a
@@ -38,7 +38,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// Whether an operator limits the workload's evictions with PodDisruptionBudgets of its own.
     pub(crate) fn has_operator_pdb(&self, app: AppId) -> bool {
-        self.scenario.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
+        self.scenario.layout.operators.pdb_policy_of(app) != OperatorPdbPolicy::None
     }
 
     /// Whether scaling up the workload adds a failover candidate: it is a replicated application with a leader, and an
@@ -58,12 +58,12 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// The fix for a problem with a replicated application or its operator, such as lost quorum or denied evictions.
-    pub(super) fn operator_remedy(&self, app: AppId, cause: Cause) -> Remedy {
-        let longer_timeout = || self.strategy_changes_toward(StrategyGoal::LongerDrainTimeout);
-        let Some(application) = self.replicated_application(app).filter(|_| cause != Cause::EvictionDenied) else {
+    pub(super) fn operator_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
+        let longer_timeout = || self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout);
+        let Some(application) = self.replicated_application(app).filter(|_| cause != RootCause::EvictionDenied) else {
             return self.denied_eviction_remedy(app);
         };
-        if cause == Cause::OperatorPdbLeader {
+        if cause == RootCause::OperatorPdbLeader {
             let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
             let no_pdb =
                 self.workload_setting_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
@@ -72,19 +72,19 @@ impl<'p> ScenarioIndex<'p> {
             )
             .with_best_practice_changes([self.workload_setting_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
             .with_alternative([no_pdb])
-        } else if cause == Cause::LastVolumeCopy {
+        } else if cause == RootCause::LastVolumeCopy {
             self.last_volume_copy_remedy(application).with_each_as_alternative(longer_timeout())
-        } else if cause == Cause::QuorumTooSmall {
+        } else if cause == RootCause::QuorumTooSmall {
             self.small_quorum_remedy(application)
-        } else if cause == Cause::QuorumUnprotected {
+        } else if cause == RootCause::QuorumUnprotected {
             self.unprotected_quorum_remedy(application)
-        } else if cause == Cause::ReadyBeforeInSync {
+        } else if cause == RootCause::ReadyBeforeInSync {
             Remedy::with_only_manual_steps("use a readiness probe that passes only once the member is in sync")
                 .with_best_practice_changes(
                     application.members.iter().map(|app| self.readiness_delay_change(*app, application)),
                 )
                 .with_best_practice_changes(self.unprotected_quorum_remedy(application).best_practices)
-        } else if cause == Cause::LeaderChange {
+        } else if cause == RootCause::LeaderChange {
             Remedy::with_only_manual_steps(
                 "make clients retry until a new leader serves, or plan for a short outage and accept it",
             )
@@ -94,7 +94,7 @@ impl<'p> ScenarioIndex<'p> {
                 "give drains time to wait for the operator, and restore any member that is out of sync",
             )
             .with_each_as_alternative(longer_timeout())
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
         }
     }
 
@@ -109,11 +109,11 @@ impl<'p> ScenarioIndex<'p> {
         );
         let summary = "moving only the last copy off a node";
         let moves = self.workload_setting_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
-        let already_moves = application.pdb == OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move);
+        let already_moves = application.pdb == OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move);
         Remedy::with_only_manual_steps("keep a healthy copy of each volume on a node that is not being drained")
             .with_best_practice_changes((copies < 2).then_some(more))
             .with_alternative((!already_moves).then_some(moves))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 
     fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
@@ -144,20 +144,23 @@ impl<'p> ScenarioIndex<'p> {
         let app = application.app;
         let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
-            [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
-            [own] if self.is_pdb_defined_in_workload_table(app, own) => Some(self.inline_pdb_change(app, Some(own))),
+            [] if application.workloads().count() == 1 => Some(self.workload_pdb_max_unavailable_change(app, None)),
+            [own] if self.is_pdb_defined_in_workload_table(app, own) => {
+                Some(self.workload_pdb_max_unavailable_change(app, Some(own)))
+            }
             _ => None,
         };
         Remedy::with_only_manual_steps("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
             .with_best_practice_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
-            .with_best_practice_changes(self.shared_pdb_limit_changes(app))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+            .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 
     fn readiness_delay_change(&self, app: AppId, application: &ReplicatedApp) -> SettingChange {
         let spec = self.app(app);
-        let seconds =
-            delay_secs_safely_exceeding(worst_case_time(&application.catch_up_time) + worst_case_time(&spec.start_up));
+        let seconds = delay_secs_safely_exceeding(
+            max_or_high_quantile_duration(&application.catch_up_time) + max_or_high_quantile_duration(&spec.start_up),
+        );
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
         let (setting, value) = match spec.readiness {
             Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
@@ -169,7 +172,8 @@ impl<'p> ScenarioIndex<'p> {
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
         let leader = application.leader.as_ref()?;
         let seconds = delay_secs_safely_exceeding(
-            worst_case_time(&leader.switchover_time).max(worst_case_time(&leader.failover_time)),
+            max_or_high_quantile_duration(&leader.switchover_time)
+                .max(max_or_high_quantile_duration(&leader.failover_time)),
         );
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
         (application.client_retry_period < Span::secs(seconds)).then(|| {
@@ -223,7 +227,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     fn to_custom_resource_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
-        let is_pdb = [change::PDB_SETTING, change::SHARED_PDB_SETTING].contains(&change.setting);
+        let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_MAX_UNAVAILABLE_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
         }

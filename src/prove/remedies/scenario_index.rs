@@ -37,7 +37,7 @@ impl<'p> ScenarioIndex<'p> {
         let (unknown_start_up, unknown_sigterm) =
             (unknown(AssumedValueKind::StartUp), unknown(AssumedValueKind::Sigterm));
         let (network, mut address_caches) = (&scenario.layout.network, BTreeMap::new());
-        for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.address_cache(*id)?))) {
+        for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.dns_cache_settings(*id)?))) {
             let longest = address_caches.entry(scenario.spec.groups[group].app).or_insert(cache.interval);
             *longest = cache.interval.max(*longest);
         }
@@ -74,7 +74,7 @@ impl<'p> ScenarioIndex<'p> {
     /// Whether the workload's replicas are interchangeable, so that adding one is safe to suggest.
     pub(crate) fn can_add_replica(&self, app: AppId) -> bool {
         let spec = self.app(app);
-        let is_interchangeable = match self.scenario.workload_role(app) {
+        let is_interchangeable = match self.scenario.configured_or_inferred_workload_role(app) {
             WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => true,
             WorkloadRole::DataStore | WorkloadRole::QuorumMember | WorkloadRole::Singleton => false,
         };
@@ -87,9 +87,9 @@ impl<'p> ScenarioIndex<'p> {
     /// The slowest start-up to test: [`SLOW_POD_START_UP_TIME`], unless a probe would kill the container sooner.
     pub(crate) fn slowest_start_up_to_test(&self, app: AppId) -> Span {
         let spec = self.app(app);
-        spec.startup
-            .or(spec.liveness)
-            .map_or(SLOW_POD_START_UP_TIME, |probe| SLOW_POD_START_UP_TIME.min(longest_start_up_probe_tolerates(probe)))
+        spec.startup.or(spec.liveness).map_or(SLOW_POD_START_UP_TIME, |probe| {
+            SLOW_POD_START_UP_TIME.min(max_startup_time_allowed_by_probe(probe))
+        })
     }
 
     /// Whether the liveness probe would kill a container that takes [`SLOW_POD_START_UP_TIME`] to start.
@@ -99,7 +99,7 @@ impl<'p> ScenarioIndex<'p> {
 }
 
 /// The longest start-up that a probe tolerates: one second less than the time until it first restarts the container.
-fn longest_start_up_probe_tolerates(probe: ProbeSpec) -> Span {
+fn max_startup_time_allowed_by_probe(probe: ProbeSpec) -> Span {
     let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
     Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries)).saturating_sub(Span::secs(1))
 }

@@ -1,7 +1,7 @@
 //! Suggested changes that let an upgrade tolerate one fault.
 
 use super::change::{self, SettingChange};
-use super::cluster::StrategyGoal;
+use super::cluster::ToolAdjustment;
 use super::{Remedy, ScenarioIndex};
 use crate::base::Span;
 use crate::world::ids::AppId;
@@ -17,11 +17,11 @@ const PRE_STOP_SLEEPS_TO_TRY_S: [u64; 2] = [60, 90];
 
 impl ScenarioIndex<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
-    pub(super) fn etcd_tolerance_remedy(&self) -> Remedy {
+    pub(super) fn etcd_quorum_loss_remedy(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
         Remedy::with_only_manual_steps(manual)
             .with_best_practice_changes(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
-            .with_best_practice_changes(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
+            .with_best_practice_changes(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
     }
 
     /// The remedy for a workload whose last pods fail while a drain has removed another pod.
@@ -29,11 +29,11 @@ impl ScenarioIndex<'_> {
         let is_short = self.app(app).replicas < FAULT_TOLERANT_REPLICAS;
         Remedy::with_only_manual_steps("run three or more replicas on different nodes and in different zones")
             .with_best_practice_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
-            .with_best_practice_changes(self.missing_safeguard_changes(app))
+            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
             .with_alternative(self.node_spread_change(app))
             .with_alternative(self.zone_spread_change(app))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::Surge))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
             .with_alternative(self.one_more_replica_changes(app))
     }
 
@@ -53,8 +53,8 @@ impl ScenarioIndex<'_> {
             "keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time",
         )
         .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
-        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneControlPlaneNodeAtATime))
-        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
+        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
+        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
         .with_alternative(self.one_more_replica_changes(app))
     }
 
@@ -67,7 +67,7 @@ impl ScenarioIndex<'_> {
             );
         }
         let summary = "/readyz as the API load balancer's health check";
-        let check = change::API_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
+        let check = change::API_SERVER_LB_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
         let summary = "closing connections to unhealthy API servers";
         let cut = change::API_LB_SERVER_DOWN_ACTION_SETTING.change_to("cluster", "\"cut\"", summary);
         Remedy::with_only_manual_steps(

@@ -1,8 +1,8 @@
 //! Suggested fixes to a workload and its load balancer, such as more replicas, a preStop hook or connection draining.
 
 use super::change::{self, SettingChange, TunableSetting};
-use super::cluster::StrategyGoal;
-use super::{Cause, Remedy, ScenarioIndex};
+use super::cluster::ToolAdjustment;
+use super::{Remedy, RootCause, ScenarioIndex};
 use crate::base::{Collect, Ratio, Span};
 use crate::config::ValueKind;
 use crate::engine::Dist;
@@ -48,36 +48,46 @@ impl ScenarioIndex<'_> {
         setting.change_to(&format!("app.{}", self.app(app).name), value, summary)
     }
 
-    /// Builds a fix that sets a duration of the workload to `seconds`. `noun` is its name for users, such as `grace
+    /// Builds a fix that sets a duration of the workload to `seconds`. `display_name` is its name for users, such as `grace
     /// period`.
-    pub(super) fn duration_change(
+    pub(super) fn workload_duration_setting_change(
         &self,
         app: AppId,
         setting: TunableSetting,
         seconds: u64,
-        noun: &str,
+        display_name: &str,
     ) -> SettingChange {
         let article = if matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899) { "an" } else { "a" };
-        self.workload_setting_change(app, setting, format!("\"{seconds}s\""), format!("{article} {seconds} s {noun}"))
+        self.workload_setting_change(
+            app,
+            setting,
+            format!("\"{seconds}s\""),
+            format!("{article} {seconds} s {display_name}"),
+        )
     }
 
     /// Whether the problem follows from the workload's design, so that no setting can remove it.
-    pub(super) fn is_inherent_in_workload_design(&self, app: AppId, cause: Cause) -> bool {
+    pub(super) fn is_inherent_in_workload_design(&self, app: AppId, cause: RootCause) -> bool {
         let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_add_replica(app);
-        match self.scenario.workload_role(app) {
-            WorkloadRole::QuorumMember if cause == Cause::PdbAllowsNoEviction => is_irreplaceable(QUORUM_MEMBERS_MIN),
-            _ if matches!(cause, Cause::SingleReplica | Cause::PdbAllowsNoEviction) => is_irreplaceable(2),
-            _ => matches!(cause, Cause::NotRecreated | Cause::BarePod | Cause::LocalVolume | Cause::NeverReady),
+        match self.scenario.configured_or_inferred_workload_role(app) {
+            WorkloadRole::QuorumMember if cause == RootCause::PdbAllowsNoEviction => {
+                is_irreplaceable(QUORUM_MEMBERS_MIN)
+            }
+            _ if matches!(cause, RootCause::SingleReplica | RootCause::PdbAllowsNoEviction) => is_irreplaceable(2),
+            _ => matches!(
+                cause,
+                RootCause::NotRecreated | RootCause::BarePod | RootCause::LocalVolume | RootCause::NeverReady
+            ),
         }
     }
 
     /// Returns advice for a workload that cannot simply get another replica, such as a Job: why not, and what to do
     /// instead.
-    pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: Cause) -> Remedy {
+    pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
         let spec = self.app(app);
-        let obstacle = match self.scenario.workload_role(app) {
+        let obstacle = match self.scenario.configured_or_inferred_workload_role(app) {
             _ if spec.keeper == PodController::Nobody => {
-                return Remedy::with_only_manual_steps(super::manual_fix(Cause::BarePod));
+                return Remedy::with_only_manual_steps(super::manual_fix(RootCause::BarePod));
             }
             _ if spec.keeper == PodController::Job => {
                 "evicting a Job's pod restarts its work. Let the Job finish first"
@@ -100,7 +110,7 @@ impl ScenarioIndex<'_> {
                 "the pod has a volume that attaches to one node at a time. Give each replica its own volume"
             }
         };
-        let otherwise = match cause == Cause::PdbAllowsNoEviction {
+        let otherwise = match cause == RootCause::PdbAllowsNoEviction {
             true => "relax the PodDisruptionBudget for a planned outage",
             false => crate::sim::findings::ACCEPT_OUTAGE_ADVICE,
         };
@@ -109,7 +119,7 @@ impl ScenarioIndex<'_> {
 
     /// The changes that add the standard protections which a workload lacks: a second replica, a PodDisruptionBudget, a
     /// preStop hook and probes. They are suggested together, because a single seed may not show the need for each.
-    pub(super) fn missing_safeguard_changes(&self, app: AppId) -> Vec<SettingChange> {
+    pub(super) fn changes_adding_workload_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
@@ -139,9 +149,9 @@ impl ScenarioIndex<'_> {
         let allows_none_or_all =
             |pdb: &PdbSpec| !(1..replicas).contains(&pdb.disruptions_allowed_when_all_ready(replicas));
         match *self.pdbs(app) {
-            [] if takes_pdb => changes.push(self.inline_pdb_change(app, None)),
+            [] if takes_pdb => changes.push(self.workload_pdb_max_unavailable_change(app, None)),
             [own] if takes_pdb && self.is_pdb_defined_in_workload_table(app, own) && allows_none_or_all(own) => {
-                changes.push(self.inline_pdb_change(app, Some(own)));
+                changes.push(self.workload_pdb_max_unavailable_change(app, Some(own)));
             }
             _ => {}
         }
@@ -154,10 +164,17 @@ impl ScenarioIndex<'_> {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
-    pub(super) fn inline_pdb_change(&self, app: AppId, old: Option<&PdbSpec>) -> SettingChange {
-        let summary =
-            if old.is_some() { "maxUnavailable: 1 in the PodDisruptionBudget" } else { "a PodDisruptionBudget" };
-        let value = match old.map(|budget| budget.unhealthy) {
+    pub(super) fn workload_pdb_max_unavailable_change(
+        &self,
+        app: AppId,
+        existing_pdb: Option<&PdbSpec>,
+    ) -> SettingChange {
+        let summary = if existing_pdb.is_some() {
+            "maxUnavailable: 1 in the PodDisruptionBudget"
+        } else {
+            "a PodDisruptionBudget"
+        };
+        let value = match existing_pdb.map(|budget| budget.unhealthy) {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
         };
@@ -166,12 +183,12 @@ impl ScenarioIndex<'_> {
 
     /// Returns fixes that set `maxUnavailable: 1` on the workload's PodDisruptionBudgets that are defined in separate
     /// `[[budget]]` tables. Skips those that already allow exactly one eviction.
-    pub(super) fn shared_pdb_limit_changes(&self, app: AppId) -> Vec<SettingChange> {
+    pub(super) fn standalone_pdb_max_unavailable_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.scenario.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_pdb_defined_in_workload_table(app, budget));
         let limit = |budget: &&PdbSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
-            change::SHARED_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
+            change::STANDALONE_PDB_MAX_UNAVAILABLE_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };
         let limitable = shared.filter(|pdb| spec.evictions_allowed(pdb) != 1 && spec.pdb_has_expected_pod_count(pdb));
         limitable.map(limit).collect_vec()
@@ -186,8 +203,8 @@ impl ScenarioIndex<'_> {
         }
         Remedy::with_only_manual_steps("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
             .with_best_practice_changes(self.replicas_and_pdb_changes(app))
-            .with_best_practice_changes(self.shared_pdb_limit_changes(app))
-            .with_best_practice_changes(self.missing_safeguard_changes(app))
+            .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
+            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
     }
 
     pub(super) fn one_more_replica_changes(&self, app: AppId) -> Vec<SettingChange> {
@@ -250,19 +267,27 @@ impl ScenarioIndex<'_> {
         // If a sidecar stops before the main container, `spec.pre_stop` describes the sidecar's hook. So suggest no
         // preStop sleep for the main container; the sidecar is fixed below.
         if new > old && !spec.sidecar_goes_first {
-            changes.push(self.duration_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
+            changes.push(self.workload_duration_setting_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
         if self.has_non_native_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.scenario.spec.control_plane.from.at_least(1, 29) {
                 // Native sidecar containers are enabled by default from Kubernetes 1.29. Source: KEP-753.
                 true => self.workload_setting_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
-                false => {
-                    self.duration_change(app, change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar")
-                }
+                false => self.workload_duration_setting_change(
+                    app,
+                    change::SIDECAR_PRE_STOP_SETTING,
+                    new,
+                    "preStop sleep in the sidecar",
+                ),
             });
         }
         if grace < needed_grace && (new > old || old >= grace) {
-            changes.push(self.duration_change(app, change::GRACE_PERIOD_SETTING, needed_grace, "grace period"));
+            changes.push(self.workload_duration_setting_change(
+                app,
+                change::GRACE_PERIOD_SETTING,
+                needed_grace,
+                "grace period",
+            ));
         }
         changes
     }
@@ -280,7 +305,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
-        let safeguards = self.missing_safeguard_changes(app);
+        let safeguards = self.changes_adding_workload_best_practices(app);
         Remedy::with_only_manual_steps(
             "keep terminating pods serving until kube-proxy and load balancers stop routing to them",
         )
@@ -290,7 +315,7 @@ impl ScenarioIndex<'_> {
         .with_alternative(self.connection_draining_change(app))
         .with_alternative(self.pre_stop_changes(app, doubled))
         .with_alternative(self.cluster_traffic_policy_change(app))
-        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
+        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
         .with_alternative(self.graceful_shutdown_change(app))
     }
 
@@ -299,11 +324,11 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let grace = seconds_rounded_up(spec.pre_stop + worst_case_duration(&spec.latency))
             + PRE_STOP_END_TO_SIGKILL_RANGE_S.end();
-        let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
+        let longer = self.workload_duration_setting_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
         Remedy::with_only_manual_steps(
             "make clients reconnect and retry, because a terminating pod must close its connections",
         )
-        .with_best_practice_changes(self.missing_safeguard_changes(app))
+        .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
         .with_alternative(self.connection_draining_change(app))
         .with_alternative(self.graceful_shutdown_change(app))
         .with_alternative((Span::secs(grace) > spec.grace).then_some(longer))
@@ -316,9 +341,9 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for requests that are routed through a node which has stopped, or to a DaemonSet pod on that node.
-    pub(super) fn requests_via_stopped_node_remedy(&self, app: AppId, cause: Cause) -> Remedy {
+    pub(super) fn requests_via_stopped_node_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
         let manual = match self.app(app).balancer {
-            _ if cause == Cause::DaemonSetPod => {
+            _ if cause == RootCause::DaemonSetPod => {
                 "run the server as a Deployment, or remove each node from its load balancers before it stops"
             }
             Some(_) => {
@@ -327,12 +352,12 @@ impl ScenarioIndex<'_> {
             }
             None => "drain each node before it stops. Only client retries can hide a sudden failure",
         };
-        let needs_pre_stop = self.has_local_traffic_policy(app) && cause != Cause::DaemonSetPod;
+        let needs_pre_stop = self.has_local_traffic_policy(app) && cause != RootCause::DaemonSetPod;
         let pre_stop = needs_pre_stop.then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
         Remedy::with_only_manual_steps(manual)
             .with_best_practice_changes(pre_stop.unwrap_or_default())
             .with_alternative(self.connection_draining_change(app))
-            .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
             .with_alternative(self.cluster_traffic_policy_change(app))
     }
 
@@ -343,11 +368,11 @@ impl ScenarioIndex<'_> {
         Remedy::with_only_manual_steps(
             "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
         )
-        .with_best_practice_changes(self.missing_safeguard_changes(app))
+        .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
         .with_best_practice_changes(lacks_gate.then_some(gate))
         .with_alternative(self.cluster_traffic_policy_change(app))
-        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::OneWorkerAtATime))
-        .with_each_as_alternative(self.strategy_changes_toward(StrategyGoal::PostDrainDelay))
+        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
     }
 
     fn connection_draining_change(&self, app: AppId) -> Option<SettingChange> {

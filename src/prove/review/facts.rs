@@ -10,7 +10,7 @@ use crate::world::spec::ClientPlacement;
 
 /// The lines that the user can put in a `--facts` file to replace `assumption` for its first affected workload. `None`
 /// if a facts file cannot state this kind of value, or if the workload was not imported from manifests.
-pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
+pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = AssumedValueKind::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
         AssumedValueKind::PreStop => "how long the hook really takes",
@@ -36,7 +36,7 @@ pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumpt
     // A `--facts` file lists a request rate per caller (`callers.NAME`). All other values go in the workload's own
     // table.
     if let Some(caller) =
-        calling_workload_of_client_group(scenario, app, subject).filter(|_| topic == AssumedValueKind::RequestRate)
+        workload_sending_requests_to(scenario, app, subject).filter(|_| topic == AssumedValueKind::RequestRate)
     {
         header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
@@ -46,9 +46,9 @@ pub(super) fn example_facts_file_lines(scenario: &Scenario, assumption: &Assumpt
     Some(format!("[{header}]\n{key} = {value}  # {comment}"))
 }
 
-/// The workload that sends requests to `app` for the client group `subject` (`WORKLOAD/GROUP`), if there is one.
-fn calling_workload_of_client_group(scenario: &Scenario, app: AppId, subject: &str) -> Option<AppId> {
-    let (_, name) = subject.split_once('/')?;
+/// The workload that sends requests to `app` for the client group `client_group_path` (`WORKLOAD/GROUP`), if there is one.
+fn workload_sending_requests_to(scenario: &Scenario, app: AppId, client_group_path: &str) -> Option<AppId> {
+    let (_, name) = client_group_path.split_once('/')?;
     let group = scenario.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
     let ClientPlacement::App(caller) = group.place else { return None };
     Some(caller)

@@ -19,7 +19,7 @@ use std::sync::atomic::AtomicBool;
 use crate::base::{Collect, Span};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
-use crate::scenario::assumed::{AssumedValueKind, AssumedValuesEntry};
+use crate::scenario::assumed::{AssumedValueKind, GuessedSettingValues};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
@@ -27,7 +27,7 @@ use crate::world::messages::fact::Fact;
 
 /// The infrastructure settings that are guessed when imported manifests do not give them. If the upgrade fails, it is
 /// simulated again with more node capacity or connection draining, to see whether the guess is to blame.
-const ASSUMED_INFRASTRUCTURE_KINDS: [AssumedValueKind; 3] =
+const GUESSED_INFRASTRUCTURE_SETTINGS: [AssumedValueKind; 3] =
     [AssumedValueKind::LoadBalancer, AssumedValueKind::NodeSize, AssumedValueKind::NodeCount];
 /// A failure is blamed on the node capacity or load balancer that was guessed at import only if this many seeds pass
 /// with more capacity or connection draining. A single pass could be due to different timing.
@@ -110,13 +110,13 @@ impl<'a> ProgressAndCancellation<'a> {
 /// manifests were imported. If so, later runs use more capacity or connection draining instead.
 pub(super) struct AssumptionReview {
     seed: u64,
-    blamed_assumption: Option<ViolationDueToAssumption>,
+    blamed_assumption: Option<FailureCausedByGuessedSettings>,
 }
 
 /// An upgrade failure that disappears when settings guessed at import (`topics`), such as the node count, get more
 /// favorable values.
-struct ViolationDueToAssumption {
-    topics: Vec<AssumedValueKind>,
+struct FailureCausedByGuessedSettings {
+    guessed_settings: Vec<AssumedValueKind>,
     /// The outcome of the run that failed with the guessed settings, and the workloads or node pools whose settings are
     /// improved to make it pass.
     failing_run: RunWithAlteredAssumptions,
@@ -134,18 +134,19 @@ struct RunWithAlteredAssumptions {
 impl AssumptionReview {
     /// Creates a review that blames no failure on the guessed node capacity or load balancer, so the scenario is
     /// simulated unchanged.
-    pub(super) const fn keeping_assumed_values(seed: u64) -> AssumptionReview {
+    pub(super) const fn with_no_assumption_blamed(seed: u64) -> AssumptionReview {
         AssumptionReview { seed, blamed_assumption: None }
     }
 
     /// Checks on one seed whether the upgrade fails only because of the node count, node size or load balancer that was
     /// guessed at import. Simulates nothing if none of these was guessed.
     pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        let first = match scenario.assumed.iter().any(|assumed| ASSUMED_INFRASTRUCTURE_KINDS.contains(&assumed.topic)) {
-            true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
-            false => None,
-        };
-        first.map_or(Ok(AssumptionReview::keeping_assumed_values(seed)), |first| {
+        let first =
+            match scenario.assumed.iter().any(|assumed| GUESSED_INFRASTRUCTURE_SETTINGS.contains(&assumed.topic)) {
+                true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
+                false => None,
+            };
+        first.map_or(Ok(AssumptionReview::with_no_assumption_blamed(seed)), |first| {
             AssumptionReview::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
         })
     }
@@ -172,16 +173,17 @@ impl AssumptionReview {
             if passes_on_all_confirmation_seeds(&favorable, seed, monitor)? {
                 let failing_run =
                     RunWithAlteredAssumptions { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
-                let blamed_assumption = Some(ViolationDueToAssumption { topics: topics.to_vec(), failing_run });
+                let blamed_assumption =
+                    Some(FailureCausedByGuessedSettings { guessed_settings: topics.to_vec(), failing_run });
                 return Ok(AssumptionReview { seed, blamed_assumption });
             }
         }
-        Ok(AssumptionReview::keeping_assumed_values(seed))
+        Ok(AssumptionReview::with_no_assumption_blamed(seed))
     }
 
     /// Whether more node capacity or connection draining is simulated, because the upgrade fails only with the values
     /// that were guessed at import.
-    pub(super) const fn uses_favorable_infrastructure(&self) -> bool {
+    pub(super) const fn blames_failure_on_guessed_infrastructure(&self) -> bool {
         self.blamed_assumption.is_some()
     }
 
@@ -189,8 +191,8 @@ impl AssumptionReview {
     /// of the values assumed for those.
     pub(super) fn scenario_to_simulate<'p>(&self, scenario: &'p Scenario) -> Cow<'p, Scenario> {
         let blamed = self.blamed_assumption.as_ref();
-        let favorable =
-            blamed.and_then(|it| variants::with_favorable_assumed_values(scenario, &it.topics)?.scenario.ok());
+        let favorable = blamed
+            .and_then(|it| variants::with_favorable_assumed_values(scenario, &it.guessed_settings)?.scenario.ok());
         favorable.map_or(Cow::Borrowed(scenario), Cow::Owned)
     }
 
@@ -208,20 +210,24 @@ impl AssumptionReview {
         let total = topics.clone().count() as u64;
         for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
-            let blamed = self.blamed_assumption.as_ref().filter(|blamed| blamed.topics.contains(&topic));
-            if let Some(ViolationDueToAssumption { failing_run, .. }) = blamed {
+            let blamed = self.blamed_assumption.as_ref().filter(|blamed| blamed.guessed_settings.contains(&topic));
+            if let Some(FailureCausedByGuessedSettings { failing_run, .. }) = blamed {
                 assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
                 (monitor.report_progress)(WORSE_ASSUMPTIONS_PROGRESS_LABEL, done, total);
-                let worse_run =
-                    RunWithAlteredAssumptions::with_worse_values(scenario, topic, self.seed, monitor.run_options)?;
+                let worse_run = RunWithAlteredAssumptions::simulate_with_pessimistic_assumption(
+                    scenario,
+                    topic,
+                    self.seed,
+                    monitor.run_options,
+                )?;
                 assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
             }
         }
         for assumption in &mut assumptions {
-            assumption.fact = facts::example_facts_file_lines(scenario, assumption);
+            assumption.fact = facts::example_toml_to_override_assumption(scenario, assumption);
         }
         let served = scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
         let coverage = Coverage { workloads: scenario.spec.apps.iter().count(), with_clients: served.len() };
@@ -230,13 +236,13 @@ impl AssumptionReview {
 }
 
 impl RunWithAlteredAssumptions {
-    fn with_worse_values(
+    fn simulate_with_pessimistic_assumption(
         scenario: &Scenario,
-        topic: AssumedValueKind,
+        assumption_kind: AssumedValueKind,
         seed: u64,
         run_options: RunOptions<'_>,
     ) -> Result<RunWithAlteredAssumptions, RunError> {
-        let Some(worse) = variants::with_worse_assumed_values(scenario, topic) else {
+        let Some(worse) = variants::with_worse_assumed_values(scenario, assumption_kind) else {
             return Ok(RunWithAlteredAssumptions { changed_objects: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.scenario {
@@ -255,7 +261,7 @@ impl RunWithAlteredAssumptions {
     fn describe_tested_assumption(
         &self,
         scenario: &Scenario,
-        assumed: &AssumedValuesEntry,
+        assumed: &GuessedSettingValues,
         is_favorable: bool,
     ) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
@@ -263,7 +269,7 @@ impl RunWithAlteredAssumptions {
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_assumption_test_conditions(scenario, assumed, is_favorable);
+        let condition = wording::describe_what_if_condition(scenario, assumed, is_favorable);
         let outcome = match &self.outcome {
             Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
             Some(outcome) => outcome,
@@ -296,7 +302,7 @@ impl RunWithAlteredAssumptions {
     }
 }
 
-fn untested_assumption(assumed: &AssumedValuesEntry) -> Assumption {
+fn untested_assumption(assumed: &GuessedSettingValues) -> Assumption {
     let subject = assumed.applies_to.first().map_or("NAME", String::as_str);
     Assumption {
         id: assumed.topic.id(),
@@ -348,7 +354,7 @@ fn assumptions_suspected_in_failure(
     run: &FinishedRun,
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<AssumedValueKind>, RunError> {
-    let mut suspects = ASSUMED_INFRASTRUCTURE_KINDS.to_vec();
+    let mut suspects = GUESSED_INFRASTRUCTURE_SETTINGS.to_vec();
     suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != AssumedValueKind::LoadBalancer) {
         let lacked_nodes = match &run.trace {

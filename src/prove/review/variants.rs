@@ -9,7 +9,7 @@ use crate::prove::edit;
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind};
 use crate::scenario::{self, Scenario, ScenarioError};
-use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case_time};
+use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, max_or_high_quantile_duration};
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time. A workload is also tested with a
 /// slower start-up only if its probes would tolerate more than this.
@@ -21,7 +21,7 @@ const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
 const WORST_CASE_REPLICATION_TIME_FACTOR: u64 = 10;
 /// The minimum duration of a replica's catch-up or a leader change, when a replicated application such as a database is
 /// tested with pessimistic timings. An estimate.
-const MIN_SLOW_CATCH_UP_OR_FAILOVER: Span = Span::secs(30);
+const MIN_PESSIMISTIC_CATCH_UP_OR_FAILOVER: Span = Span::secs(30);
 /// The factor by which a guessed node count or node size is multiplied, to test whether the upgrade fails only for lack
 /// of capacity. An estimate of how much larger the real cluster may be.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
@@ -68,7 +68,7 @@ pub(super) fn with_worse_assumed_values(
     // When the importer guesses a cluster's size, it makes the cluster two thirds full. So removing a third of the
     // capacity leaves none spare.
     let full = |capacity: i64| capacity - capacity / 3;
-    modify_tables_with_assumptions(scenario, &[topic], |topic, name, table| match topic {
+    scenario_with_guessed_settings_edited(scenario, &[topic], |topic, name, table| match topic {
         AssumedValueKind::Strategy => {
             table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
             set_string_if_different(table, "name", alternative_to_assumed_strategy(scenario.strategy.name()))
@@ -113,8 +113,10 @@ fn worsen_replication_setting(
     topic: AssumedReplicationValueKind,
     application: &ReplicatedApp,
 ) -> bool {
-    let slower =
-        |time: &Dist| (worst_case_time(time) * WORST_CASE_REPLICATION_TIME_FACTOR).max(MIN_SLOW_CATCH_UP_OR_FAILOVER);
+    let slower = |time: &Dist| {
+        (max_or_high_quantile_duration(time) * WORST_CASE_REPLICATION_TIME_FACTOR)
+            .max(MIN_PESSIMISTIC_CATCH_UP_OR_FAILOVER)
+    };
     let time = match (topic, &application.leader) {
         (AssumedReplicationValueKind::DataCopies, _) => {
             return map_assumed_integer_values(table, AssumedValueKind::Replication(topic), |copies| {
@@ -129,7 +131,7 @@ fn worsen_replication_setting(
             return false;
         }
     };
-    set_string_if_different(table, topic.names_and_description().keys[0], &time.to_string())
+    set_string_if_different(table, topic.setting_metadata().keys[0], &time.to_string())
 }
 
 /// Returns a copy of the scenario with more node capacity or with connection draining. Only settings that were guessed
@@ -138,7 +140,7 @@ pub(super) fn with_favorable_assumed_values(
     scenario: &Scenario,
     topics: &[AssumedValueKind],
 ) -> Option<ScenarioWithAlteredAssumptions> {
-    modify_tables_with_assumptions(scenario, topics, |topic, _, table| match topic {
+    scenario_with_guessed_settings_edited(scenario, topics, |topic, _, table| match topic {
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => {
             map_assumed_integer_values(table, topic, |capacity| capacity.saturating_mul(BEST_CASE_NODE_CAPACITY_FACTOR))
         }
@@ -161,21 +163,21 @@ pub(super) fn with_favorable_assumed_values(
     })
 }
 
-/// Returns a copy of the scenario with edits to settings that were guessed at import. `change` gets the TOML table of
-/// each workload, client group or node pool with a guess of a kind in `topics`, and returns whether it edited the
+/// Returns a copy of the scenario with edits to settings that were guessed at import. `edit_table` gets the TOML table of
+/// each workload, client group or node pool with a guess of a kind in `setting_kinds`, and returns whether it edited the
 /// table. `None` if it edited none. The copy keeps the original's hash, pass criteria and list of guesses.
-fn modify_tables_with_assumptions(
+fn scenario_with_guessed_settings_edited(
     scenario: &Scenario,
-    topics: &[AssumedValueKind],
-    change: impl Fn(AssumedValueKind, &str, &mut Table) -> bool,
+    setting_kinds: &[AssumedValueKind],
+    edit_table: impl Fn(AssumedValueKind, &str, &mut Table) -> bool,
 ) -> Option<ScenarioWithAlteredAssumptions> {
     let assumed = |topic: AssumedValueKind| scenario.assumed.iter().filter(move |entry| entry.topic == topic);
-    topics.iter().flat_map(|topic| assumed(*topic)).next()?;
+    setting_kinds.iter().flat_map(|topic| assumed(*topic)).next()?;
     let (mut root, mut changed) = (scenario.table.clone(), BTreeSet::new());
-    for &topic in topics {
+    for &topic in setting_kinds {
         let names = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
-        for (name, table) in topic.tables_that_can_hold_value(&mut root) {
-            if names.contains(&name) && change(topic, &name, table) {
+        for (name, table) in topic.toml_tables_for_this_setting(&mut root) {
+            if names.contains(&name) && edit_table(topic, &name, table) {
                 changed.insert(name);
             }
         }

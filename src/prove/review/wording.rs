@@ -4,7 +4,7 @@
 use super::variants::{alternative_to_assumed_strategy, can_stop_before_lb_notices};
 use crate::base::Collect;
 use crate::scenario::Scenario;
-use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind, AssumedValuesEntry};
+use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind, GuessedSettingValues};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 use crate::world::spec::AppSpec;
@@ -33,16 +33,16 @@ fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
     }
 }
 
-fn nth_assumed_value(assumed: &AssumedValuesEntry, index: usize) -> &str {
+fn unquoted_assumed_value_at(assumed: &GuessedSettingValues, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
 
 /// Describes what was assumed about `subjects`, the affected workloads or node pools. If `is_favorable`, describes the
 /// more favorable value that was simulated instead.
-pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&String], is_favorable: bool) -> String {
+pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&String], is_favorable: bool) -> String {
     let is_about_nodes = matches!(assumed.topic, AssumedValueKind::NodeCount | AssumedValueKind::NodeSize);
     let kind = if is_about_nodes { "node pool" } else { "workload" };
-    let (names, first) = (format_name_list(kind, subjects), nth_assumed_value(assumed, 0));
+    let (names, first) = (format_name_list(kind, subjects), unquoted_assumed_value_at(assumed, 0));
     match assumed.topic {
         AssumedValueKind::Strategy => format!("The upgrade strategy is `{first}`"),
         AssumedValueKind::NodeCount if is_favorable => {
@@ -51,7 +51,7 @@ pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&Str
         AssumedValueKind::NodeCount => format!("The node count of {names} is {first}"),
         AssumedValueKind::NodeSize => {
             let (twice, memory) =
-                (if is_favorable { "twice the estimated " } else { "" }, nth_assumed_value(assumed, 1));
+                (if is_favorable { "twice the estimated " } else { "" }, unquoted_assumed_value_at(assumed, 1));
             format!("Each node of {names} has {twice}{first}m CPU and {memory}Mi memory")
         }
         AssumedValueKind::LoadBalancer if is_favorable => {
@@ -72,23 +72,23 @@ pub(super) fn describe_assumption(assumed: &AssumedValuesEntry, subjects: &[&Str
         AssumedValueKind::KeepAlive => format!("Clients of {names} open a new connection for each request"),
         AssumedValueKind::RequestRate => format!("Each simulated client sends {first} requests per second to {names}"),
         AssumedValueKind::Replication(topic) => {
-            format!("For {names}, {} is {first}", topic.names_and_description().description)
+            format!("For {names}, {} is {first}", topic.setting_metadata().description)
         }
     }
 }
 
 /// Describes the conditions under which an assumed value was tested, as the start of a sentence, such as `With a third
 /// fewer nodes`. `is_favorable` means that a more favorable value replaced the assumed one.
-pub(super) fn describe_assumption_test_conditions(
+pub(super) fn describe_what_if_condition(
     scenario: &Scenario,
-    assumed: &AssumedValuesEntry,
+    assumed: &GuessedSettingValues,
     is_favorable: bool,
 ) -> String {
     match assumed.topic {
         AssumedValueKind::Strategy => {
             return format!(
                 "If the upgrade strategy is `{}`",
-                alternative_to_assumed_strategy(nth_assumed_value(assumed, 0))
+                alternative_to_assumed_strategy(unquoted_assumed_value_at(assumed, 0))
             );
         }
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize if is_favorable => {
@@ -118,7 +118,7 @@ pub(super) fn describe_assumption_test_conditions(
     .to_owned()
 }
 
-fn describe_worst_case_load_balancer(scenario: &Scenario, assumed: &AssumedValuesEntry) -> &'static str {
+fn describe_worst_case_load_balancer(scenario: &Scenario, assumed: &GuessedSettingValues) -> &'static str {
     let is_affected = |app: &&AppSpec| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name);
     match scenario.spec.apps.iter().filter(is_affected).count() {
         0 => "With a Classic ELB without connection draining",
@@ -161,7 +161,7 @@ pub(super) fn cli_option_to_set_real_value(topic: AssumedValueKind, subject: &st
             format!("--set app.{subject}.replication.copies=N")
         }
         AssumedValueKind::Replication(topic) => {
-            format!("--set app.{subject}.replication.{}=TIME", topic.names_and_description().keys[0])
+            format!("--set app.{subject}.replication.{}=TIME", topic.setting_metadata().keys[0])
         }
     }
 }

@@ -152,7 +152,7 @@ impl ProgressState {
     }
 }
 
-pub(in crate::prove) type RunResult = Result<RunSummary, SearchFailure>;
+pub(in crate::prove) type RunSummaryResult = Result<RunSummary, SearchFailure>;
 
 impl<'a, 'w> BatchRunner<'a, 'w> {
     pub(in crate::prove) fn new(exec: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
@@ -274,7 +274,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         if self.exec.stop.load(Ordering::Relaxed) {
             return Err(self.cancellation_error());
         }
-        if self.shard.is_some_and(|part| !part.shard_contains_batch(name)) {
+        if self.shard.is_some_and(|part| !part.owns_batch(name)) {
             return Ok(BatchResult { tally: RunTotals { runs, ..RunTotals::default() }, ..BatchResult::default() });
         }
         let journal = &self.exec.journal;
@@ -325,7 +325,7 @@ pub(in crate::prove) fn none_if_timed_out<T>(result: Result<T, SearchFailure>) -
 
 /// Aggregates runs in order, or returns the first error among them.
 pub(in crate::prove) fn aggregate_runs(
-    runs: impl IntoIterator<Item = RunResult>,
+    runs: impl IntoIterator<Item = RunSummaryResult>,
 ) -> Result<BatchResult, SearchFailure> {
     let mut sum = RunAggregator::default();
     for run in runs {

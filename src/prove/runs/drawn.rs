@@ -145,7 +145,7 @@ impl RunMetrics {
     }
 
     /// The price of the node-hours above the cluster's normal size. `None` if no node pool has a price.
-    pub(crate) fn extra_cost(&self) -> Option<f64> {
+    pub(crate) fn cost_of_extra_node_hours(&self) -> Option<f64> {
         self.cost_bits.map(f64::from_bits)
     }
 }

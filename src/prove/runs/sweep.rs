@@ -42,7 +42,7 @@ impl HistogramSample {
     }
 
     /// Drops the duration, for a run that was cut short before its upgrade ended.
-    pub(in crate::prove) fn without_duration(self) -> HistogramSample {
+    pub(in crate::prove) fn with_upgrade_duration_unknown(self) -> HistogramSample {
         HistogramSample { seconds: None, ..self }
     }
 }

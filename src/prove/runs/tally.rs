@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::base::{Collect, Time};
 use crate::fault::FaultSpec;
 use crate::observe::laws;
-use crate::prove::assess::classify::{HarmClassification, HarmClassifier};
+use crate::prove::assess::classify::{HarmClassifier, ViolationsAndNoUpgradeHarm};
 use crate::prove::assess::cost::{FaultTimeAtRisk, NoUpgradeHarm, to_nanos};
-use crate::prove::assess::violations::{Violation, ViolationKey, Violations};
+use crate::prove::assess::violations::{Violation, ViolationGroupingKey, Violations};
 use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, RunError};
@@ -95,7 +95,7 @@ impl RefutingRun {
     /// The sort key for choosing which failing run to report; the lowest wins. Orders by the violated invariant's
     /// position among the built-in invariants, then by the most time at risk of dropping requests that the upgrade
     /// added.
-    fn example_rank(&self) -> (usize, std::cmp::Reverse<u64>) {
+    fn sort_key_for_choosing_run_to_report(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
         (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
@@ -118,7 +118,9 @@ impl RunTotals {
     }
 
     fn update_example_run(&mut self, witness: &RefutingRun) {
-        if self.first.as_ref().is_none_or(|shown| witness.example_rank() < shown.example_rank()) {
+        if self.first.as_ref().is_none_or(|shown| {
+            witness.sort_key_for_choosing_run_to_report() < shown.sort_key_for_choosing_run_to_report()
+        }) {
             self.first = Some(witness.clone());
         }
     }
@@ -180,7 +182,7 @@ impl RunSummary {
         spec: &Spec,
         stop: &AtomicBool,
     ) -> Result<RunSummary, RunError> {
-        let HarmClassification { harm_without_upgrade: cost, violations } =
+        let ViolationsAndNoUpgradeHarm { harm_without_upgrade: cost, violations } =
             classifier.classify(&mut outcome, faults, stop)?;
         let specs = faults.iter().map(|(fault, _)| *fault).collect_vec();
         let mut seen = RunSummary { violations, ..RunSummary::of(&outcome, &specs, spec) };
@@ -197,11 +199,11 @@ impl RunSummary {
 
     /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
     pub(in crate::prove) fn mark_stopped_early(self) -> RunSummary {
-        RunSummary { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
+        RunSummary { stopped_early: true, sweep_point: self.sweep_point.with_upgrade_duration_unknown(), ..self }
     }
 
     /// Whether the run has a violation with this key. The key ignores the seed and the fault's target and time.
-    pub(in crate::prove) fn has_violation(&self, key: &ViolationKey) -> bool {
+    pub(in crate::prove) fn has_violation(&self, key: &ViolationGroupingKey) -> bool {
         self.violations.iter().any(|violation| violation.key == *key)
     }
 
@@ -239,7 +241,7 @@ impl RunAggregator {
         tally.margin_min = min_ignoring_none(tally.margin_min, seen.min_etcd_margin);
         tally.sweep.add(seen.sweep_point);
         if let Some(ordinary) = seen.baseline_comparison {
-            tally.ordinary.entry(seen.fault_kinds.clone()).or_default().add(ordinary);
+            tally.ordinary.entry(seen.fault_kinds.clone()).or_default().merge_keeping_worst(ordinary);
         }
         if !seen.fault_kinds.is_empty() {
             let counts = tally.by_kind.entry(seen.fault_kinds).or_default();
@@ -273,7 +275,7 @@ impl RunAggregator {
             sum.refuted = sum.refuted.saturating_add(counts.refuted);
         }
         for (kinds, ordinary) in &other.ordinary {
-            tally.ordinary.entry(kinds.clone()).or_default().add(*ordinary);
+            tally.ordinary.entry(kinds.clone()).or_default().merge_keeping_worst(*ordinary);
         }
         for (law, count) in &other.by_law {
             let sum = tally.by_law.entry(law.clone()).or_default();

@@ -110,7 +110,7 @@ impl BaselineFile {
 
 /// Separates the proof options from the model version in `AcceptedResult::asked`. Entries of model version 1 lack this
 /// suffix.
-const MODEL_VERSION_SEPARATOR: &str = ", model ";
+const OPTIONS_AND_MODEL_VERSION_SEPARATOR: &str = ", model ";
 
 impl Default for Baseline {
     fn default() -> Baseline {
@@ -125,10 +125,10 @@ pub fn baseline_key(proof: &Proof) -> String {
 
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
 pub fn format_options(options: &ProveOptions) -> String {
-    format_scope(&Scope::new(options, SearchOptions::default()))
+    format_fault_search_parameters(&Scope::new(options, SearchOptions::default()))
 }
 
-fn format_scope(scope: &Scope) -> String {
+fn format_fault_search_parameters(scope: &Scope) -> String {
     let Scope { faults, seeds, bound, confidence, .. } = scope;
     let invariants = scope.laws.as_ref().map_or_else(|| "of the objective".to_owned(), |names| names.join(","));
     let kinds = scope.kinds.join(",");
@@ -151,7 +151,11 @@ impl AcceptedResult {
 
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
         AcceptedResult {
-            asked: format!("{}{MODEL_VERSION_SEPARATOR}{}", format_scope(&proof.scope), proof.model_version),
+            asked: format!(
+                "{}{OPTIONS_AND_MODEL_VERSION_SEPARATOR}{}",
+                format_fault_search_parameters(&proof.scope),
+                proof.model_version
+            ),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
             lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),
@@ -163,7 +167,7 @@ impl AcceptedResult {
 
     /// The search options (faults, invariants, seeds) that produced this baseline result, as one line of text.
     pub fn question(&self) -> &str {
-        self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
+        self.asked.split_once(OPTIONS_AND_MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
     /// Lists the proof options that differ between this baseline entry and `question`, one line each. `question` is the
@@ -176,7 +180,7 @@ impl AcceptedResult {
 
     /// The version of the simulation model that produced this accepted result.
     pub fn model_version(&self) -> &str {
-        self.asked.split_once(MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
+        self.asked.split_once(OPTIONS_AND_MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
     /// Lists how `now` is worse than this accepted result. If this result ran out of time, compares only the verdicts.
@@ -217,7 +221,7 @@ impl AcceptedResult {
 mod tests {
     use super::*;
 
-    fn sample_baseline_entry() -> AcceptedResult {
+    fn accepted_result_fixture() -> AcceptedResult {
         let refuting = BTreeMap::from([(0, 0), (1, 3)]);
         AcceptedResult {
             asked: String::new(),
@@ -233,8 +237,8 @@ mod tests {
     #[test]
     fn an_entry_without_a_model_version_is_read_as_version_1() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95";
-        let first = AcceptedResult { asked: asked.to_owned(), ..sample_baseline_entry() };
-        let second = AcceptedResult { asked: format!("{asked}, model 2"), ..sample_baseline_entry() };
+        let first = AcceptedResult { asked: asked.to_owned(), ..accepted_result_fixture() };
+        let second = AcceptedResult { asked: format!("{asked}, model 2"), ..accepted_result_fixture() };
         assert_eq!((first.question(), first.model_version()), (second.question(), "1"));
         assert_eq!(second.model_version(), "2");
     }
@@ -242,7 +246,7 @@ mod tests {
     #[test]
     fn each_differing_proof_option_is_reported() {
         let asked = "faults 1, kinds a,b, laws of the objective, seeds 100, bound 0.05, confidence 0.95, model 2";
-        let before = AcceptedResult { asked: asked.to_owned(), ..sample_baseline_entry() };
+        let before = AcceptedResult { asked: asked.to_owned(), ..accepted_result_fixture() };
         let now = "faults 2, kinds a,b, laws no-loss, seeds 100, bound 0.05, confidence 0.95";
         assert_eq!(before.apart(now), ["faults: was 1, now 2", "laws: was of the objective, now no-loss"]);
         assert!(before.apart(before.question()).is_empty());
@@ -250,10 +254,10 @@ mod tests {
 
     #[test]
     fn only_metrics_that_got_worse_are_reported_as_regressions() {
-        assert!(sample_baseline_entry().worse(&sample_baseline_entry()).is_empty());
+        assert!(accepted_result_fixture().worse(&accepted_result_fixture()).is_empty());
         let better =
-            AcceptedResult { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..sample_baseline_entry() };
-        assert!(sample_baseline_entry().worse(&better).is_empty());
+            AcceptedResult { exposed_s: 0.1, margin: Some(1), refuting: BTreeMap::new(), ..accepted_result_fixture() };
+        assert!(accepted_result_fixture().worse(&better).is_empty());
         let worse = AcceptedResult {
             refuted: true,
             refuting: BTreeMap::from([(0, 1), (1, 3)]),
@@ -263,9 +267,9 @@ mod tests {
             asked: String::new(),
             unfinished: false,
         };
-        let lines = sample_baseline_entry().worse(&worse);
+        let lines = accepted_result_fixture().worse(&worse);
         assert_eq!(lines.len(), 5, "{lines:?}");
-        let unfinished = AcceptedResult { unfinished: true, ..sample_baseline_entry() };
+        let unfinished = AcceptedResult { unfinished: true, ..accepted_result_fixture() };
         assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
         let refuted = AcceptedResult { refuted: true, ..unfinished };
         assert!(refuted.worse(&worse).is_empty(), "an unfinished, refuted baseline reports no regression");

@@ -11,10 +11,10 @@ use crate::base::Collect;
 use crate::prove::ask::{self, ProveOptions};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
-use crate::prove::explore::screening::{SEARCH_VERSION_WITH_FAULT_SAMPLE, SampleFaultsBeforeFullSearch};
+use crate::prove::explore::screening::{SEARCH_ALGORITHM_VERSION_WITH_SCREENING, SampleFaultsBeforeFullSearch};
 use crate::prove::options::{InjectionCoverage, SearchOptions};
 use crate::prove::proof::search::{self, SearchVersion};
-use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode};
+use crate::prove::proof::stages::{FaultAnalysisDepth, FaultSearchConfig};
 use crate::prove::report::{Proof, rng_output_fingerprint};
 use crate::prove::runs::batch::{ExecOptions, Journal, SearchFailure};
 use crate::prove::runs::tally::RunTotals;
@@ -194,7 +194,11 @@ pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Ce
             statics: ask.statics,
             every_placement: proof.scope.every_placement,
             fail_fast: proof.scope.fail_fast,
-            course: if proof.was_screened { SEARCH_VERSION_WITH_FAULT_SAMPLE } else { SearchVersion::NEWEST as u32 },
+            course: if proof.was_screened {
+                SEARCH_ALGORITHM_VERSION_WITH_SCREENING
+            } else {
+                SearchVersion::NEWEST as u32
+            },
             faults_per_hour: ask.faults_per_hour,
             own: custom_extension_names(&scenario.own),
         },
@@ -292,12 +296,12 @@ impl Certificate {
     /// The search options with which to repeat the certificate's runs.
     pub fn manner(&self) -> SearchOptions {
         let reach = if self.asked.every_placement { InjectionCoverage::Every } else { InjectionCoverage::Classes };
-        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.must_rerun_until_failure_found(), part: None }
+        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.should_ignore_recorded_timeout(), part: None }
     }
 
     /// Whether to repeat the search until it finds a failure, ignoring the recorded timeout. True if an older
     /// simulation model found a failure and then timed out, because the current model may need more runs to find one.
-    fn must_rerun_until_failure_found(&self) -> bool {
+    fn should_ignore_recorded_timeout(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
 
@@ -311,19 +315,19 @@ impl Certificate {
         ask: &ProveOptions,
         exec: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchFailure> {
-        let screening = if self.asked.course == SEARCH_VERSION_WITH_FAULT_SAMPLE {
+        let screening = if self.asked.course == SEARCH_ALGORITHM_VERSION_WITH_SCREENING {
             SampleFaultsBeforeFullSearch::Allowed
         } else {
             SampleFaultsBeforeFullSearch::Disabled
         };
-        let mode = SearchMode { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
-        search::prove_in_mode(scenario, ask, mode, exec)
+        let mode = FaultSearchConfig { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
+        search::search_faults_and_review_assumptions(scenario, ask, mode, exec)
     }
 
     /// Whether the original search had run out of time by its time check number `look` (the first is 0). A repeated
     /// search uses this to stop at the same point.
     pub fn was_over(&self, look: u64) -> bool {
-        self.over_after.is_some_and(|after| look >= after) && !self.must_rerun_until_failure_found()
+        self.over_after.is_some_and(|after| look >= after) && !self.should_ignore_recorded_timeout()
     }
 
     /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.
@@ -429,14 +433,14 @@ impl<'c> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }
 
-    fn batch_index(&self, batch: &str) -> Option<usize> {
-        self.certificate.batches.iter().position(|(name, _)| name == batch)
+    fn position_of_batch_in_certificate(&self, batch_name: &str) -> Option<usize> {
+        self.certificate.batches.iter().position(|(name, _)| name == batch_name)
     }
 }
 
 impl Journal for Verifier<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
-        let place = self.batch_index(batch)?;
+        let place = self.position_of_batch_in_certificate(batch)?;
         (!place.is_multiple_of(self.rerun_every_nth)).then(|| self.certificate.batches[place].1.clone())
     }
 
@@ -454,8 +458,9 @@ impl Journal for Verifier<'_> {
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.again += 1;
         self.runs += tally.runs;
-        let same =
-            self.batch_index(batch).is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
+        let same = self
+            .position_of_batch_in_certificate(batch)
+            .is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
         if !same {
             self.differing.push(batch.to_owned());
         }

@@ -94,7 +94,7 @@ fn duration_axis(longest_s: f64) -> ZeroBasedAxis {
     ZeroBasedAxis::new(longest_s, minutes.into_iter().chain(round_tick_spacings(86_400.0)), PLOT_X_RANGE_PX)
 }
 
-fn time_label(seconds: f64) -> String {
+fn format_hours_and_minutes(seconds: f64) -> String {
     let minutes = (seconds / 60.0).round() as u64;
     match (minutes / 60, minutes % 60) {
         (0, 0) => "0".to_owned(),
@@ -149,7 +149,7 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
     }
     for tick in x_axis.ticks() {
         canvas.line((x_axis.pixel(tick), top), (x_axis.pixel(tick), bottom), GRID_LINE_COLOR);
-        draw_note(canvas, (x_axis.pixel(tick), bottom + 26), &time_label(tick), Align::Middle);
+        draw_note(canvas, (x_axis.pixel(tick), bottom + 26), &format_hours_and_minutes(tick), Align::Middle);
     }
     canvas.path(vec![(left, top), (left, bottom), (right, bottom)], AXIS_LINE_COLOR, 1);
     canvas.bold_text((CONTENT_LEFT_PX, top - 24), title, TEXT_FONT_PX, TEXT_COLOR, Align::Start);

@@ -11,7 +11,7 @@ const FAULT_LABEL_ROW_HEIGHT_PX: i32 = 18;
 const FAULT_LABEL_GAP_PX: i32 = 5;
 const MAX_FAULT_LABEL_WIDTH_PX: i32 = 380;
 
-pub(crate) const fn label_row_height(faults: &[FiredFault]) -> i32 {
+pub(crate) const fn fault_label_row_height_px(faults: &[FiredFault]) -> i32 {
     if faults.is_empty() { 0 } else { FAULT_LABEL_ROW_HEIGHT_PX }
 }
 

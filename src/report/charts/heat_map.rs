@@ -30,12 +30,12 @@ impl HeatMap {
         Some(HeatMap(canvas))
     }
 
-    pub(in crate::report) fn without_title(comparison: &Comparison) -> Option<HeatMap> {
+    pub(in crate::report) fn draw_without_title(comparison: &Comparison) -> Option<HeatMap> {
         draw_heat_map(comparison, 0).map(HeatMap)
     }
 
     pub(in crate::report) fn can_draw_comparison(comparison: &Comparison) -> bool {
-        row_and_column_settings(comparison).is_some()
+        heat_map_row_and_column_factors(comparison).is_some()
     }
 
     /// Renders the heat map as SVG.
@@ -57,14 +57,14 @@ impl HeatMap {
 
 /// Returns the settings for the heat map's rows and columns, each with its index in `comparison.factors`. The setting
 /// with more values gets the rows. `None` unless the comparison varies exactly two settings.
-fn row_and_column_settings(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
+fn heat_map_row_and_column_factors(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
     let varied = comparison.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect_vec();
     let [first, second] = varied[..] else { return None };
     Some(if second.1.values.len() > first.1.values.len() { [second, first] } else { [first, second] })
 }
 
 fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
-    let [(row_factor, rows), (column_factor, columns)] = row_and_column_settings(comparison)?;
+    let [(row_factor, rows), (column_factor, columns)] = heat_map_row_and_column_factors(comparison)?;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, 0);
     let items = vec![
         LegendEntry::new(Swatch::Solid, BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.0 as u8 * 2), "safe and fast"),

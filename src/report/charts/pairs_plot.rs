@@ -34,10 +34,10 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 }
 
 /// A panel that shows one metric for all pairs of variants.
-struct MetricPanel {
+struct PairwiseDifferenceChartPanel {
     title: &'static str,
-    x_range: (i32, i32),
-    interval: fn(&PairedComparison) -> Option<(f64, f64)>,
+    x_range_px: (i32, i32),
+    confidence_interval_of: fn(&PairedComparison) -> Option<(f64, f64)>,
 }
 
 fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
@@ -57,8 +57,16 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
     legend::draw_legend(&mut canvas, 14, 50, &[("", items)]);
     let [left, right] = PANEL_X_RANGES_PX;
     for panel in [
-        MetricPanel { title: "difference in duration", x_range: left, interval: |pair| pair.seconds },
-        MetricPanel { title: "difference in time at risk", x_range: right, interval: |pair| pair.exposed_s },
+        PairwiseDifferenceChartPanel {
+            title: "difference in duration",
+            x_range_px: left,
+            confidence_interval_of: |pair| pair.seconds,
+        },
+        PairwiseDifferenceChartPanel {
+            title: "difference in time at risk",
+            x_range_px: right,
+            confidence_interval_of: |pair| pair.exposed_s,
+        },
     ] {
         panel.draw(&mut canvas, &comparison.pairs, row_height);
     }
@@ -74,11 +82,11 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
     canvas
 }
 
-impl MetricPanel {
+impl PairwiseDifferenceChartPanel {
     /// Returns the distance from zero to each end of this panel's axis, in seconds. It is rounded up so that the
     /// confidence intervals of all `pairs` fit.
     fn axis_half_range_secs(&self, pairs: &[PairedComparison]) -> f64 {
-        let ends = pairs.iter().filter_map(self.interval).flat_map(|(low, high)| [low.abs(), high.abs()]);
+        let ends = pairs.iter().filter_map(self.confidence_interval_of).flat_map(|(low, high)| [low.abs(), high.abs()]);
         let most = ends.fold(1.0, f64::max);
         let steps = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 3_600.0, 7_200.0, 18_000.0];
         steps.into_iter().find(|step| *step >= most).unwrap_or(most)
@@ -86,7 +94,7 @@ impl MetricPanel {
 
     fn draw(&self, canvas: &mut Canvas, pairs: &[PairedComparison], row_height: i32) {
         let ((left, right), range, bottom) =
-            (self.x_range, self.axis_half_range_secs(pairs), PLOT_TOP_MARGIN_PX + row_height * pairs.len() as i32);
+            (self.x_range_px, self.axis_half_range_secs(pairs), PLOT_TOP_MARGIN_PX + row_height * pairs.len() as i32);
         let x = |seconds: f64| left + ((seconds / range + 1.0) / 2.0 * f64::from(right - left)).round() as i32;
         canvas.fill(left, PLOT_TOP_MARGIN_PX, right - left, bottom - PLOT_TOP_MARGIN_PX, PANEL_COLOR);
         for share in [-1.0, -0.5, 0.0, 0.5, 1.0] {
@@ -99,7 +107,7 @@ impl MetricPanel {
         canvas.bold_text((left, PLOT_TOP_MARGIN_PX - 16), self.title, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
         for (pair, row) in pairs.iter().zip(0..) {
             let y = PLOT_TOP_MARGIN_PX + row * row_height + row_height / 2;
-            match (self.interval)(pair) {
+            match (self.confidence_interval_of)(pair) {
                 Some((low, high)) => {
                     let ink = if pair.only.1 > 0 { VERMILLION } else { BLUE };
                     canvas.fill(x(low), y - 3, (x(high) - x(low)).max(4), 6, ink);

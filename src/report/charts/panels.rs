@@ -177,17 +177,17 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
         let visible_seconds = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
         let cut = pieces
             .iter()
-            .filter(|(_, is)| is.served < is.total)
+            .filter(|(_, is)| is.served_by_api_server < is.total)
             .map(|(interval, _)| visible_seconds(*interval))
             .sum::<f64>();
         let note = if cut > 0.0 { format!("API gaps {}", format_duration(cut)) } else { "connected".to_owned() };
         let words = truncate_to(&format!("{}: {note}", kind.name), axis.left - 14, SMALL_FONT_PX, false);
         canvas.muted_text((axis.left - 6, top + height / 2), &words, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
-        for (interval, is) in pieces.into_iter().filter(|(_, is)| is.served < is.total) {
+        for (interval, is) in pieces.into_iter().filter(|(_, is)| is.served_by_api_server < is.total) {
             let Some((x, w)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX) else { continue };
-            let part = i64::from(height) * i64::from(is.total - is.served) / i64::from(is.total.max(1));
-            let color = if is.served == 0 { VERMILLION } else { ORANGE };
+            let part = i64::from(height) * i64::from(is.total - is.served_by_api_server) / i64::from(is.total.max(1));
+            let color = if is.served_by_api_server == 0 { VERMILLION } else { ORANGE };
             canvas.fill(x, top, w, (part as i32).max(MIN_EVENT_MARK_WIDTH_PX), color);
         }
     }

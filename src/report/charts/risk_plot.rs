@@ -16,18 +16,18 @@ const FAULT_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
-/// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_extra_ms` longer during the
+/// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_added_harm_duration_ms` longer during the
 /// upgrade than without one.
-struct FaultMarkShade {
-    min_extra_ms: u64,
+struct FaultImpactOpacityLevel {
+    min_added_harm_duration_ms: u64,
     opacity_percent: u8,
-    label: &'static str,
+    legend_label: &'static str,
 }
 
-const FAULT_MARK_SHADES: [FaultMarkShade; 3] = [
-    FaultMarkShade { min_extra_ms: 0, opacity_percent: 35, label: "under 10 s" },
-    FaultMarkShade { min_extra_ms: 10_000, opacity_percent: 65, label: "10 s to 1 min" },
-    FaultMarkShade { min_extra_ms: 60_000, opacity_percent: 100, label: "over 1 min" },
+const FAULT_IMPACT_OPACITY_LEVELS: [FaultImpactOpacityLevel; 3] = [
+    FaultImpactOpacityLevel { min_added_harm_duration_ms: 0, opacity_percent: 35, legend_label: "under 10 s" },
+    FaultImpactOpacityLevel { min_added_harm_duration_ms: 10_000, opacity_percent: 65, legend_label: "10 s to 1 min" },
+    FaultImpactOpacityLevel { min_added_harm_duration_ms: 60_000, opacity_percent: 100, legend_label: "over 1 min" },
 ];
 /// The candidates for the distance between two ticks of the time axis, in seconds.
 const AXIS_TICK_SECS: [u64; 9] = [10, 30, 60, 300, 600, 1_800, 3_600, 10_800, 43_200];
@@ -61,10 +61,10 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
     canvas.title(&format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy));
     let shades = |color: Rgba| {
-        let entry = |shade: FaultMarkShade| {
-            LegendEntry::new(Swatch::Solid, color.with_opacity(shade.opacity_percent), shade.label)
+        let entry = |shade: FaultImpactOpacityLevel| {
+            LegendEntry::new(Swatch::Solid, color.with_opacity(shade.opacity_percent), shade.legend_label)
         };
-        FAULT_MARK_SHADES.map(entry).to_vec()
+        FAULT_IMPACT_OPACITY_LEVELS.map(entry).to_vec()
     };
     let rows = [("Flaw, by extra harm", shades(VERMILLION)), ("Residual risk, by extra harm", shades(BLUE))];
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &rows);
@@ -97,7 +97,7 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
             *worst = (*worst).max((mark.is_flaw, if mark.extra_ms == 0 { u64::MAX } else { mark.extra_ms }));
         }
         for (column, (is_flaw, extra_ms)) in worst_by_column {
-            let shade = FAULT_MARK_SHADES.iter().rfind(|shade| extra_ms >= shade.min_extra_ms);
+            let shade = FAULT_IMPACT_OPACITY_LEVELS.iter().rfind(|shade| extra_ms >= shade.min_added_harm_duration_ms);
             let color = if is_flaw { VERMILLION } else { BLUE };
             let color = color.with_opacity(shade.map_or(100, |shade| shade.opacity_percent));
             let left = PLOT_LEFT_PX + column * FAULT_MARK_WIDTH_PX;

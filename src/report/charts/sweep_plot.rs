@@ -23,7 +23,7 @@ const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY_BLUE, PUR
 
 /// Which dashes along a path belong to one series. Overlapping series are drawn as alternating dashes.
 #[derive(Clone, Copy)]
-struct DashPattern {
+struct InterleavedDashSlot {
     series_index: i32,
     series_count: i32,
 }
@@ -33,7 +33,7 @@ struct ChartSeries<'a> {
     name: String,
     sweep: &'a SeedHistograms,
     color: Rgba,
-    dash_pattern: DashPattern,
+    dash_pattern: InterleavedDashSlot,
 }
 
 /// A chart of how lost requests and upgrade duration are distributed over many seeds.
@@ -48,7 +48,10 @@ impl SweepCharts {
             0 => "no fault".to_owned(),
             faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
-        SweepCharts::from_histograms(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
+        SweepCharts::draw_from_seed_histograms(
+            &proof.scenario.name,
+            sampled.map(|stage| (name(stage), &stage.tally.sweep)),
+        )
     }
     /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
     /// each. The number of available colours limits how many are shown.
@@ -65,19 +68,24 @@ impl SweepCharts {
         // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         let sweeps = comparison.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
-        SweepCharts::from_histograms(&name, sweeps)
+        SweepCharts::draw_from_seed_histograms(&name, sweeps)
     }
-    fn from_histograms<'a>(
-        scenario: &str,
-        sweeps: impl Iterator<Item = (String, &'a SeedHistograms)>,
+    fn draw_from_seed_histograms<'a>(
+        scenario_name: &str,
+        named_histograms: impl Iterator<Item = (String, &'a SeedHistograms)>,
     ) -> Option<SweepCharts> {
-        let with_runs = sweeps.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS).collect_vec();
+        let with_runs = named_histograms.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS).collect_vec();
         let series_count = with_runs.len() as i32;
         let mut lines = Vec::new();
         for (((name, sweep), color), series_index) in with_runs.into_iter().zip(0..) {
-            lines.push(ChartSeries { name, sweep, color, dash_pattern: DashPattern { series_index, series_count } });
+            lines.push(ChartSeries {
+                name,
+                sweep,
+                color,
+                dash_pattern: InterleavedDashSlot { series_index, series_count },
+            });
         }
-        (!lines.is_empty()).then(|| SweepCharts(draw_loss_and_duration_charts(scenario, &lines)))
+        (!lines.is_empty()).then(|| SweepCharts(draw_loss_and_duration_charts(scenario_name, &lines)))
     }
     /// Renders the charts of lost requests and upgrade durations as one SVG image.
     ///
@@ -97,18 +105,19 @@ impl SweepCharts {
 
 /// A chart panel's edges in pixels, and the x-axis value at its right edge.
 #[derive(Clone, Copy)]
-struct PanelFrame {
-    x_range: (i32, i32),
-    y_range: (i32, i32),
-    x_max: f64,
+struct ChartPanelBounds {
+    x_range_px: (i32, i32),
+    y_range_px: (i32, i32),
+    x_axis_max_value: f64,
 }
 
-impl PanelFrame {
+impl ChartPanelBounds {
     fn x_pixel(self, value: f64) -> i32 {
-        self.x_range.0 + (value / self.x_max * f64::from(self.x_range.1 - self.x_range.0)).round() as i32
+        self.x_range_px.0
+            + (value / self.x_axis_max_value * f64::from(self.x_range_px.1 - self.x_range_px.0)).round() as i32
     }
     fn y_pixel(self, share: f64) -> i32 {
-        self.y_range.1 - (share * f64::from(self.y_range.1 - self.y_range.0)).round() as i32
+        self.y_range_px.1 - (share * f64::from(self.y_range_px.1 - self.y_range_px.0)).round() as i32
     }
 }
 
@@ -141,8 +150,8 @@ fn chart_title(scenario: &str, lines: &[ChartSeries<'_>]) -> String {
     }
 }
 
-fn draw_axes(canvas: &mut Canvas, frame: PanelFrame, title: &str, ticks: &[(i32, String)]) {
-    let ((left, right), (top, bottom)) = (frame.x_range, frame.y_range);
+fn draw_axes(canvas: &mut Canvas, frame: ChartPanelBounds, title: &str, ticks: &[(i32, String)]) {
+    let ((left, right), (top, bottom)) = (frame.x_range_px, frame.y_range_px);
     canvas.fill(left, top, right - left, bottom - top, PANEL_COLOR);
     for percent in [0, 25, 50, 75, 100] {
         let y = frame.y_pixel(f64::from(percent) / 100.0);
@@ -158,14 +167,18 @@ fn draw_axes(canvas: &mut Canvas, frame: PanelFrame, title: &str, ticks: &[(i32,
 }
 
 /// The path of a step function, extended to the right edge.
-fn step_curve_path(frame: PanelFrame, start: f64, points: impl Iterator<Item = (i32, f64)>) -> Vec<(i32, i32)> {
-    let mut path = vec![(frame.x_range.0, frame.y_pixel(start))];
-    let mut level = start;
+fn step_function_polyline_px(
+    frame: ChartPanelBounds,
+    initial_y_value: f64,
+    points: impl Iterator<Item = (i32, f64)>,
+) -> Vec<(i32, i32)> {
+    let mut path = vec![(frame.x_range_px.0, frame.y_pixel(initial_y_value))];
+    let mut level = initial_y_value;
     for (x, share) in points {
         path.extend([(x, frame.y_pixel(level)), (x, frame.y_pixel(share))]);
         level = share;
     }
-    path.push((frame.x_range.1, frame.y_pixel(level)));
+    path.push((frame.x_range_px.1, frame.y_pixel(level)));
     path
 }
 
@@ -188,7 +201,7 @@ fn draw_series<'a>(
 
 /// Returns the start and end points of one series' dashes along `path`. Dashes are aligned to chart coordinates, so
 /// series that overlap take turns instead of hiding each other.
-fn dash_segments_for_series(path: &[(i32, i32)], pattern: DashPattern) -> Vec<[(i32, i32); 2]> {
+fn dash_segments_for_series(path: &[(i32, i32)], pattern: InterleavedDashSlot) -> Vec<[(i32, i32); 2]> {
     const SERIES_DASH_LENGTH_PX: i32 = 9;
     let mut dashes = Vec::new();
     for ends in path.windows(2) {
@@ -224,7 +237,8 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
     // Map a count of lost requests to a logarithmic axis that includes zero: 0 maps to 0, 1 to 1, and 10 to 2.
     let axis_position = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
-    let frame = PanelFrame { x_range: (84, 580), y_range: (130, 370), x_max: f64::from(decades) + 1.0 };
+    let frame =
+        ChartPanelBounds { x_range_px: (84, 580), y_range_px: (130, 370), x_axis_max_value: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
         power => {
@@ -235,7 +249,7 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
     draw_series(canvas, lines, |line| {
         let shares = cumulative_run_shares(line.sweep.lost.iter(), line.sweep.runs());
-        step_curve_path(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(axis_position(lost)), share)))
+        step_function_polyline_px(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(axis_position(lost)), share)))
     });
 }
 
@@ -246,19 +260,19 @@ fn round_time_axis_end(seconds: f64) -> f64 {
     nice.unwrap_or_else(|| libm::ceil(seconds / 86_400.0) * 86_400.0)
 }
 
-fn time_ticks(frame: PanelFrame) -> Vec<(i32, String)> {
-    let tick = |part: i32| frame.x_max * f64::from(part) / 5.0;
+fn time_ticks(frame: ChartPanelBounds) -> Vec<(i32, String)> {
+    let tick = |part: i32| frame.x_axis_max_value * f64::from(part) / 5.0;
     (0..=5).map(|part| (frame.x_pixel(tick(part)), rough_duration(tick(part)))).collect_vec()
 }
 
 fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
     let x_max = round_time_axis_end(longest.unwrap_or(60) as f64);
-    let frame = PanelFrame { x_range: (676, 1172), y_range: (130, 370), x_max };
+    let frame = ChartPanelBounds { x_range_px: (676, 1172), y_range_px: (130, 370), x_axis_max_value: x_max };
     draw_axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
     draw_series(canvas, lines, |line| {
         let shares = cumulative_run_shares(line.sweep.seconds.iter(), line.sweep.runs());
-        step_curve_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)))
+        step_function_polyline_px(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)))
     });
 }
 
@@ -267,27 +281,31 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let lasts =
         lines.iter().flat_map(|line| [line.sweep.seconds.keys().next_back(), line.sweep.first_lost.keys().next_back()]);
     let last = lasts.flatten().max().copied().unwrap_or(60);
-    let frame = PanelFrame { x_range: (84, 1172), y_range: (450, 690), x_max: round_time_axis_end(last as f64) };
+    let frame = ChartPanelBounds {
+        x_range_px: (84, 1172),
+        y_range_px: (450, 690),
+        x_axis_max_value: round_time_axis_end(last as f64),
+    };
     let title = match lines {
         [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
         _ => "share of runs with no lost requests so far",
     };
     draw_axes(canvas, frame, title, &time_ticks(frame));
-    canvas.muted_text((frame.x_range.1, frame.y_range.1 + 36), "time since the start of the run", Align::End);
+    canvas.muted_text((frame.x_range_px.1, frame.y_range_px.1 + 36), "time since the start of the run", Align::End);
     if let [line] = lines {
         draw_confidence_band(canvas, frame, line);
     }
     draw_series(canvas, lines, |line| {
         let lost = cumulative_run_shares(line.sweep.first_lost.iter(), line.sweep.runs());
-        step_curve_path(frame, 1.0, lost.map(|(at, share)| (frame.x_pixel(at), 1.0 - share)))
+        step_function_polyline_px(frame, 1.0, lost.map(|(at, share)| (frame.x_pixel(at), 1.0 - share)))
     });
 }
 
-fn draw_confidence_band(canvas: &mut Canvas, frame: PanelFrame, series: &ChartSeries<'_>) {
+fn draw_confidence_band(canvas: &mut Canvas, frame: ChartPanelBounds, series: &ChartSeries<'_>) {
     let runs = series.sweep.runs();
-    let (mut left, mut lost) = (frame.x_range.0, 0_u64);
+    let (mut left, mut lost) = (frame.x_range_px.0, 0_u64);
     let ends = series.sweep.first_lost.iter().map(|(at, count)| (frame.x_pixel(*at as f64), *count));
-    for (right, count) in ends.chain([(frame.x_range.1, 0)]) {
+    for (right, count) in ends.chain([(frame.x_range_px.1, 0)]) {
         let share = clopper_pearson(runs.saturating_sub(lost), runs, CONFIDENCE_BAND_LEVEL);
         let (top, bottom) = (frame.y_pixel(share.high), frame.y_pixel(share.low));
         canvas.fill(left, top, (right - left).max(0), (bottom - top).max(1), series.color.with_opacity(18));
@@ -303,7 +321,9 @@ mod tests {
     fn dashes_of_overlapping_series_cover_the_path_exactly_once() {
         let outline = [(10, 50), (100, 50), (100, 20)];
         let all: Vec<[(i32, i32); 2]> = (0..3)
-            .flat_map(|series_index| dash_segments_for_series(&outline, DashPattern { series_index, series_count: 3 }))
+            .flat_map(|series_index| {
+                dash_segments_for_series(&outline, InterleavedDashSlot { series_index, series_count: 3 })
+            })
             .collect();
         let length: i32 = all.iter().map(|[from, to]| (to.0 - from.0) + (to.1 - from.1)).sum();
         assert_eq!(length, 90 + 30);
@@ -312,9 +332,9 @@ mod tests {
 
     #[test]
     fn cumulative_distribution_ends_at_100_percent() {
-        let frame = PanelFrame { x_range: (0, 100), y_range: (10, 210), x_max: 100.0 };
+        let frame = ChartPanelBounds { x_range_px: (0, 100), y_range_px: (10, 210), x_axis_max_value: 100.0 };
         let shares = cumulative_run_shares([(&30, &25), (&60, &25)].into_iter(), 50);
-        let outline = step_curve_path(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)));
+        let outline = step_function_polyline_px(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)));
         assert!(outline.contains(&(30, 110)) && outline.ends_with(&[(60, 10), (100, 10)]), "{outline:?}");
     }
 }

@@ -22,7 +22,7 @@ use crate::report::finding::{node_versions, title};
 use crate::report::history::api_clients::{self, ApiClientSeries};
 use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes, timeline_start_secs};
 use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
-use crate::report::sections::phase_timeline::phase_with_meaning;
+use crate::report::sections::phase_timeline::upgrade_phase_legend_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
 use crate::world::messages::fact::{LossCause, StepPhase};
@@ -123,7 +123,7 @@ fn draw_panels(
     trace: &Trace,
     data: &TimelineData,
 ) {
-    let first = CONTENT_TOP_PX + fault_marks::label_row_height(&outcome.faults_fired);
+    let first = CONTENT_TOP_PX + fault_marks::fault_label_row_height_px(&outcome.faults_fired);
     let etcd_height = if outcome.etcd.is_some() { 54 } else { 0 };
     let losses_height = if data.losses.is_empty() { 56 } else { 84 };
     let clients_height = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
@@ -135,9 +135,9 @@ fn draw_panels(
         let gaps = if clients_height > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
         bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps)
     };
-    let mut apps = worst_workloads_and_note(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
+    let mut apps = select_worst_workloads_and_describe_rest(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
     if !timeline_rows_fit_in_height(&data.lanes, height_for_nodes(&apps)) {
-        apps = worst_workloads_and_note(&data.apps, &outcome.requests, 1);
+        apps = select_worst_workloads_and_describe_rest(&data.apps, &outcome.requests, 1);
     }
     let height_for_nodes = height_for_nodes(&apps);
     let (shown, left_out) = apps;
@@ -183,7 +183,7 @@ fn draw_panels(
 
 /// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a
 /// note on the other workloads.
-fn worst_workloads_and_note<'a>(
+fn select_worst_workloads_and_describe_rest<'a>(
     apps: &'a [ReadyPodSeries],
     requests: &Requests,
     max_count: usize,
@@ -253,7 +253,7 @@ fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
 }
 
 /// The number of timeline rows that remain separate when the worker nodes are drawn as node pools.
-fn count_rows_not_merged_into_pools(lanes: &[TimelineLane]) -> usize {
+fn non_worker_timeline_row_count(lanes: &[TimelineLane]) -> usize {
     let singles = lanes.iter().filter(|lane| !matches!(lane.kind, LaneKind::Pool(_))).count();
     if singles <= 9 { singles } else { 0 }
 }
@@ -277,7 +277,7 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
         rows::draw_node_timeline_rows(canvas, axis, area, lanes, &data.versions);
         return;
     }
-    let singles = count_rows_not_merged_into_pools(lanes);
+    let singles = non_worker_timeline_row_count(lanes);
     let height = singles as i32 * (rows::MIN_NODE_ROW_HEIGHT_PX + 1);
     let above = PanelArea { top: area.top, height };
     rows::draw_node_timeline_rows(canvas, axis, above, &lanes[..singles], &data.versions);
@@ -298,9 +298,9 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
 
 fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'static str, Vec<LegendEntry>)> {
     let phases = rows::upgrade_phases_in_timeline(&data.lanes);
-    let phases = phases
-        .into_iter()
-        .map(|phase| LegendEntry::new(Swatch::Solid, palette::phase_color(phase), phase_with_meaning(phase.name())));
+    let phases = phases.into_iter().map(|phase| {
+        LegendEntry::new(Swatch::Solid, palette::phase_color(phase), upgrade_phase_legend_label(phase.name()))
+    });
     let version = |version: &Version| {
         LegendEntry::new(Swatch::Solid, rows::version_color(*version, &data.versions), version.to_string())
     };
@@ -317,7 +317,7 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
         outcome.etcd.is_some() && series::etcd_failure_tolerance(trace).iter().any(|&(_, margin)| margin < 0);
     let cut = |all: bool| {
         let mut steps = data.clients.iter().flat_map(|kind| &kind.steps);
-        steps.any(|(_, is)| is.served < is.total && (is.served == 0) == all)
+        steps.any(|(_, is)| is.served_by_api_server < is.total && (is.served_by_api_server == 0) == all)
     };
     if cut(false) {
         state.push(LegendEntry::new(Swatch::Solid, ORANGE, "some components lost API access"));

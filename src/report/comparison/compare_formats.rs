@@ -91,7 +91,7 @@ fn seed_csv_row(variant: &str, seed: u64, run: &RunMetrics) -> [CsvCell; 14] {
         run.windows.map_or_else(|| CsvCell::text(""), CsvCell::count),
         CsvCell::count(run.peak_extra_nodes),
         CsvCell::seconds(Some(run.extra_node_hours())),
-        CsvCell::seconds(run.extra_cost()),
+        CsvCell::seconds(run.cost_of_extra_node_hours()),
         CsvCell::text(&run.digest),
     ]
 }

@@ -26,7 +26,7 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     };
     body.extend(table_section("risks", content::fault_risk_comparison_table(comparison)));
     body.push(section_html("cost", "Cost against duration", &chart));
-    if let Some(heat_map) = HeatMap::without_title(comparison) {
+    if let Some(heat_map) = HeatMap::draw_without_title(comparison) {
         let chart = figure_html(&heat_map.svg()?, "Duration of each combination of the two factors");
         body.push(section_html("heat-map", "Duration by combination", &chart));
     }

@@ -10,7 +10,7 @@ use crate::scenario;
 /// Applies the suggested fixes to the scenario text `original`, keeping its comments. The result is equivalent to
 /// [`Advice::document`].
 pub fn of_file(original: &str, advice: &Advice) -> String {
-    edited_text_if_equivalent(edit_toml_to_match(original, &advice.document), &advice.document)
+    edited_toml_if_same_scenario_else_target(edit_toml_to_match(original, &advice.document), &advice.document)
 }
 
 /// Applies the suggested fixes to a scenario that was imported from manifests, like [`of_file`]. Each changed line
@@ -22,11 +22,11 @@ pub fn of_import(imported: &Imported, advice: &Advice) -> String {
         None => format!("{line}\n"),
     };
     let text = edit_toml_to_match(&imported.scenario, &advice.document).map(|text| text.lines().map(line).collect());
-    edited_text_if_equivalent(text, &advice.document)
+    edited_toml_if_same_scenario_else_target(text, &advice.document)
 }
 
 /// Returns `edited` if it parses to the same scenario as the TOML text `target`. Otherwise returns `target`.
-fn edited_text_if_equivalent(edited: Option<String>, target: &str) -> String {
+fn edited_toml_if_same_scenario_else_target(edited: Option<String>, target: &str) -> String {
     let hash = |text: &str| scenario::parse("fixed", text, &[], None).ok().map(|scenario| scenario.hash);
     edited.filter(|text| hash(text).is_some_and(|own| Some(own) == hash(target))).unwrap_or_else(|| target.to_owned())
 }
@@ -171,7 +171,7 @@ min_available = 1
             .replace("pre_stop = \"0s\"", "pre_stop = \"10s\"")
             .replace("min_available", "max_unavailable")
             .replace("count = 3", "count = 4");
-        assert_eq!(edited_text_if_equivalent(edit_toml_to_match(original, &target), &target), expected);
-        assert_eq!(edited_text_if_equivalent(Some(original.to_owned()), &target), target);
+        assert_eq!(edited_toml_if_same_scenario_else_target(edit_toml_to_match(original, &target), &target), expected);
+        assert_eq!(edited_toml_if_same_scenario_else_target(Some(original.to_owned()), &target), target);
     }
 }

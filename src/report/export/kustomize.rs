@@ -28,7 +28,7 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
         let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
         Some(format!("app.{}.{key}", names.get(app)?))
     };
-    Patch::with_renamed_workloads(advice, &files, version, |change| path(change).unwrap_or_default()).files()
+    Patch::from_advice_using_manifest_names(advice, &files, version, |change| path(change).unwrap_or_default()).files()
 }
 
 /// Builds minimal Kubernetes manifests for a workload whose real manifests are unavailable. They include a dummy

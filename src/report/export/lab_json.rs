@@ -31,12 +31,12 @@ fn lab_questions_json(questions: &[AskedQuestion]) -> Json {
 
 /// The output of `lab start`: the lab and the file to edit.
 pub fn begin((number, lab): (usize, &Lab), file: &str) -> Json {
-    lab_start_json(&lab.to_numbered_definition(number), file)
+    lab_start_command_output_json(&lab.to_numbered_definition(number), file)
 }
 
-/// The JSON output of `rollproof lab start` for one exercise. `file` is the main file that the student edits.
-pub(crate) fn lab_start_json(lab: &LabDefinition, file: &str) -> Json {
-    json!({ "file": file, "exercise": lab_list_entry_json(lab) })
+/// The JSON output of `rollproof lab start` for one exercise. `file_to_edit` is the main file that the student edits.
+pub(crate) fn lab_start_command_output_json(lab: &LabDefinition, file_to_edit: &str) -> Json {
+    json!({ "file": file_to_edit, "exercise": lab_list_entry_json(lab) })
 }
 
 /// The result of `lab check`. The fields for failure reasons that do not apply are empty.
@@ -80,14 +80,17 @@ pub fn hint((number, all): (usize, usize), text: &str) -> Json {
 
 /// Returns the reference solutions of labs as JSON. Each input is `((lab number, lab), whether its solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
-    lab_solutions_json(&LabWithDefects::from_legacy_labs_and_results(tried))
+    training_lab_solutions_json(&LabWithDefects::from_legacy_labs_and_results(tried))
 }
 
 /// The solutions of these training labs as JSON, each with its defects.
-pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
+pub(crate) fn training_lab_solutions_json(labs: &[LabWithDefects]) -> Json {
     let to_json = |LabWithDefects { lab, defects }: &LabWithDefects| {
-        let answers: Map<String, Json> =
-            lab.questions.iter().map(|question| (question.key.clone(), json!(question.answers.first()))).collect();
+        let answers: Map<String, Json> = lab
+            .questions
+            .iter()
+            .map(|question| (question.key.clone(), json!(question.accepted_answers.first())))
+            .collect();
         let diffs =
             lab.solution_files.iter().filter_map(|(file, solved)| Some(changes(lab.starting_files.get(file)?, solved)));
         json!({

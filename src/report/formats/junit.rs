@@ -79,7 +79,7 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
         let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
         let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
-        test_case(&class, name, junit_case_status(&messages.join("; "), &causes.join("\n\n")))
+        test_case(&class, name, junit_success_or_failure(&messages.join("; "), &causes.join("\n\n")))
     };
     case_names.into_iter().map(case).collect_vec()
 }
@@ -95,7 +95,7 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
             causal_chain_text(&[&counterexample.plans_own.faults[..], &counterexample.plans_own.chain].concat())
         });
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
-        test_case(&class, &name, junit_case_status(refuted, &causes.join("\n\n")))
+        test_case(&class, &name, junit_success_or_failure(refuted, &causes.join("\n\n")))
     };
     let mut cases = proof.stages.iter().map(stage).collect_vec();
     if proof.verdict == Verdict::Undecided {
@@ -121,13 +121,13 @@ fn test_case(class: &str, name: &str, status: TestCaseStatus) -> TestCase {
     case
 }
 
-/// A JUnit failure status with `message`, or a success status if `message` is empty.
-fn junit_case_status(message: &str, cause: &str) -> TestCaseStatus {
-    if message.is_empty() {
+/// A JUnit failure status with `failure_message`, or a success status if `failure_message` is empty.
+fn junit_success_or_failure(failure_message: &str, failure_description: &str) -> TestCaseStatus {
+    if failure_message.is_empty() {
         return TestCaseStatus::success();
     }
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-    status.set_message(message);
-    status.set_description(cause);
+    status.set_message(failure_message);
+    status.set_description(failure_description);
     status
 }

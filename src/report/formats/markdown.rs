@@ -48,7 +48,7 @@ fn verdict_heading_markdown(verdict: Verdict, name: &str) -> String {
 fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     let requests = &outcome.requests;
     let mut lines = vec![verdict_heading_markdown(outcome.verdict, &outcome.scenario.name), String::new()];
-    lines.extend(findings_table(&outcome.findings, finding_list::affected_workload_count_text(outcome)));
+    lines.extend(findings_markdown_table_lines(&outcome.findings, finding_list::affected_workload_count_text(outcome)));
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
     row("Strategy", escape_md(&outcome.strategy));
@@ -63,7 +63,7 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
         row(&format!("Lost: {}", escape_md(cause)), format_count(*lost));
     }
     lines.extend(caveat_lines(&outcome.caveats, outcome.verdict));
-    let reasons = reasons::reasons_excluding_caveats(outcome);
+    let reasons = reasons::verdict_reasons_excluding_caveats(outcome);
     if !reasons.is_empty() {
         lines.push(String::new());
     }
@@ -81,7 +81,7 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
 }
 
 /// Renders `findings` as the lines of a Markdown table, followed by an empty line.
-fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
+fn findings_markdown_table_lines(findings: &[Finding], summary_sentence: Option<String>) -> Vec<String> {
     if findings.is_empty() {
         return Vec::new();
     }
@@ -93,7 +93,10 @@ fn findings_table(findings: &[Finding], tally: Option<String>) -> Vec<String> {
                 .map(|cell| escape_md(cell));
         format!("| {severity} | **{object}**{location} | {problem} | {cause} | {fix} |")
     };
-    let mut lines = tally.into_iter().flat_map(|tally| [format!("{tally}."), String::new()]).collect_vec();
+    let mut lines = summary_sentence
+        .into_iter()
+        .flat_map(|summary_sentence| [format!("{summary_sentence}."), String::new()])
+        .collect_vec();
     lines.extend(["| Severity | Object | Problem | Cause | Fix |".to_owned(), "|---|---|---|---|---|".to_owned()]);
     lines.extend(findings.iter().take(MAX_LISTED_FINDINGS).map(row));
     if let more @ 1.. = findings.len().saturating_sub(MAX_LISTED_FINDINGS) {
@@ -126,7 +129,7 @@ fn proof_summary_markdown_lines(proof: &Proof) -> Vec<String> {
         vec![verdict_heading_markdown(proof.verdict, &proof.scenario.name), String::new(), escape_md(&proof.finding)];
     lines.extend(proof_risk_markdown_lines(proof));
     lines.push(String::new());
-    lines.extend(findings_table(&proof.findings, None));
+    lines.extend(findings_markdown_table_lines(&proof.findings, None));
     lines.extend(["| faults injected | method | runs | failed runs |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
     lines.extend(proof.stages.iter().map(|stage| {
         let (faults, tally) = (stage.faults, &stage.tally);

@@ -71,7 +71,7 @@ impl<'a> SarifResult<'a> {
         }
     }
 
-    fn from_rule_id_and_message(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
+    fn error_without_location(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
         SarifResult {
             rule,
             fingerprint: rule,
@@ -113,8 +113,8 @@ fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
             // the same violations. An undecided run has no such findings, and `sim::run` produces none.
             let has_unaccepted_findings = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !has_unaccepted_findings);
-            let reasons = reasons
-                .map(|reason| SarifResult::from_rule_id_and_message(&reason.law, &reason.message, &reason.cause));
+            let reasons =
+                reasons.map(|reason| SarifResult::error_without_location(&reason.law, &reason.message, &reason.cause));
             outcome.findings.iter().map(SarifResult::from_finding).chain(reasons).collect_vec()
         }
         RenderedResult::Proof(proof) => proof_sarif_results(proof),
@@ -131,12 +131,11 @@ fn proof_sarif_results(proof: &Proof) -> Vec<SarifResult<'_>> {
             proof
                 .counterexample
                 .iter()
-                .map(|it| SarifResult::from_rule_id_and_message(&it.law, &proof.finding, &it.chain)),
+                .map(|it| SarifResult::error_without_location(&it.law, &proof.finding, &it.chain)),
         );
     }
-    entries.extend(
-        proof.open_questions().map(|(rule, message)| SarifResult::from_rule_id_and_message(rule, &message, &[])),
-    );
+    entries
+        .extend(proof.open_questions().map(|(rule, message)| SarifResult::error_without_location(rule, &message, &[])));
     entries
 }
 

@@ -11,9 +11,9 @@ use crate::world::tables::watch::ClientKind;
 
 /// How many API clients of one kind exist, and how many of them an API server is serving.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ApiClientCounts {
+pub(crate) struct KubeApiClientCounts {
     pub(crate) total: u32,
-    pub(crate) served: u32,
+    pub(crate) served_by_api_server: u32,
 }
 
 /// The API clients of one kind over time.
@@ -21,27 +21,27 @@ pub(crate) struct ApiClientCounts {
 pub(crate) struct ApiClientSeries {
     /// The display name of this kind of API client, such as `kubelets`.
     pub(crate) name: &'static str,
-    pub(crate) steps: StepSeries<ApiClientCounts>,
+    pub(crate) steps: StepSeries<KubeApiClientCounts>,
 }
 
 /// Display names of the kinds of Kubernetes API client, indexed by the `*_CLIENT_KIND_INDEX` constants.
-const API_CLIENT_KIND_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
-const KUBELET_CLIENT_KIND_INDEX: usize = 0;
-const KUBE_PROXY_CLIENT_KIND_INDEX: usize = 1;
-const CONTROLLER_CLIENT_KIND_INDEX: usize = 2;
-const INGRESS_CLIENT_KIND_INDEX: usize = 3;
+const API_CLIENT_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
+const KUBELET_INDEX_IN_API_CLIENT_NAMES: usize = 0;
+const KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES: usize = 1;
+const CONTROLLER_INDEX_IN_API_CLIENT_NAMES: usize = 2;
+const INGRESS_INDEX_IN_API_CLIENT_NAMES: usize = 3;
 
 /// Identifies an API client by the index of its kind and a number that is unique within the kind.
-type ApiClientId = (usize, u64);
+type ApiClientKindAndInstanceId = (usize, u64);
 
-fn api_client_id(client: ClientKind) -> Option<ApiClientId> {
+fn api_client_id(client: ClientKind) -> Option<ApiClientKindAndInstanceId> {
     Some(match client {
-        ClientKind::Kubelet(node) => (KUBELET_CLIENT_KIND_INDEX, node.index() as u64),
-        ClientKind::Proxy(node) => (KUBE_PROXY_CLIENT_KIND_INDEX, node.index() as u64),
+        ClientKind::Kubelet(node) => (KUBELET_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
+        ClientKind::Proxy(node) => (KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
         ClientKind::Elected(component, master) => {
-            (CONTROLLER_CLIENT_KIND_INDEX, master.index() as u64 * 2 + component as u64)
+            (CONTROLLER_INDEX_IN_API_CLIENT_NAMES, master.index() as u64 * 2 + component as u64)
         }
-        ClientKind::Router(pod, _) => (INGRESS_CLIENT_KIND_INDEX, pod.index() as u64),
+        ClientKind::Router(pod, _) => (INGRESS_INDEX_IN_API_CLIENT_NAMES, pod.index() as u64),
         ClientKind::Operator(_) => return None,
     })
 }
@@ -54,31 +54,31 @@ fn api_client_node(client: ClientKind) -> Option<NodeId> {
 }
 
 /// The Kubernetes API clients, such as a kubelet, that stop running as a result of this trace event.
-fn stopped_api_clients(fact: &Fact, trace: &Trace) -> Vec<ApiClientId> {
-    match *fact {
+fn api_clients_stopped_by_event(trace_event: &Fact, trace: &Trace) -> Vec<ApiClientKindAndInstanceId> {
+    match *trace_event {
         Fact::MachineOff { node } => {
             let master = trace.names.master_of.get(node).copied().flatten().map(|master| master.index() as u64 * 2);
-            let elected = master
-                .into_iter()
-                .flat_map(|first| [(CONTROLLER_CLIENT_KIND_INDEX, first), (CONTROLLER_CLIENT_KIND_INDEX, first + 1)]);
+            let elected = master.into_iter().flat_map(|first| {
+                [(CONTROLLER_INDEX_IN_API_CLIENT_NAMES, first), (CONTROLLER_INDEX_IN_API_CLIENT_NAMES, first + 1)]
+            });
             elected
                 .chain([
-                    (KUBELET_CLIENT_KIND_INDEX, node.index() as u64),
-                    (KUBE_PROXY_CLIENT_KIND_INDEX, node.index() as u64),
+                    (KUBELET_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
+                    (KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
                 ])
                 .collect_vec()
         }
-        Fact::PodGone { pod } => vec![(INGRESS_CLIENT_KIND_INDEX, pod.index() as u64)],
+        Fact::PodGone { pod } => vec![(INGRESS_INDEX_IN_API_CLIENT_NAMES, pod.index() as u64)],
         _ => Vec::new(),
     }
 }
 
 /// One time series for each kind of API client in the trace. Clients on a powered-off node are not counted.
 pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
-    let mut known: BTreeMap<ApiClientId, bool> = BTreeMap::new();
+    let mut known: BTreeMap<ApiClientKindAndInstanceId, bool> = BTreeMap::new();
     let mut powered_off: BTreeSet<NodeId> = BTreeSet::new();
-    let mut now = [ApiClientCounts::default(); API_CLIENT_KIND_NAMES.len()];
-    let mut steps: [StepSeries<ApiClientCounts>; API_CLIENT_KIND_NAMES.len()] = Default::default();
+    let mut now = [KubeApiClientCounts::default(); API_CLIENT_NAMES.len()];
+    let mut steps: [StepSeries<KubeApiClientCounts>; API_CLIENT_NAMES.len()] = Default::default();
     for record in &trace.records {
         match record.fact {
             Fact::MachineOff { node } => _ = powered_off.insert(node),
@@ -92,11 +92,11 @@ pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
             }
             _ => {}
         }
-        let changed: Vec<(ApiClientId, Option<bool>)> = match record.fact {
+        let changed: Vec<(ApiClientKindAndInstanceId, Option<bool>)> = match record.fact {
             Fact::ClientServed { client, served } => {
                 api_client_id(client).map(|key| (key, Some(served))).into_iter().collect_vec()
             }
-            ref fact => stopped_api_clients(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
+            ref fact => api_clients_stopped_by_event(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
         };
         for (key, served) in changed {
             let before = match served {
@@ -106,17 +106,18 @@ pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
             if before != served {
                 let count = &mut now[key.0];
                 count.total = count.total + u32::from(served.is_some()) - u32::from(before.is_some());
-                count.served = count.served + u32::from(served == Some(true)) - u32::from(before == Some(true));
+                count.served_by_api_server =
+                    count.served_by_api_server + u32::from(served == Some(true)) - u32::from(before == Some(true));
                 push_client_counts(&mut steps[key.0], record.at, *count);
             }
         }
     }
-    let named = API_CLIENT_KIND_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
+    let named = API_CLIENT_NAMES.into_iter().zip(steps).filter(|(_, steps)| !steps.is_empty());
     named.map(|(name, steps)| ApiClientSeries { name, steps }).collect_vec()
 }
 
 /// Appends a point to the series, or replaces the last point if it has the same time.
-fn push_client_counts(steps: &mut StepSeries<ApiClientCounts>, at: Time, counts: ApiClientCounts) {
+fn push_client_counts(steps: &mut StepSeries<KubeApiClientCounts>, at: Time, counts: KubeApiClientCounts) {
     let at = at.secs_f64();
     match steps.last_mut() {
         Some(last) if last.0 >= at => last.1 = counts,
@@ -143,7 +144,7 @@ mod tests {
         ];
         let record = |(secs, fact)| Record { at: Time::ZERO + Span::secs(secs), event: 0, fact };
         let trace = Trace { records: facts.into_iter().map(record).collect(), ..Trace::default() };
-        let counts = |(all, served)| ApiClientCounts { total: all, served };
+        let counts = |(all, served)| KubeApiClientCounts { total: all, served_by_api_server: served };
         let expected = [(0.0, (2, 2)), (5.0, (2, 1)), (9.0, (2, 2)), (12.0, (1, 1))];
         let expected = expected.map(|(at, count)| (at, counts(count))).to_vec();
         assert_eq!(api_client_series(&trace), [ApiClientSeries { name: "kubelets", steps: expected }]);

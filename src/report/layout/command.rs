@@ -16,7 +16,7 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = label.to_owned();
     for word in words {
-        for (index, piece) in shell_quoted_pieces(word).into_iter().enumerate() {
+        for (index, piece) in split_long_word_into_shell_quoted_parts(word).into_iter().enumerate() {
             let gap = if index == 0 { " " } else { "" };
             if columns(&line) + gap.len() + columns(&piece) > MAX_COMMAND_WIDTH_COLUMNS {
                 lines.push(format!("{line}{gap}\\"));
@@ -33,11 +33,11 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
 }
 
 pub(crate) fn shell_quoted_line(words: &[String]) -> String {
-    words.iter().map(|word| shell_quoted_pieces(word).concat()).collect_vec().join(" ")
+    words.iter().map(|word| split_long_word_into_shell_quoted_parts(word).concat()).collect_vec().join(" ")
 }
 
 /// Splits a word into quoted pieces that a shell concatenates back into the word.
-fn shell_quoted_pieces(word: &str) -> Vec<String> {
+fn split_long_word_into_shell_quoted_parts(word: &str) -> Vec<String> {
     let safe = escaped(word);
     let mut pieces = Vec::new();
     let mut piece = String::new();

@@ -11,7 +11,7 @@ use crate::sim::outcome::Verdict;
 
 /// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tone {
+pub(crate) enum ColorRole {
     Success,
     Failure,
     Warning,
@@ -19,23 +19,23 @@ pub(crate) enum Tone {
     Dim,
 }
 
-impl Tone {
+impl ColorRole {
     fn ansi_style(self) -> Ink {
         match self {
-            Tone::Success => AnsiColor::Green.on_default().bold(),
-            Tone::Failure => AnsiColor::Red.on_default().bold(),
-            Tone::Warning => AnsiColor::Yellow.on_default().bold(),
-            Tone::Heading => Ink::new().bold(),
-            Tone::Dim => Ink::new().dimmed(),
+            ColorRole::Success => AnsiColor::Green.on_default().bold(),
+            ColorRole::Failure => AnsiColor::Red.on_default().bold(),
+            ColorRole::Warning => AnsiColor::Yellow.on_default().bold(),
+            ColorRole::Heading => Ink::new().bold(),
+            ColorRole::Dim => Ink::new().dimmed(),
         }
     }
 }
 
-pub(crate) const fn verdict_tone_and_label(verdict: Verdict) -> (Tone, &'static str) {
+pub(crate) const fn verdict_tone_and_label(verdict: Verdict) -> (ColorRole, &'static str) {
     match verdict {
-        Verdict::Holds => (Tone::Success, "✓ HOLDS"),
-        Verdict::Refuted => (Tone::Failure, "✗ REFUTED"),
-        Verdict::Undecided => (Tone::Warning, "? UNDECIDED"),
+        Verdict::Holds => (ColorRole::Success, "✓ HOLDS"),
+        Verdict::Refuted => (ColorRole::Failure, "✗ REFUTED"),
+        Verdict::Undecided => (ColorRole::Warning, "? UNDECIDED"),
     }
 }
 
@@ -67,7 +67,7 @@ impl Page {
     pub(crate) fn heading(&mut self, title: &str, summary: &str) {
         self.text.push('\n');
         let gap = if summary.is_empty() { "" } else { "  " };
-        self.styled_line(Tone::Heading, title, &format!("{gap}{summary}"));
+        self.styled_line(ColorRole::Heading, title, &format!("{gap}{summary}"));
     }
 
     /// Appends a line, escaping control characters and wrapping it if necessary.
@@ -79,7 +79,7 @@ impl Page {
     }
 
     /// Appends a line that consists of `head` in the colour of `tone`, followed by `rest` without colour.
-    pub(crate) fn styled_line(&mut self, tone: Tone, head: &str, rest: &str) {
+    pub(crate) fn styled_line(&mut self, tone: ColorRole, head: &str, rest: &str) {
         let mut parts = wrap_verbatim(&format!("{head}{rest}"), self.columns).into_iter();
         let first = parts.next().unwrap_or_default();
         let end = escaped(head).len().min(first.len());
@@ -110,7 +110,7 @@ impl Page {
     }
 
     /// Like [`Page::paragraph`], with `first_line_prefix` coloured.
-    pub(crate) fn styled_paragraph(&mut self, tone: Tone, first_line_prefix: &str, text: &str) {
+    pub(crate) fn styled_paragraph(&mut self, tone: ColorRole, first_line_prefix: &str, text: &str) {
         let margin = columns(first_line_prefix);
         let mut lines = wrapped(text, self.columns.saturating_sub(margin)).into_iter();
         self.styled_line(tone, first_line_prefix, &lines.next().unwrap_or_default());
@@ -120,7 +120,7 @@ impl Page {
     /// Appends a note such as `and 12 more nodes` to a shortened list, unless `omitted` is zero.
     pub(crate) fn append_omitted_count(&mut self, indent: &str, omitted: usize, noun: &str) {
         if omitted > 0 {
-            self.styled_line(Tone::Dim, &format!("{indent}and {omitted} more{noun}"), "");
+            self.styled_line(ColorRole::Dim, &format!("{indent}and {omitted} more{noun}"), "");
         }
     }
 

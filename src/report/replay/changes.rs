@@ -41,7 +41,7 @@ pub(super) fn upgrade_phase_index(phase: StepPhase) -> usize {
 
 /// The position of `loss` in `LossCause::ALL`. The HTML replay's data identifies causes of lost requests by this
 /// number.
-fn loss_cause_index(loss: LossCause) -> usize {
+fn request_loss_cause_to_numeric_id(loss: LossCause) -> usize {
     LossCause::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
@@ -73,7 +73,7 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
         }
     }
     pod_counts.flush(round_to_microseconds(trace.end.secs_f64()), &mut changes);
-    changes.extend(api_client_changes(trace));
+    changes.extend(api_client_count_changes_json(trace));
     changes.extend(if include_etcd { raft_log_changes(trace) } else { Vec::new() });
     let moment = |change: &Json| change[0].as_f64().unwrap_or_default();
     changes.dyn_sort_by(|one, other| moment(one).total_cmp(&moment(other)));
@@ -111,11 +111,12 @@ fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
 }
 
 /// Changes in how many API clients of each kind are connected.
-fn api_client_changes(trace: &Trace) -> Vec<Json> {
+fn api_client_count_changes_json(trace: &Trace) -> Vec<Json> {
     let to_changes = |kind: ApiClientSeries| {
         let name = kind.name;
         let steps = downsample(kind.steps, trace).into_iter();
-        steps.map(move |(at, is)| json!([round_to_microseconds(at), "clients", name, is.served, is.total]))
+        steps
+            .map(move |(at, is)| json!([round_to_microseconds(at), "clients", name, is.served_by_api_server, is.total]))
     };
     api_clients::api_client_series(trace).into_iter().flat_map(to_changes).collect_vec()
 }
@@ -172,13 +173,13 @@ fn traffic_state_change(at: f64, fact: &Fact, include_pods: bool) -> Option<Json
     let named = |pod: Option<PodId>| pod.filter(|_| include_pods).map_or(-1, |pod| i64::from(pod.0));
     Some(match *fact {
         Fact::RequestsLost { group, pod, loss, count, .. } => {
-            json!([at, "lost", group.0, named(pod), loss_cause_index(loss), count])
+            json!([at, "lost", group.0, named(pod), request_loss_cause_to_numeric_id(loss), count])
         }
         Fact::ExposureBegan { group, pod, loss } => {
-            json!([at, "exposed", group.0, named(pod), loss_cause_index(loss), 1])
+            json!([at, "exposed", group.0, named(pod), request_loss_cause_to_numeric_id(loss), 1])
         }
         Fact::ExposureEnded { group, pod, loss } => {
-            json!([at, "exposed", group.0, named(pod), loss_cause_index(loss), 0])
+            json!([at, "exposed", group.0, named(pod), request_loss_cause_to_numeric_id(loss), 0])
         }
         _ => return None,
     })

@@ -19,7 +19,7 @@ use crate::report::sections::caveats;
 use crate::report::sections::end_state::upgrade_result_label;
 use crate::report::sections::finding_list::affected_workload_count_text;
 use crate::report::sections::hints::suggested_next_steps;
-use crate::report::sections::phase_timeline::phase_with_meaning;
+use crate::report::sections::phase_timeline::upgrade_phase_legend_label;
 use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Share, Verdict};
@@ -32,15 +32,15 @@ const MAX_PODS_SHOWN_INDIVIDUALLY: usize = 3_000;
 
 /// The replay page's data. The field names are those that the script reads.
 #[derive(Serialize)]
-pub(super) struct ReplayData {
+pub(super) struct HtmlReplayPageData {
     pub(super) head: ReplayPageHeader,
-    reasons: Vec<VerdictReason>,
+    reasons: Vec<HtmlReplayVerdictReason>,
     findings: Vec<findings::FindingRow>,
     safe: Vec<findings::KubernetesObjectRef>,
     /// Notes on the verdict's limitations, such as input that is not simulated or a guessed request rate.
     scope: Vec<String>,
     next: Vec<String>,
-    tables: Vec<ReplaySummaryTable>,
+    tables: Vec<HtmlReplaySummaryTable>,
     phases: Vec<&'static str>,
     #[serde(rename = "phaseColors")]
     phase_colors: Vec<String>,
@@ -52,8 +52,8 @@ pub(super) struct ReplayData {
     masters: u32,
     etcd: bool,
     detail: bool,
-    nodes: Vec<ReplayNode>,
-    pods: Vec<ReplayPod>,
+    nodes: Vec<HtmlReplayClusterNode>,
+    pods: Vec<HtmlReplayPod>,
     apps: Vec<ReplayWorkload>,
     groups: Vec<String>,
     faults: Vec<String>,
@@ -78,19 +78,19 @@ pub(super) struct ReplayPageHeader {
 }
 
 #[derive(Serialize)]
-struct VerdictReason {
+struct HtmlReplayVerdictReason {
     law: String,
     at: f64,
     message: String,
-    chain: Vec<CausalChainEvent>,
+    chain: Vec<CausalChainStepJsonTuple>,
 }
 
 /// One step in the chain of events that led to a failure: `(time in seconds, description, -1)`. The HTML replay's
 /// script finds the step's index in its event list, for which the -1 is a placeholder.
-pub(super) type CausalChainEvent = (f64, String, i64);
+pub(super) type CausalChainStepJsonTuple = (f64, String, i64);
 
 #[derive(Serialize)]
-struct ReplaySummaryTable {
+struct HtmlReplaySummaryTable {
     title: &'static str,
     /// Whether the first row names the columns.
     head: bool,
@@ -98,7 +98,7 @@ struct ReplaySummaryTable {
 }
 
 #[derive(Serialize)]
-struct ReplayNode {
+struct HtmlReplayClusterNode {
     name: String,
     /// The node pool's name. Empty for a control-plane node.
     pool: String,
@@ -113,7 +113,7 @@ struct ReplayNode {
 }
 
 #[derive(Serialize)]
-struct ReplayPod {
+struct HtmlReplayPod {
     name: String,
     app: u32,
     node: i64,
@@ -129,16 +129,16 @@ struct ReplayWorkload {
 }
 
 /// Collects the replay page's data for a run.
-pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayData {
+pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> HtmlReplayPageData {
     let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);
     let etcd = outcome.etcd.is_some();
-    let listed = events::event_list(trace, detail, etcd);
+    let listed = events::build_html_replay_event_list(trace, detail, etcd);
     let color = |phase| {
         let (r, g, b) = palette::phase_color(phase).rgb;
         format!("#{r:02x}{g:02x}{b:02x}")
     };
-    ReplayData {
+    HtmlReplayPageData {
         head: page_header(outcome, trace, command),
         reasons: outcome.reasons.iter().map(verdict_reason_for_html_replay).collect_vec(),
         findings: outcome.findings.iter().map(findings::finding_row).collect_vec(),
@@ -151,7 +151,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Re
         tables: summary_tables(outcome),
         phases: StepPhase::ALL.iter().map(|phase| phase.name()).collect_vec(),
         phase_colors: StepPhase::ALL.iter().map(|phase| color(*phase)).collect_vec(),
-        phase_legend: StepPhase::ALL.iter().map(|phase| phase_with_meaning(phase.name())).collect_vec(),
+        phase_legend: StepPhase::ALL.iter().map(|phase| upgrade_phase_legend_label(phase.name())).collect_vec(),
         losses: LossCause::ALL.iter().map(|loss| loss.name()).collect_vec(),
         start: round_to_microseconds(timeline_start_secs(&lanes, trace)),
         end: round_to_microseconds(trace.end.secs_f64()),
@@ -218,7 +218,7 @@ fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHea
 }
 
 /// Parses lines such as `600.011 s web-1 is evicted`. A line without a timestamp gets the time `fallback`, in seconds.
-pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalChainEvent> {
+pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalChainStepJsonTuple> {
     let step = |line: &String| match line.split_once(" s ").map(|(at, words)| (at.trim().parse::<f64>(), words)) {
         Some((Ok(at), words)) => (at, escape_control_chars(words), -1),
         Some((Err(_), _)) | None => (fallback, escape_control_chars(line), -1),
@@ -226,8 +226,8 @@ pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalC
     chain.iter().map(step).collect_vec()
 }
 
-fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> VerdictReason {
-    VerdictReason {
+fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> HtmlReplayVerdictReason {
+    HtmlReplayVerdictReason {
         law: escape_control_chars(&reason.law),
         at: reason.at_s,
         message: escape_control_chars(&reason.message),
@@ -235,7 +235,7 @@ fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> Verdi
     }
 }
 
-fn nodes_for_html_replay(trace: &Trace) -> Vec<ReplayNode> {
+fn nodes_for_html_replay(trace: &Trace) -> Vec<HtmlReplayClusterNode> {
     let (mut launched, mut registered) = (BTreeSet::new(), BTreeSet::new());
     for record in &trace.records {
         match record.fact {
@@ -263,7 +263,7 @@ fn nodes_for_html_replay(trace: &Trace) -> Vec<ReplayNode> {
         } else {
             final_version
         };
-        ReplayNode {
+        HtmlReplayClusterNode {
             name: escape_control_chars(name),
             pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name_from_node_label(name)) },
             master: master.map_or(-1, |master| i64::from(master.0)),
@@ -275,9 +275,9 @@ fn nodes_for_html_replay(trace: &Trace) -> Vec<ReplayNode> {
     trace.names.nodes.entries().map(node).collect_vec()
 }
 
-fn pods_for_html_replay(trace: &Trace) -> Vec<ReplayPod> {
+fn pods_for_html_replay(trace: &Trace) -> Vec<HtmlReplayPod> {
     let first = series::initial_readiness_by_pod(trace);
-    let pod = |(pod, name): (crate::world::ids::PodId, &String)| ReplayPod {
+    let pod = |(pod, name): (crate::world::ids::PodId, &String)| HtmlReplayPod {
         name: escape_control_chars(name),
         app: trace.names.app_of.get(pod).map_or(0, |app| app.0),
         node: trace.hosts.get(pod).copied().flatten().map_or(-1, |node| i64::from(node.0)),
@@ -305,7 +305,7 @@ fn workloads_for_html_replay(trace: &Trace) -> Vec<ReplayWorkload> {
     ready.into_iter().zip(proxies).map(app).collect_vec()
 }
 
-fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
+fn summary_tables(outcome: &Outcome) -> Vec<HtmlReplaySummaryTable> {
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect_vec();
     let share = |(name, share): (&String, &Share)| {
         vec![
@@ -339,7 +339,7 @@ fn summary_tables(outcome: &Outcome) -> Vec<ReplaySummaryTable> {
     }
     control.push(vec!["API unavailable".to_owned(), format!("{:.3} s", outcome.api.unavailable_s)]);
     control.push(vec!["longest API outage".to_owned(), format!("{:.3} s", outcome.api.longest_gap_s)]);
-    let table = |title, head, rows| ReplaySummaryTable { title, head, rows };
+    let table = |title, head, rows| HtmlReplaySummaryTable { title, head, rows };
     vec![
         table("Requests", true, users),
         table("Lost requests", true, causes),

@@ -114,7 +114,11 @@ pub(super) struct HtmlReplayEventList {
 }
 
 /// Builds the event list of a run. `include_pods` includes the events of individual pods.
-pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) -> HtmlReplayEventList {
+pub(super) fn build_html_replay_event_list(
+    trace: &Trace,
+    include_pods: bool,
+    include_etcd: bool,
+) -> HtmlReplayEventList {
     let describe = |record: &Record| match include_etcd || !is_etcd_event(&record.fact) {
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
@@ -125,10 +129,10 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
     let chained = causal_chains(trace);
     let wanted = select_trace_records_to_display(trace, &has_description, include_pods, &chained);
     let list_index_by_record = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
-    let nearest = replay_row_by_sim_event(trace, &list_index_by_record);
+    let nearest = html_event_list_row_by_event_id(trace, &list_index_by_record);
     let event = |record: &usize| {
         let of = &trace.records[*record];
-        let cause = match replay_row_of_nearest_cause(of.event, &nearest, trace) {
+        let cause = match event_list_row_of_nearest_causing_event(of.event, &nearest, trace) {
             NO_CAUSE_EVENT_INDEX => -1,
             place => i64::from(place),
         };
@@ -219,7 +223,7 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
 /// Maps each simulator event to the index of its row in the HTML replay's event list. An event without a row maps to
 /// the row of its most recent cause that has one.
-fn replay_row_by_sim_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
+fn html_event_list_row_by_event_id(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
     // Map each simulator event to its row in the replay page's event list. If it has several rows, keep the last.
     let list_index_by_event = list_index_by_record
         .iter()
@@ -231,7 +235,7 @@ fn replay_row_by_sim_event(trace: &Trace, list_index_by_record: &BTreeMap<usize,
     for event in 0..nearest.len() {
         nearest[event] = match list_index_by_event.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, list_index)) => list_index as u32,
-            None => replay_row_of_nearest_cause(event as u64, &nearest, trace),
+            None => event_list_row_of_nearest_causing_event(event as u64, &nearest, trace),
         };
     }
     nearest
@@ -239,6 +243,6 @@ fn replay_row_by_sim_event(trace: &Trace, list_index_by_record: &BTreeMap<usize,
 
 /// Finds the most recent direct or indirect cause of `event` that has a row in the HTML replay's event list. Returns
 /// that row's index, or `NO_CAUSE_EVENT_INDEX` if there is none.
-fn replay_row_of_nearest_cause(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
-    trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
+fn event_list_row_of_nearest_causing_event(event: u64, row_by_event_id: &[u32], trace: &Trace) -> u32 {
+    trace.parent(event).and_then(|parent| row_by_event_id.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

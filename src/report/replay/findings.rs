@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::data::{CausalChainEvent, escape_control_chars, parse_causal_chain};
+use super::data::{CausalChainStepJsonTuple, escape_control_chars, parse_causal_chain};
 use crate::sim::findings::{Finding, ObjectName};
 
 /// One row of the replay page's findings table. Field names are those that the page's script reads.
@@ -20,7 +20,7 @@ pub(super) struct FindingRow {
     seconds: f64,
     at: Option<f64>,
     after_unblocking: bool,
-    chain: Vec<CausalChainEvent>,
+    chain: Vec<CausalChainStepJsonTuple>,
 }
 
 #[derive(Serialize)]

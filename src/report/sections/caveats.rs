@@ -48,12 +48,12 @@ pub(crate) fn print_caveats_section(
         page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
     }
     for gap in caveats.open_gaps().filter(|_| verdict != Verdict::Refuted) {
-        page.paragraph("GAP      ", &gap.message_with_location());
+        page.paragraph("GAP      ", &gap.message_with_file_and_line());
         page.paragraph("         Fix: ", &gap.fix);
         page.paragraph("         ", &format!("Or accept it with --accept {}", gap.id));
     }
     for gap in caveats.gaps.iter().filter(|gap| gap.accepted && verdict != Verdict::Refuted) {
-        page.paragraph("ACCEPTED ", &gap.message_with_location());
+        page.paragraph("ACCEPTED ", &gap.message_with_file_and_line());
     }
     for assumption in &caveats.assumptions {
         let Some(consequence) = &assumption.consequence else { continue };
@@ -71,9 +71,9 @@ pub(crate) fn print_caveats_section(
 /// Returns the limitations of a verdict as `(label, paragraph)` pairs: input that is not simulated, and settings that
 /// were guessed because the manifests do not give them.
 pub(crate) fn labeled_verdict_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
-    let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning_text()));
+    let open = caveats.open_gaps().map(|gap| ("Gap", gap.unsimulated_input_warning()));
     let accepted =
-        caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.message_with_location()));
+        caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.message_with_file_and_line()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
     let notes = notes_on_caveats_not_affecting_verdict(caveats, verdict).into_iter().map(|note| ("Scope", note));
     open.chain(accepted).chain(assumed).chain(notes).collect_vec()

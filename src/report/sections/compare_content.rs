@@ -106,9 +106,9 @@ impl MetricColumnLabels {
         MetricColumnLabels { short_heading, long_heading, definition, placeholder: "-" }
     }
 
-    /// Builds the table column by calling `cell_text` for each row in `items`. `None` if no row has a value.
-    fn column<T>(self, items: &[T], cell_text: impl Fn(&T) -> Option<String>) -> Option<MetricColumn> {
-        let cells = items.iter().map(cell_text).collect_vec();
+    /// Builds the table column by calling `cell_text` for each row in `rows`. `None` if no row has a value.
+    fn column_if_not_empty<T>(self, rows: &[T], cell_text: impl Fn(&T) -> Option<String>) -> Option<MetricColumn> {
+        let cells = rows.iter().map(cell_text).collect_vec();
         cells.iter().any(Option::is_some).then(|| MetricColumn {
             short_heading: self.short_heading,
             long_heading: self.long_heading,
@@ -150,14 +150,15 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     );
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
     let columns = vec![
-        failed.column(rows, |row| of_seeds(row.refuted)),
-        MetricColumnLabels::new("complete", "Completed", "").column(rows, |row| of_seeds(row.completed)),
-        faults.column(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
+        failed.column_if_not_empty(rows, |row| of_seeds(row.refuted)),
+        MetricColumnLabels::new("complete", "Completed", "").column_if_not_empty(rows, |row| of_seeds(row.completed)),
+        faults.column_if_not_empty(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
         MetricColumnLabels::new("lost", "Requests lost", "")
-            .column(rows, |row| Some(format_count(row.lost.median as u64))),
-        at_risk.column(rows, |row| Some(short_length(row.exposed_s.median))),
-        MetricColumnLabels::new("duration", "Duration", "").column(rows, |row| Some(median_duration_text(row))),
-        p95.column(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
+            .column_if_not_empty(rows, |row| Some(format_count(row.lost.median as u64))),
+        at_risk.column_if_not_empty(rows, |row| Some(short_length(row.exposed_s.median))),
+        MetricColumnLabels::new("duration", "Duration", "")
+            .column_if_not_empty(rows, |row| Some(median_duration_text(row))),
+        p95.column_if_not_empty(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
     ];
     let note = "Requests and times are medians. Only a completed upgrade has a duration.";
     build_metric_table("Request loss and duration", note, columns)
@@ -174,9 +175,9 @@ pub(crate) fn fault_risk_comparison_table(comparison: &Comparison) -> MetricTabl
     let residual =
         MetricColumnLabels::new("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
     let columns = vec![
-        flaws.column(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
-        of_flaw.column(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
-        residual.column(rows, |row| Some(odds(row.risk.as_ref()?.residual_total))),
+        flaws.column_if_not_empty(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
+        of_flaw.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        residual.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.residual_total))),
     ];
     let note =
         comparison.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::describe_fault_rate(rate)));
@@ -199,10 +200,10 @@ pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let hours = MetricColumnLabels::new("node-hours", "Extra node-hours", "is the mean use above that size");
     let cost = MetricColumnLabels::new("cost", "Cost", "is the price of those node-hours");
     let columns = vec![
-        windows.column(rows, |row| row.maintenance_windows.map(format_count)),
-        peak.column(rows, |row| Some(format_count(row.peak_extra_nodes))),
-        hours.column(rows, |row| Some(format_total_or_lower_bound(row, row.extra_node_hours))),
-        cost.column(rows, |row| row.extra_cost.map(|cost| format_total_or_lower_bound(row, cost))),
+        windows.column_if_not_empty(rows, |row| row.maintenance_windows.map(format_count)),
+        peak.column_if_not_empty(rows, |row| Some(format_count(row.peak_extra_nodes))),
+        hours.column_if_not_empty(rows, |row| Some(format_total_or_lower_bound(row, row.extra_node_hours))),
+        cost.column_if_not_empty(rows, |row| row.extra_cost.map(|cost| format_total_or_lower_bound(row, cost))),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
@@ -236,11 +237,13 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
     );
     let hidden_if_managed = |metric| MetricColumnLabels { placeholder: NOT_OBSERVABLE_CELL_TEXT, ..metric };
     let columns = vec![
-        hidden_if_managed(tolerance).column(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
-        hidden_if_managed(gap).column(rows, |row| row.api_gap_s.map(short_length)),
-        moves.column(rows, |row| Some(format!("{:.1}", row.moves_per_pod))),
-        ready.column(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
-        no_return.column(rows, |row| row.no_return_s.map(short_length)),
+        hidden_if_managed(tolerance)
+            .column_if_not_empty(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
+        hidden_if_managed(gap).column_if_not_empty(rows, |row| row.api_gap_s.map(short_length)),
+        moves.column_if_not_empty(rows, |row| Some(format!("{:.1}", row.moves_per_pod))),
+        ready
+            .column_if_not_empty(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
+        no_return.column_if_not_empty(rows, |row| row.no_return_s.map(short_length)),
     ];
     let is_hidden =
         columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE_CELL_TEXT);
@@ -263,11 +266,11 @@ pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable
         "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)",
     );
     let columns = vec![
-        worse.column(pairs, |pair: &PairedComparison| Some(format_count(pair.only.1))),
-        better.column(pairs, |pair| Some(format_count(pair.only.0))),
-        p.column(pairs, |pair| Some(format!("{:.3}", pair.p))),
-        MetricColumnLabels::new("at risk", "Time at risk", "").column(pairs, |pair| range(pair.exposed_s)),
-        MetricColumnLabels::new("duration", "Duration", "").column(pairs, |pair| range(pair.seconds)),
+        worse.column_if_not_empty(pairs, |pair: &PairedComparison| Some(format_count(pair.only.1))),
+        better.column_if_not_empty(pairs, |pair| Some(format_count(pair.only.0))),
+        p.column_if_not_empty(pairs, |pair| Some(format!("{:.3}", pair.p))),
+        MetricColumnLabels::new("at risk", "Time at risk", "").column_if_not_empty(pairs, |pair| range(pair.exposed_s)),
+        MetricColumnLabels::new("duration", "Duration", "").column_if_not_empty(pairs, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::base::Collect;
 use crate::report::figures::{counted, format_count, listed};
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{columns, escaped};
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, Severity};
@@ -75,13 +75,13 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
     }
 }
 
-fn severity_label(finding: &Finding) -> (Tone, &'static str) {
+fn severity_label(finding: &Finding) -> (ColorRole, &'static str) {
     match finding.severity {
-        _ if finding.accepted => (Tone::Dim, "KNOWN   "),
-        Severity::Blocks => (Tone::Failure, "BLOCKS  "),
-        Severity::Outage => (Tone::Failure, "OUTAGE  "),
-        Severity::Errors => (Tone::Warning, "ERRORS  "),
-        Severity::Violation => (Tone::Warning, "UNSAFE  "),
+        _ if finding.accepted => (ColorRole::Dim, "KNOWN   "),
+        Severity::Blocks => (ColorRole::Failure, "BLOCKS  "),
+        Severity::Outage => (ColorRole::Failure, "OUTAGE  "),
+        Severity::Errors => (ColorRole::Warning, "ERRORS  "),
+        Severity::Violation => (ColorRole::Warning, "UNSAFE  "),
     }
 }
 
@@ -130,7 +130,7 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
             finding.problem,
             format_lost_request_count_suffix(finding, listing)
         );
-        print_title_with_location(page, Tone::Dim, "        - ", &title, finding);
+        print_title_with_location(page, ColorRole::Dim, "        - ", &title, finding);
         if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
             let named = finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect_vec();
             let more = if finding.affects.len() > MAX_FINDINGS_LISTED_PER_CAUSE { ", among others" } else { "" };
@@ -141,7 +141,7 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
 }
 
 /// Prints a title with the finding's file location at the right edge, or on the next line if both do not fit.
-fn print_title_with_location(page: &mut Page, tone: Tone, label: &str, title: &str, finding: &Finding) {
+fn print_title_with_location(page: &mut Page, tone: ColorRole, label: &str, title: &str, finding: &Finding) {
     let Some(location) = &finding.location else { return page.styled_paragraph(tone, label, title) };
     let used = columns(label) + columns(&escaped(title)) + columns(&escaped(location));
     match page.columns().checked_sub(used).filter(|spare| *spare >= 2) {

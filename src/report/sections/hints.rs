@@ -10,7 +10,7 @@ pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
         return outcome.next.clone();
     }
     let caveat = caveats::advice_for_undecided_verdict(&outcome.caveats)
-        .filter(|_| reasons::reasons_excluding_caveats(outcome).is_empty());
+        .filter(|_| reasons::verdict_reasons_excluding_caveats(outcome).is_empty());
     vec![caveat.unwrap_or_else(|| hint_for_verdict(outcome)).to_owned()]
 }
 

@@ -8,7 +8,7 @@ use crate::report::safe::padded;
 use crate::sim::outcome::Step;
 
 /// The columns that a line of the text timeline needs for everything except its bar of phase letters.
-const LINE_WIDTH_WITHOUT_BAR_COLUMNS: usize = 38;
+const TIMELINE_LINE_NON_BAR_WIDTH_CHARS: usize = 38;
 pub(crate) const NODE_LABEL_WIDTH_COLUMNS: usize = 14;
 
 /// The letter for each upgrade phase, in the order in which a node goes through them. The names are those of
@@ -29,7 +29,7 @@ pub(crate) const PHASE_LETTERS: [(&str, char); 12] = [
 ];
 
 /// A phase name for a legend, followed by its meaning unless the name is self-explanatory.
-pub(crate) fn phase_with_meaning(phase: &str) -> String {
+pub(crate) fn upgrade_phase_legend_label(phase: &str) -> String {
     let meaning = match phase {
         "premarked" => "preparing",
         "surge-wait" => "waiting for surge nodes",
@@ -45,7 +45,7 @@ pub(crate) fn phase_with_meaning(phase: &str) -> String {
 
 /// The width in characters of the bars in the text timeline of upgrade phases, for a page that is `columns` wide.
 pub(crate) const fn phase_bar_columns(columns: usize) -> usize {
-    columns.saturating_sub(LINE_WIDTH_WITHOUT_BAR_COLUMNS)
+    columns.saturating_sub(TIMELINE_LINE_NON_BAR_WIDTH_CHARS)
 }
 
 #[derive(Clone, Debug, PartialEq)]

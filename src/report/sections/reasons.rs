@@ -1,7 +1,7 @@
 //! The events that led to a run's worst finding, and the list of violated invariants.
 
 use crate::report::figures::{instant, reformat_timestamp};
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 
@@ -13,7 +13,7 @@ const CAUSAL_CHAIN_EVENTS_SHOWN_AT_END: usize = 5;
 
 /// Returns the reasons for a run's verdict, except those that only say that some input is not simulated or that a
 /// missing setting was guessed. Those come last in `outcome.reasons`, and reports show them separately.
-pub(crate) fn reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] {
+pub(crate) fn verdict_reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] {
     &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let mut chains = findings.chain(reasons.filter(|_| outcome.findings.is_empty()));
     let Some((title, chain)) = chains.find(|(_, chain)| !chain.is_empty()) else { return };
     page.blank_line();
-    page.styled_paragraph(Tone::Heading, "WHY  ", &title);
+    page.styled_paragraph(ColorRole::Heading, "WHY  ", &title);
     let left_out = chain.len().saturating_sub(CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + CAUSAL_CHAIN_EVENTS_SHOWN_AT_END);
     for (index, line) in chain.iter().enumerate() {
         match left_out > 1
@@ -45,12 +45,12 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
 
 /// Prints the invariants that a run violated, and any simulation limit that stopped it.
 pub(crate) fn print_violations(page: &mut Page, outcome: &Outcome) {
-    let reasons = reasons_excluding_caveats(outcome);
+    let reasons = verdict_reasons_excluding_caveats(outcome);
     if !reasons.is_empty() {
         page.heading("CHECKS", "that did not pass");
     }
     for reason in reasons.iter().take(MAX_LISTED_VIOLATIONS) {
-        page.styled_line(Tone::Failure, &format!("  ✗ {}", reason.law), &format!(" at {}", instant(reason.at_s)));
+        page.styled_line(ColorRole::Failure, &format!("  ✗ {}", reason.law), &format!(" at {}", instant(reason.at_s)));
         page.paragraph("    ", &reason.message);
     }
     page.append_omitted_count("  ", reasons.len().saturating_sub(MAX_LISTED_VIOLATIONS), "");

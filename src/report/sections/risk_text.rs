@@ -6,7 +6,7 @@ use crate::prove::Proof;
 use crate::prove::levels::FaultCountVerdict;
 use crate::prove::risk::{Chance, FailureRate, FlawFix, HarmMetric, Risk, TriggeringFault};
 use crate::report::figures::{counted, format_count, format_duration, listed};
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::outcome::Verdict;
 
 /// The most flaws that a report describes in full; the rest get one line each. A flaw is harm from a fault that a
@@ -15,7 +15,7 @@ const MAX_PLAN_FLAWS_DESCRIBED_IN_FULL: usize = 4;
 /// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
 const MAX_FAULT_RISKS_PER_REPORT_LIST: usize = 12;
 /// The most fault kinds that are named for one flaw (avoidable harm from a fault).
-const MAX_FAULT_KINDS_LISTED_PER_FLAW: usize = 4;
+const MAX_FAULT_KINDS_LISTED_PER_RISK: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
 const MIN_PROBABILITY_SHOWN_AS_PERCENT: f64 = 0.01;
 
@@ -38,10 +38,10 @@ pub(crate) fn fault_count_result_summary(level: &FaultCountVerdict) -> String {
 pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
     for level in &proof.levels {
         let (tone, sign) = match level.verdict {
-            Some(Verdict::Holds) => (Tone::Success, '✓'),
-            Some(Verdict::Refuted) => (Tone::Failure, '✗'),
-            Some(Verdict::Undecided) => (Tone::Warning, '?'),
-            None => (Tone::Dim, '-'),
+            Some(Verdict::Holds) => (ColorRole::Success, '✓'),
+            Some(Verdict::Refuted) => (ColorRole::Failure, '✗'),
+            Some(Verdict::Undecided) => (ColorRole::Warning, '?'),
+            None => (ColorRole::Dim, '-'),
         };
         let label = format!("  {sign} {:<9} ", fault_count_label(level.faults));
         page.styled_line(tone, &label, &fault_count_result_summary(level));
@@ -80,7 +80,7 @@ pub(crate) fn print_avoidable_fault_risks(page: &mut Page, proof: &Proof) {
     }
     page.heading("FLAWS", "harm that the plan can avoid");
     for (index, flaw) in flaws.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST).enumerate() {
-        page.styled_line(Tone::Failure, "  ✗ ", &flaw.title);
+        page.styled_line(ColorRole::Failure, "  ✗ ", &flaw.title);
         for (label, text) in
             plan_flaw_detail_paragraphs(flaw).iter().filter(|_| index < MAX_PLAN_FLAWS_DESCRIBED_IN_FULL)
         {
@@ -101,7 +101,7 @@ pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
     let effect = if proof.caveats.strict { "--strict rejects them" } else { "they do not refute the plan" };
     page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
     for risk in risks.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST) {
-        page.styled_line(Tone::Warning, "  ! ", &risk.title);
+        page.styled_line(ColorRole::Warning, "  ! ", &risk.title);
         page.paragraph("    worst:  ", &describe_worst_run_impact(risk));
         describe_fault_vulnerability_window(risk).iter().for_each(|text| page.paragraph("    window: ", text));
     }
@@ -120,9 +120,9 @@ pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
 /// Returns `(label, text)` paragraphs on avoidable harm from a fault: its cause, the fault kinds and the fix.
 pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
     let kinds =
-        flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_FLAW).map(|trigger| trigger.kind.as_str()).collect_vec();
+        flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_RISK).map(|trigger| trigger.kind.as_str()).collect_vec();
     let more =
-        flaw.by_fault.len().checked_sub(MAX_FAULT_KINDS_LISTED_PER_FLAW + 1).map(|more| format!("{} more", more + 1));
+        flaw.by_fault.len().checked_sub(MAX_FAULT_KINDS_LISTED_PER_RISK + 1).map(|more| format!("{} more", more + 1));
     let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect_vec());
     let all = [
         (FILE_LOCATION_LABEL, flaw.location.clone().unwrap_or_default()),

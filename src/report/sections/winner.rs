@@ -111,7 +111,7 @@ pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
     [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect_vec()
 }
 
-fn format_seed_count(matching_seeds: u64, total_seeds: u64) -> String {
+fn format_on_n_of_m_seeds(matching_seeds: u64, total_seeds: u64) -> String {
     match (matching_seeds == total_seeds, total_seeds) {
         (true, 1) => "on the only seed".to_owned(),
         (true, _) => format!("on all {} seeds", format_count(total_seeds)),
@@ -122,15 +122,18 @@ fn format_seed_count(matching_seeds: u64, total_seeds: u64) -> String {
 /// Describes one compared scenario's results as a phrase to follow its name, such as `meets the objectives ...`.
 fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
     let objectives = match row.refuted {
-        0 => format!("meets the objectives {}", format_seed_count(row.holds, seeds)),
-        refuted => format!("violates {} {}", violated_objectives(row), format_seed_count(refuted, seeds)),
+        0 => format!("meets the objectives {}", format_on_n_of_m_seeds(row.holds, seeds)),
+        refuted => format!("violates {} {}", violated_objectives(row), format_on_n_of_m_seeds(refuted, seeds)),
     };
     if row.completed == 0 {
         let ending = most_common_incomplete_upgrade_ending(row).map_or("", RunEnding::name);
         return format!("{objectives}, and its upgrade ends as \"{ending}\"");
     }
-    let partly =
-        if row.completed < seeds { format!(" {}", format_seed_count(row.completed, seeds)) } else { String::new() };
+    let partly = if row.completed < seeds {
+        format!(" {}", format_on_n_of_m_seeds(row.completed, seeds))
+    } else {
+        String::new()
+    };
     let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
     let nodes = match row.peak_extra_nodes {
         0 => "no extra nodes".to_owned(),
@@ -158,12 +161,14 @@ pub(crate) fn most_common_incomplete_upgrade_ending(row: &VariantResult) -> Opti
 fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         ComparedMetric::Refuted if row.refuted > 0 => {
-            Some(format!("violates {} {}", violated_objectives(row), format_seed_count(row.refuted, seeds)))
+            Some(format!("violates {} {}", violated_objectives(row), format_on_n_of_m_seeds(row.refuted, seeds)))
         }
-        ComparedMetric::Refuted => Some(format!("reaches no verdict {}", format_seed_count(seeds - row.holds, seeds))),
+        ComparedMetric::Refuted => {
+            Some(format!("reaches no verdict {}", format_on_n_of_m_seeds(seeds - row.holds, seeds)))
+        }
         ComparedMetric::Completed => Some(format!(
             "does not complete the upgrade {}",
-            format_seed_count(seeds - row.seeds_with_completed_upgrade(), seeds)
+            format_on_n_of_m_seeds(seeds - row.seeds_with_completed_upgrade(), seeds)
         )),
         ComparedMetric::Exposure | ComparedMetric::Length | ComparedMetric::ExtraNodeHours => {
             describe_significant_difference(lead)

@@ -7,7 +7,7 @@ use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, AdvisedChange, SeedResults};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe;
 use crate::report::sections::caveats;
 use crate::report::sections::finding_list::{self, FindingListOptions};
@@ -54,10 +54,10 @@ fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
     };
     let remaining = counted(advice.findings.len() as u64, "problem");
     let (tone, head) = match (advice.verdict, advice.changes.is_empty()) {
-        (Verdict::Holds, _) => (Tone::Success, format!("✓ HOLDS {with_changes}: ")),
-        (Verdict::Undecided, _) => (Tone::Warning, format!("? UNDECIDED {with_changes}: ")),
-        (Verdict::Refuted, true) => (Tone::Failure, format!("✗ NO FIX FOUND for {remaining}: ")),
-        (Verdict::Refuted, false) => (Tone::Failure, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
+        (Verdict::Holds, _) => (ColorRole::Success, format!("✓ HOLDS {with_changes}: ")),
+        (Verdict::Undecided, _) => (ColorRole::Warning, format!("? UNDECIDED {with_changes}: ")),
+        (Verdict::Refuted, true) => (ColorRole::Failure, format!("✗ NO FIX FOUND for {remaining}: ")),
+        (Verdict::Refuted, false) => (ColorRole::Failure, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
     };
     page.styled_line(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {

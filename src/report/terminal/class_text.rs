@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::{Collect, DynSort};
 use crate::lab::{LabProgress, LabState, StudentProgressRow, builtin};
 use crate::report::layout::look::TerminalStyle;
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{columns, padded};
 
 /// Width of a student's name, in columns. A longer name gets a line of its own.
@@ -70,7 +70,7 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     let labs = lab_table_columns(rows);
     let headings: String = labs.iter().map(|lab| format!("{:>3}", lab.heading)).collect();
     let header = format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS));
-    page.styled_line(Tone::Heading, &header, "");
+    page.styled_line(ColorRole::Heading, &header, "");
     for (student, student_rows) in students {
         // Find the student's best result for a lab, because a student may have several directories for the same lab.
         let best_result = |lab: &LabColumn<'_>| {

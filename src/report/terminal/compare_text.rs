@@ -3,7 +3,7 @@
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{self, padded};
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
 use crate::report::sections::{caveats, winner};
@@ -43,7 +43,7 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
     }
     page.heading("WHY", "");
     for row in &comparison.rows {
-        page.styled_line(Tone::Heading, &format!("  {}", row.name), "");
+        page.styled_line(ColorRole::Heading, &format!("  {}", row.name), "");
         for line in content::variant_detail_lines(row, comparison.seeds) {
             page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
         }
@@ -55,10 +55,10 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
 
 fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     if comparison.verdict() == Verdict::Undecided {
-        page.styled_line(Tone::Warning, "? UNDECIDED: ", content::UNDECIDED_VERDICT_WARNING);
+        page.styled_line(ColorRole::Warning, "? UNDECIDED: ", content::UNDECIDED_VERDICT_WARNING);
     }
     let headline = winner::comparison_headline(comparison);
-    page.styled_line(Tone::Heading, &format!("{}: ", comparison.scenario.name), &headline);
+    page.styled_line(ColorRole::Heading, &format!("{}: ", comparison.scenario.name), &headline);
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
     winner::ranking_warnings(comparison).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
     caveats::print_caveats_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());
@@ -88,7 +88,11 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
         format!("  {}{cells}", padded(name, name_width))
     };
     page.heading(&table.title.to_uppercase(), "");
-    page.styled_line(Tone::Dim, &line("", &table.columns.iter().map(|column| column.short_heading).collect_vec()), "");
+    page.styled_line(
+        ColorRole::Dim,
+        &line("", &table.columns.iter().map(|column| column.short_heading).collect_vec()),
+        "",
+    );
     table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
     page.paragraph("  ", &table.column_definitions_text(|column| column.short_heading));
 }

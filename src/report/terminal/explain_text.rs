@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::prove::explain::CausalStep;
 use crate::report::figures::reformat_timestamp;
 use crate::report::layout::look::TerminalStyle;
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 
@@ -14,11 +14,11 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<CausalStep>)], style: im
     let mut page = Page::new(style);
     let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
     if chains.is_empty() {
-        page.styled_line(Tone::Success, "nothing to explain: ", &format!("no invariant was violated ({about})"));
+        page.styled_line(ColorRole::Success, "nothing to explain: ", &format!("no invariant was violated ({about})"));
     }
     let findings = outcome.findings.iter().filter(|finding| !finding.chain.is_empty()).collect_vec();
     for finding in findings.iter().filter(|finding| finding.workload.is_some() && !chains.is_empty()) {
-        page.styled_paragraph(Tone::Failure, &format!("{}: ", finding.severity.name()), &finding.title());
+        page.styled_paragraph(ColorRole::Failure, &format!("{}: ", finding.severity.name()), &finding.title());
         page.paragraph("  ", &finding.description());
         finding.chain.iter().for_each(|line| page.paragraph("    ", &reformat_timestamp(line)));
         page.blank_line();
@@ -27,13 +27,13 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<CausalStep>)], style: im
         if index > 0 {
             page.blank_line();
         }
-        page.styled_line(Tone::Failure, &format!("{}: ", reason.law), "");
+        page.styled_line(ColorRole::Failure, &format!("{}: ", reason.law), "");
         page.paragraph("  ", &format!("{} ({about})", reason.message));
         for step in steps {
             let margin = "  ".repeat(step.depth + 1);
             page.paragraph(&margin, &reformat_timestamp(&step.text));
             if let Some(reference) = step.reference {
-                page.styled_line(Tone::Dim, &format!("{margin}    [{reference}]"), "");
+                page.styled_line(ColorRole::Dim, &format!("{margin}    [{reference}]"), "");
             }
         }
     }

@@ -10,7 +10,7 @@ use crate::fidelity::report::{
 use crate::fidelity::row::{MetricCategory, Unit};
 use crate::report::figures::counted;
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{columns, padded};
 
 /// Column widths, in characters, of the table that compares simulated with measured metrics: metric name, measured
@@ -41,16 +41,16 @@ fn print_overall_fidelity_verdict(page: &mut Page, fidelity: &FidelityReport) {
             1 => "the simulation matches the one measured metric that was compared".to_owned(),
             rows => format!("the simulation matches the measurements for all {} compared", counted(rows, "metric")),
         };
-        page.styled_line(Tone::Success, "✓ FITS: ", &all);
+        page.styled_line(ColorRole::Success, "✓ FITS: ", &all);
     } else if rows.judged == 0 {
-        page.styled_line(Tone::Warning, "? UNDECIDED: ", "no measurements could be compared with the simulation");
+        page.styled_line(ColorRole::Warning, "? UNDECIDED: ", "no measurements could be compared with the simulation");
     } else {
         let metrics = counted(rows.judged, "metric");
         let summary = match rows.off + rows.too_wide {
             0 => format!("each of the {metrics} compared fits, but the simulated spread does not"),
             failing => format!("the simulation differs from the measurements for {failing} of {metrics} compared"),
         };
-        page.styled_line(Tone::Failure, "✗ DOES NOT FIT: ", &summary);
+        page.styled_line(ColorRole::Failure, "✗ DOES NOT FIT: ", &summary);
     }
     if let Some(first) = &fidelity.first {
         page.paragraph("  first mismatch: ", first);
@@ -74,13 +74,13 @@ fn print_metrics_table(page: &mut Page, setting: &ConfigResult) {
     let all = counted(setting.repetitions.len() as u64, "repetition");
     let busy =
         if judged == setting.repetitions.len() { "" } else { "; the others were excluded because the host was busy" };
-    page.styled_line(Tone::Dim, &format!("  {all}, {judged} compared{busy}"), "");
+    page.styled_line(ColorRole::Dim, &format!("  {all}, {judged} compared{busy}"), "");
     let header =
         MetricRowCells { name: "metric", measured: "measured", median: "median", range: "p5 to p95", p_value: "p" };
-    print_metric_row(page, Some(Tone::Dim), &header, "");
+    print_metric_row(page, Some(ColorRole::Dim), &header, "");
     for row in &setting.rows {
         let tone = match row.verdict {
-            MetricVerdict::Off | MetricVerdict::TooWide => Some(Tone::Failure),
+            MetricVerdict::Off | MetricVerdict::TooWide => Some(ColorRole::Failure),
             MetricVerdict::Fits | MetricVerdict::NotJudged | MetricVerdict::Fitted => None,
         };
         let cells = MetricRowCells {
@@ -103,7 +103,7 @@ struct MetricRowCells<'a> {
 }
 
 /// Prints a table row. In a narrow terminal, the metric's name gets its own line.
-fn print_metric_row(page: &mut Page, tone: Option<Tone>, cells: &MetricRowCells<'_>, verdict: &str) {
+fn print_metric_row(page: &mut Page, tone: Option<ColorRole>, cells: &MetricRowCells<'_>, verdict: &str) {
     let MetricRowCells { name, measured, median, range, p_value } = *cells;
     let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
     let end = if p_value.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(p_value, 5)) };
@@ -202,7 +202,7 @@ fn print_published_case_results(page: &mut Page, cases: &[PublishedResult]) {
     page.heading("PUBLIC CASES", &format!("{} of {} match the simulation", cases.len() - failing, cases.len()));
     for case in cases {
         page.blank_line();
-        let (tone, mark) = if case.fits { (Tone::Success, "  ✓ ") } else { (Tone::Failure, "  ✗ ") };
+        let (tone, mark) = if case.fits { (ColorRole::Success, "  ✓ ") } else { (ColorRole::Failure, "  ✗ ") };
         page.styled_line(tone, mark, &case.name);
         page.paragraph("      expected: ", &case.expected);
         page.paragraph("      simulated: ", &case.simulated);
@@ -224,7 +224,7 @@ fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
          includes values within the measurement resolution of the interval. The p columns give the probability of so \
          few near, or so many inside, if the model is correct.",
     );
-    page.styled_line(Tone::Dim, "  metrics    interval   inside  near  expected  p few near  p many inside", "");
+    page.styled_line(ColorRole::Dim, "  metrics    interval   inside  near  expected  p few near  p many inside", "");
     for test in tests {
         let aspect = test.aspect.map_or("all", MetricCategory::name);
         let inside = format!("{} of {}", test.inside, test.of);
@@ -238,7 +238,7 @@ fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
             format_p_value(test.p_many),
             if test.fits { "fits" } else { "OFF" },
         );
-        if test.fits { page.line(&line) } else { page.styled_line(Tone::Failure, &line, "") }
+        if test.fits { page.line(&line) } else { page.styled_line(ColorRole::Failure, &line, "") }
     }
 }
 

@@ -19,12 +19,12 @@ pub struct SharedFinding<'a> {
 pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
     let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {
-        let (name, rest) = split_at_backquoted_name(&finding.message);
+        let (name, rest) = extract_backquoted_name_and_surroundings(&finding.message);
         let same = |one: &&mut SharedFinding<'_>| {
             let other = one.finding;
             !name.is_empty()
                 && (other.rule, &other.help) == (finding.rule, &finding.help)
-                && split_at_backquoted_name(&other.message).1 == rest
+                && extract_backquoted_name_and_surroundings(&other.message).1 == rest
         };
         match all.iter_mut().find(same) {
             Some(first) => first.other_workloads.push(name),
@@ -35,7 +35,7 @@ pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
 }
 
 /// Splits a message into its first name in backquotes and the text before and after it.
-fn split_at_backquoted_name(message: &str) -> (&str, (&str, &str)) {
+fn extract_backquoted_name_and_surroundings(message: &str) -> (&str, (&str, &str)) {
     let mut parts = message.splitn(3, '`');
     let (before, name, after) = (parts.next(), parts.next(), parts.next());
     (name.unwrap_or_default(), (before.unwrap_or_default(), after.unwrap_or_default()))

@@ -1,7 +1,7 @@
 //! The instructions of a lab, as the README in a student's directory.
 
 use crate::base::Collect;
-use crate::lab::{EditablePart, LAB_ANSWERS_FILE, LabDefinition, RUNBOOK_FILE, SCENARIO_FILE};
+use crate::lab::{LAB_ANSWERS_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, RUNBOOK_FILE, StudentEditableKeys};
 use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::safe::wrapped;
 
@@ -39,22 +39,24 @@ fn editable_files_markdown(lab: &LabDefinition) -> String {
     let mut lines = Vec::new();
     for file in lab.files_to_edit() {
         match lab.editable.get(file) {
-            Some(EditablePart::Keys(keys)) => {
+            Some(StudentEditableKeys::Keys(keys)) => {
                 lines.push(format!("- In {file}, only:"));
                 lines.extend(keys.iter().map(|key| format!("  - `{key}`")));
             }
-            Some(EditablePart::Everything) | None if file == LAB_ANSWERS_FILE => {
+            Some(StudentEditableKeys::Everything) | None if file == LAB_ANSWERS_FILE => {
                 lines.push(format!("- {file}: write each answer between the quotes."));
             }
-            Some(EditablePart::Everything) | None => lines.push(format!("- All of {file}.")),
+            Some(StudentEditableKeys::Everything) | None => lines.push(format!("- All of {file}.")),
         }
     }
     lines.join("\n")
 }
 
 fn commands_section_markdown(lab: &LabDefinition) -> String {
-    let mut run =
-        format!("rollproof run {}", if lab.starting_files.contains_key(SCENARIO_FILE) { SCENARIO_FILE } else { "." });
+    let mut run = format!(
+        "rollproof run {}",
+        if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) { LAB_SCENARIO_FILE_NAME } else { "." }
+    );
     run.extend(lab.target_version.iter().map(|to| format!(" --to {to}")));
     if lab.starting_files.contains_key(RUNBOOK_FILE) {
         run.push_str(&format!(" --runbook {RUNBOOK_FILE}"));

@@ -5,13 +5,13 @@ use std::path::Path;
 use super::lab_readme::render_lab_readme;
 use crate::base::Collect;
 use crate::lab::{
-    Lab, LabCheck, LabDefinition, LabGrade, LabHint, LabWithDefects, RUNBOOK_FILE, SCENARIO_FILE, builtin, changes,
-    reference_answers_file,
+    LAB_SCENARIO_FILE_NAME, Lab, LabCheck, LabDefinition, LabGrade, LabHint, LabWithDefects, RUNBOOK_FILE, builtin,
+    changes, reference_answers_file,
 };
 use crate::report::figures::reformat_timestamp;
 use crate::report::layout::command::shell_quoted_line;
 use crate::report::layout::look::TerminalStyle;
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 
 /// The maximum number of changed keys that `lab check` lists. Deleting one object changes dozens of keys.
 const MAX_LISTED_CHANGED_KEYS: usize = 10;
@@ -19,7 +19,7 @@ const MAX_LISTED_CHANGED_KEYS: usize = 10;
 /// Lists all training labs for a terminal.
 pub fn list(style: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(style);
-    page.styled_line(Tone::Heading, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
+    page.styled_line(ColorRole::Heading, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
     for lab in builtin::all_labs() {
         page.line(&format!("{:>4}  {:<48} {:<15} {:>7}", lab.id(), lab.title, lab.chapter, lab.estimated_minutes));
     }
@@ -41,7 +41,7 @@ pub(crate) fn render_lab_instructions(lab: &LabDefinition, style: TerminalStyle)
     let mut page = Page::new(style);
     for line in render_lab_readme(lab).lines() {
         match line.strip_prefix("# ").or_else(|| line.strip_prefix("## ")) {
-            Some(heading) => page.styled_line(Tone::Heading, heading, ""),
+            Some(heading) => page.styled_line(ColorRole::Heading, heading, ""),
             None => page.line(line),
         }
     }
@@ -90,7 +90,7 @@ pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path
     match grade {
         LabGrade::Passed => print_passed_lab(lab, dir, &mut page),
         LabGrade::LockedItemsChanged(keys) => {
-            page.styled_line(Tone::Failure, &failed, "this lab does not allow these changes; undo them");
+            page.styled_line(ColorRole::Failure, &failed, "this lab does not allow these changes; undo them");
             keys.iter().take(MAX_LISTED_CHANGED_KEYS).for_each(|key| page.paragraph("    ", key));
             page.append_omitted_count("    ", keys.len().saturating_sub(MAX_LISTED_CHANGED_KEYS), "");
             page.line("  You may change:");
@@ -98,13 +98,13 @@ pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path
             lab.editable_keys_and_files().iter().chain(&answers).for_each(|key| page.paragraph("    ", key));
         }
         LabGrade::Unanswered(questions) => {
-            page.styled_line(Tone::Failure, &failed, "these answers are missing or incorrect");
+            page.styled_line(ColorRole::Failure, &failed, "these answers are missing or incorrect");
             for question in questions {
                 page.paragraph("    ", &format!("{}: {}", question.key, question.text.replace('\n', " ")));
             }
         }
         LabGrade::GoalMissed(shortfall) => {
-            page.styled_line(Tone::Failure, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
+            page.styled_line(ColorRole::Failure, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
             print_indented_paragraphs(&shortfall.reason, &mut page);
             for line in shortfall.counterexample.iter().flat_map(|found| &found.chain) {
                 page.line(&format!("    {}", reformat_timestamp(line).trim_start()));
@@ -126,7 +126,7 @@ fn print_indented_paragraphs(text: &str, page: &mut Page) {
 }
 
 fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
-    page.styled_line(Tone::Success, &format!("✓ lab {} passes: ", lab.id()), &lab.title);
+    page.styled_line(ColorRole::Success, &format!("✓ lab {} passes: ", lab.id()), &lab.title);
     print_indented_paragraphs(&lab.explanation, page);
     let Some(next) = &lab.next_lab else { return };
     let (argument, name, title) = match (&lab.folder, builtin::find_lab_by_name(next)) {
@@ -155,7 +155,7 @@ pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], style: TerminalStyle
         if place > 0 {
             page.blank_line();
         }
-        page.styled_line(Tone::Heading, &format!("Lab {}: {}", lab.id(), lab.title), "");
+        page.styled_line(ColorRole::Heading, &format!("Lab {}: {}", lab.id(), lab.title), "");
         for (file, solved) in &lab.solution_files {
             // Show a solution file as a diff from the starting file. Show a runbook in full, because a diff of moved
             // lines hides the order of its commands.
@@ -163,18 +163,18 @@ pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], style: TerminalStyle
                 Some(start) => changes(start, solved),
                 None => solved.lines().map(str::to_owned).collect_vec(),
             };
-            if file != SCENARIO_FILE {
+            if file != LAB_SCENARIO_FILE_NAME {
                 page.line(&format!("  {file}:"));
             }
             lines.iter().for_each(|line| page.line(&format!("    {line}")));
         }
         reference_answers_file(&lab.questions).lines().for_each(|line| page.line(&format!("    {line}")));
         if defects.is_empty() {
-            page.styled_line(Tone::Success, "  ✓ ", "this solution was just checked and passes");
+            page.styled_line(ColorRole::Success, "  ✓ ", "this solution was just checked and passes");
         }
         for defect in defects {
             let mut lines = defect.lines();
-            page.styled_paragraph(Tone::Failure, "  ✗ ", lines.next().unwrap_or_default());
+            page.styled_paragraph(ColorRole::Failure, "  ✗ ", lines.next().unwrap_or_default());
             lines.for_each(|line| page.line(&format!("    {line}")));
         }
         print_indented_paragraphs(&lab.explanation, &mut page);

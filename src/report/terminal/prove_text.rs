@@ -10,7 +10,7 @@ use crate::prove::report::{ProofStage, SearchMethod};
 use crate::prove::shortcuts::ShortcutChecks;
 use crate::report::figures::{counted, format_count, format_duration, instant, reformat_timestamp};
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
-use crate::report::layout::page::{Page, Tone, verdict_tone_and_label};
+use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;
@@ -230,7 +230,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             };
             format!(
                 "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
-                describe_search_shortcut_check(proof)
+                describe_search_pruning_cross_check(proof)
             )
         }
         (SearchMethod::Enumerated, Some(firsts)) => two_fault_runs_summary(stage, proof, firsts, &refuted),
@@ -239,7 +239,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
 
 /// To save time, `rollproof prove` stops a run once the cluster recovers from its fault, and skips equivalent faults.
 /// This describes whether a random sample of runs without those shortcuts found the same failures.
-fn describe_search_shortcut_check(proof: &Proof) -> String {
+fn describe_search_pruning_cross_check(proof: &Proof) -> String {
     let checks = ShortcutChecks::of(&proof.batches);
     let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
         (0, ..) => String::new(),
@@ -321,7 +321,7 @@ fn print_fault_impact_vs_no_upgrade(page: &mut Page, proof: &Proof) {
         return;
     }
     page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
-    page.styled_line(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
+    page.styled_line(ColorRole::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
     let shown = proof.quiet_day.len().min(MAX_LISTED_FAULT_KINDS);
     for comparison in &proof.quiet_day[..shown] {
         let without_upgrade =

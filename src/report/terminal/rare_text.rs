@@ -3,7 +3,7 @@
 use crate::prove::rare::{Estimator, RareEstimate, RareProbability};
 use crate::report::figures::{counted, format_count};
 use crate::report::layout::look::TerminalStyle;
-use crate::report::layout::page::{Page, Tone};
+use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::outcome::Verdict;
 
 /// Renders the estimated probability of a rare event, without describing the estimation method.
@@ -43,12 +43,12 @@ fn rare_event_estimate_report(estimate: &RareProbability, levels: &str, style: i
         }
     };
     match (estimate.bound, estimate.verdict) {
-        (None, Verdict::Undecided) => page.styled_line(Tone::Warning, "? UPPER BOUND ONLY: ", &figure),
-        (None, Verdict::Holds | Verdict::Refuted) => page.styled_line(Tone::Success, "", &figure),
-        (Some(bound), Verdict::Holds) => page.styled_line(Tone::Success, &format!("✓ BELOW {bound}: "), &figure),
-        (Some(bound), Verdict::Refuted) => page.styled_line(Tone::Failure, &format!("✗ ABOVE {bound}: "), &figure),
+        (None, Verdict::Undecided) => page.styled_line(ColorRole::Warning, "? UPPER BOUND ONLY: ", &figure),
+        (None, Verdict::Holds | Verdict::Refuted) => page.styled_line(ColorRole::Success, "", &figure),
+        (Some(bound), Verdict::Holds) => page.styled_line(ColorRole::Success, &format!("✓ BELOW {bound}: "), &figure),
+        (Some(bound), Verdict::Refuted) => page.styled_line(ColorRole::Failure, &format!("✗ ABOVE {bound}: "), &figure),
         (Some(bound), Verdict::Undecided) => {
-            page.styled_line(Tone::Warning, &format!("? UNDECIDED for bound {bound}: "), &figure)
+            page.styled_line(ColorRole::Warning, &format!("? UNDECIDED for bound {bound}: "), &figure)
         }
     }
     page.paragraph("  event: ", &estimate.of);

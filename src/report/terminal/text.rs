@@ -6,7 +6,7 @@ use crate::report::figures::{clock, counted, format_duration, instant};
 use crate::report::finding::{finding, version_change_suffix};
 use crate::report::layout::command;
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
-use crate::report::layout::page::{Page, Tone, verdict_tone_and_label};
+use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::phase_timeline::{self, PHASE_LETTERS};
@@ -171,7 +171,7 @@ fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let bar_width = phase_timeline::phase_bar_columns(page.columns());
     let room = bar_width.saturating_sub(left.len());
     let header = format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration");
-    page.styled_line(Tone::Dim, &header, "");
+    page.styled_line(ColorRole::Dim, &header, "");
     let shown = |index: usize, open: bool| index < MAX_TIMELINE_ROWS || (open && index < MAX_TIMELINE_ROWS * 2);
     let mut left_out = 0;
     for (index, unit) in bars.iter().enumerate() {
@@ -182,7 +182,7 @@ fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     let key = PHASE_LETTERS
         .iter()
         .filter(|(phase, _)| used(phase))
-        .map(|(phase, letter)| format!("{letter}={}", phase_timeline::phase_with_meaning(phase)))
+        .map(|(phase, letter)| format!("{letter}={}", phase_timeline::upgrade_phase_legend_label(phase)))
         .collect_vec();
     page.paragraph("  phases: ", &key.join(", "));
 }

@@ -4,12 +4,12 @@ mod skew;
 
 use std::collections::BTreeSet;
 
-use super::platform::cluster::ClusterSourceLocations;
+use super::platform::cluster::ClusterTomlKeyLocations;
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::SelectedStrategy;
 use super::workload::apis;
-use super::workload::parsed::ParsedApp;
+use super::workload::parsed::ParsedWorkload;
 use crate::base::{Collect, IntOrPercent};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
 use crate::strategy::checks::setting_checks::{check_upgrade_settings, is_zero};
@@ -27,9 +27,9 @@ pub const MAX_APPS: u64 = crate::world::spec::MAX_WORKLOADS_PER_SPEC as u64;
 pub(super) struct CrossTableCheckInput<'g, 'a> {
     pub(super) spec: &'g Spec,
     pub(super) layout: &'g ClusterLayout,
-    pub(super) cluster: &'g ClusterSourceLocations,
+    pub(super) cluster: &'g ClusterTomlKeyLocations,
     pub(super) pools: &'g [ParsedPool],
-    pub(super) apps: &'g [ParsedApp<'a>],
+    pub(super) apps: &'g [ParsedWorkload<'a>],
     pub(super) strategy: &'g SelectedStrategy,
     pub(super) control_plane_hosting: ControlPlaneHosting,
 }
@@ -41,7 +41,7 @@ pub(super) fn run_cross_table_checks(input: &CrossTableCheckInput<'_, '_>, probl
     skew::check_kubelet_skew(input, problems);
     check_control_plane_surge(input, problems);
     check_strategy_settings(input, problems);
-    ControlPlaneHosting::check_plan_stages_for_control_plane(
+    ControlPlaneHosting::warn_if_plan_mishandles_control_plane(
         input.strategy,
         &input.spec.control_plane,
         input.cluster.target_version,
@@ -165,7 +165,7 @@ fn check_control_plane_surge(input: &CrossTableCheckInput<'_, '_>, problems: &Di
     }
 }
 
-fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace {
         let message = format!(
@@ -199,12 +199,12 @@ fn check_workload_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
             format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.table_header);
         problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
-    check_kind_specific_settings(app, problems);
+    check_daemon_and_stateful_set_settings(app, problems);
     check_bare_pods_and_jobs(app, problems);
 }
 
 /// Checks for settings that bare pods and Jobs do not support.
-fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let who = match spec.keeper {
         PodController::Controller => return,
@@ -235,7 +235,7 @@ fn check_bare_pods_and_jobs(app: &ParsedApp<'_>, problems: &Diagnostics) {
 }
 
 /// Checks the settings that apply only to StatefulSets or DaemonSets.
-fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let warn_if_set = |key: &str, of: &str| {
         if let Some(place) = app.fields.location_if_set(key) {
@@ -290,7 +290,7 @@ fn check_kind_specific_settings(app: &ParsedApp<'_>, problems: &Diagnostics) {
 
 /// Reports a workload that clients cannot reach even without an upgrade. Control-plane nodes are not load balancer
 /// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
-fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =
@@ -308,7 +308,7 @@ fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &Parse
 }
 
 /// Reports a workload whose pods request more CPU or memory than any eligible node has.
-fn check_pods_fit_on_a_node(input: &CrossTableCheckInput<'_, '_>, app: &ParsedApp<'_>, problems: &Diagnostics) {
+fn check_pods_fit_on_a_node(input: &CrossTableCheckInput<'_, '_>, app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let plane = &input.spec.control_plane;
     let suited = input.spec.pools.entries().filter(|(id, _)| input.spec.suits(&app.spec, Some(*id)));
     let mut machines = suited.map(|(_, pool)| (pool.cpu, pool.memory)).collect_vec();

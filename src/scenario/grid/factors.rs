@@ -26,7 +26,7 @@ pub(super) struct ComparisonAxisValue {
 }
 
 impl ComparisonAxis {
-    pub(super) fn to_axis_summary(&self) -> Factor {
+    pub(super) fn to_name_and_value_list(&self) -> Factor {
         Factor { name: self.name.clone(), values: self.values.iter().map(|level| level.value.clone()).collect_vec() }
     }
 }
@@ -71,7 +71,7 @@ pub(super) fn read_comparison_axes(
         error(format!("`{STRATEGY_NAME_KEY_PATH}` is varied twice"), "use either --strategies or --vary strategy.name");
     }
     if varies_name || strategies > 0 {
-        reject_variant_with_strategy(&variant_tables, problems);
+        reject_variant_that_sets_strategy(&variant_tables, problems);
     }
     let sizes = [variant_tables.len(), strategies].into_iter().chain(keys.iter().map(|(_, values)| values.len()));
     if !is_grid_size_within_limit(&sizes.filter(|size| *size > 0).collect_vec(), problems) {
@@ -82,11 +82,8 @@ pub(super) fn read_comparison_axes(
     };
     let of_strategy =
         |name: &String| ComparisonAxisValue::from_name_strategy_and_changes(name, Some(name.clone()), Vec::new());
-    let strategies = request
-        .strategies
-        .iter()
-        .map(of_strategy)
-        .chain(request.runbooks.iter().map(comparison_axis_value_for_runbook));
+    let strategies =
+        request.strategies.iter().map(of_strategy).chain(request.runbooks.iter().map(runbook_to_comparison_axis_value));
     let mut axes = vec![
         ComparisonAxis {
             name: VARIANT_TABLE_KEY.to_owned(),
@@ -97,29 +94,27 @@ pub(super) fn read_comparison_axes(
     let paths = keys.iter().map(|(path, _)| *path).collect_vec();
     for (path, values) in &keys {
         let short = last_key_if_unambiguous(path, &paths);
-        let levels = values
-            .iter()
-            .map(|value| comparison_axis_value_for_key(path, short, value, sources, problems))
-            .collect_vec();
+        let levels =
+            values.iter().map(|value| parse_vary_flag_value(path, short, value, sources, problems)).collect_vec();
         axes.push(ComparisonAxis { name: (*path).to_owned(), values: levels });
     }
     axes.retain(|axis| !axis.values.is_empty());
     axes
 }
 
-fn comparison_axis_value_for_key(
-    path: &str,
-    short_path: &str,
+fn parse_vary_flag_value(
+    key_path: &str,
+    short_key_path: &str,
     value: &str,
     sources: &mut Sources,
     problems: &Diagnostics,
 ) -> ComparisonAxisValue {
-    let text = format!("{path}={value}");
-    let strategy = (path == STRATEGY_NAME_KEY_PATH).then(|| value.trim_matches(['"', '\'']).to_owned());
+    let text = format!("{key_path}={value}");
+    let strategy = (key_path == STRATEGY_NAME_KEY_PATH).then(|| value.trim_matches(['"', '\'']).to_owned());
     let change = Override::parse(&text, "--vary", sources, problems).filter(|_| strategy.is_none());
     ComparisonAxisValue {
         value: value.to_owned(),
-        label: format!("{short_path}={value}"),
+        label: format!("{short_key_path}={value}"),
         strategy,
         changes: Vec::from_iter(change.map(|apply| VariantOverride {
             parsed: apply,
@@ -130,7 +125,7 @@ fn comparison_axis_value_for_key(
     }
 }
 
-fn comparison_axis_value_for_runbook(runbook: &RunbookFile) -> ComparisonAxisValue {
+fn runbook_to_comparison_axis_value(runbook: &RunbookFile) -> ComparisonAxisValue {
     let change = |apply| VariantOverride {
         parsed: apply,
         text: format!("strategy.file={}", runbook.name),
@@ -145,7 +140,7 @@ fn comparison_axis_value_for_runbook(runbook: &RunbookFile) -> ComparisonAxisVal
 }
 
 /// Reports the first `[[variant]]` that sets a strategy. Call this if the command line varies the strategy too.
-fn reject_variant_with_strategy(variant_tables: &[VariantTable], problems: &Diagnostics) {
+fn reject_variant_that_sets_strategy(variant_tables: &[VariantTable], problems: &Diagnostics) {
     let Some((name, (_, place))) = variant_tables.iter().find_map(|it| Some((&it.name, it.strategy.as_ref()?))) else {
         return;
     };

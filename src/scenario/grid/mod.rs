@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use self::factors::{ComparisonAxis, ComparisonAxisValue};
-use super::load::{MUTUALLY_EXCLUSIVE_KEY_GROUPS, ScenarioSources, validate_and_build_scenario};
+use super::load::{MUTUALLY_EXCLUSIVE_TOML_KEYS, ScenarioSources, validate_and_build_scenario};
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
@@ -106,7 +106,7 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     let axes = factors::read_comparison_axes(variant::take_variant_tables(&mut root), request, &mut sources, &problems);
     for setting in &request.strategy_settings {
         if let Some(change) = Override::parse(setting, "--set", &mut sources, &problems) {
-            change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
+            change.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
         }
     }
     if problems.has_errors() {
@@ -116,12 +116,12 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
         .into_iter()
         .map(|levels| build_unvalidated_variant(base, &root, &axes, levels, &mut sources))
         .collect_vec();
-    reject_settings_no_strategy_uses(&drafts, request_start);
+    reject_unknown_cli_strategy_settings(&drafts, request_start);
     let mut roots = drafts.iter_mut().map(|draft| &mut draft.root).collect_vec();
     let shared_infrastructure = infrastructure::put_variants_on_same_cloud_provider(base, &mut roots);
     let (mut cells, mut scenarios, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for UnvalidatedVariant { description: mut cell, root, problems, ignored_key_locations: ignored } in drafts {
-        match validate_and_scale_variant(base, root, problems, request.load, &sources) {
+        match build_variant_with_load_factor(base, root, problems, request.load, &sources) {
             Ok(scenario) => {
                 let inherited = base.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_KEY);
                 let own = scenario.warnings.problems.iter().filter(|problem| !ignored.contains(&problem.place));
@@ -135,9 +135,13 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     if !errors.is_empty() {
         return Err(ScenarioError::new(sources, merge_variant_problems(&errors, cells.len())));
     }
-    number_duplicate_names(&mut cells);
+    add_suffix_to_duplicate_variant_names(&mut cells);
     Ok((
-        Grid { factors: axes.iter().map(ComparisonAxis::to_axis_summary).collect_vec(), cells, shared_infrastructure },
+        Grid {
+            factors: axes.iter().map(ComparisonAxis::to_name_and_value_list).collect_vec(),
+            cells,
+            shared_infrastructure,
+        },
         scenarios,
     ))
 }
@@ -162,7 +166,7 @@ fn build_unvalidated_variant(
     let changes = || chosen.iter().flat_map(|level| &level.changes);
     let (mut root, problems) = (shared_table.clone(), Diagnostics::new());
     for change in changes() {
-        change.parsed.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
+        change.parsed.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
         presets::expand_preset_shorthands(&mut root);
     }
     let before = strategy_key_locations(&root);
@@ -237,11 +241,11 @@ fn unknown_setting_error(message: String, place: InputLocation) -> Diagnostic {
 }
 
 /// Reports an error for each strategy setting given on the command line that none of the compared strategies has.
-fn reject_settings_no_strategy_uses(variants: &[UnvalidatedVariant], request_start: SourceId) {
+fn reject_unknown_cli_strategy_settings(variants: &[UnvalidatedVariant], last_non_cli_source: SourceId) {
     let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {
         for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {
-            if matches!(place, InputLocation::At(source, _) if *source > request_start) && !used.contains(path) {
+            if matches!(place, InputLocation::At(source, _) if *source > last_non_cli_source) && !used.contains(path) {
                 let message = format!("none of the compared strategies has the setting `{path}`");
                 draft.problems.report(unknown_setting_error(message, *place));
             }
@@ -250,7 +254,7 @@ fn reject_settings_no_strategy_uses(variants: &[UnvalidatedVariant], request_sta
 }
 
 /// Validates a variant, and then multiplies its request rates by `load_factor`.
-fn validate_and_scale_variant(
+fn build_variant_with_load_factor(
     base: &Scenario,
     root: Table,
     problems: Diagnostics,
@@ -264,7 +268,7 @@ fn validate_and_scale_variant(
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());
     for setting in scaled_load_overrides(&scenario, times) {
         if let Some(change) = Override::parse(&setting, "--load", &mut sources, &problems) {
-            change.apply(&mut root, MUTUALLY_EXCLUSIVE_KEY_GROUPS, &problems);
+            change.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
         }
     }
     validate_and_build_scenario(root, origin(sources), problems, &base.own)
@@ -291,7 +295,7 @@ fn merge_variant_problems(errors: &[(String, Vec<Diagnostic>)], variant_count: u
 }
 
 /// Appends ` (2)`, ` (3)` and so on to repeated names.
-fn number_duplicate_names(cells: &mut [Cell]) {
+fn add_suffix_to_duplicate_variant_names(cells: &mut [Cell]) {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     for cell in cells {
         let count = seen.entry(cell.name.clone()).or_default();

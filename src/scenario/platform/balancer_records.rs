@@ -4,7 +4,7 @@ use crate::config::constructors::{
     bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
 use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::{PresetCatalog, TomlTableDefinition};
+use crate::scenario::settings::section::{SettingPresetCatalog, TomlTableDefinition};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
 pub(crate) struct RetryDefaults {
@@ -57,7 +57,7 @@ pub(crate) const fn lb_retry_settings(defaults: &RetryDefaults) -> [Setting; 2] 
 }
 
 /// The presets for `[cluster.control_plane.load_balancer]`.
-pub(crate) static API_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
+pub(crate) static API_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
     description: "The load balancer in front of the API servers. All API clients use it, except processes on \
          control-plane nodes.",
     presets: &[
@@ -69,7 +69,7 @@ pub(crate) static API_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
         &KEEPALIVED_PRESET_TABLE,
         &TALOS_VIP_PRESET_TABLE,
     ],
-    source: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a Classic ELB",
+    default_citation: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a Classic ELB",
 };
 
 /// The defaults of one API load balancer preset, as TOML values, and their sources.
@@ -92,7 +92,7 @@ struct ApiBalancerDefaults {
     fail_open: &'static str,
 }
 
-const UNUSED_LEASE_DURATION_SOURCE: &str =
+const UNUSED_LEASE_DURATION_CITATION: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
 const HEALTH_CHECK_INTERVAL_HELP: &str = "Interval between health checks of each API server.";
@@ -198,11 +198,11 @@ static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(
     "elb-classic",
     "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
     &ELB_CLASSIC_SETTINGS,
-    &[KOPS_ELB_SOURCE],
+    &[KOPS_ELB_CITATION],
 ));
-const KOPS_ELB_SOURCE: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
+const KOPS_ELB_CITATION: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
 static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KOPS_ELB_SOURCE,
+    source: KOPS_ELB_CITATION,
     algorithm: "\"random\"",
     algorithm_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
         connections",
@@ -216,7 +216,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     propagation_source: estimate!("a Classic ELB applies health and registration changes within seconds"),
     deregistration_delay: "{ uniform = [\"1s\", \"5s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_CITATION,
     on_unhealthy: "\"keep\"",
     fail_open: "false",
 });
@@ -225,11 +225,11 @@ static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_
     "nlb",
     "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
     &NLB_SETTINGS,
-    &[KOPS_NLB_SOURCE, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
+    &[KOPS_NLB_CITATION, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
 ));
-const KOPS_NLB_SOURCE: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
+const KOPS_NLB_CITATION: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
 static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KOPS_NLB_SOURCE,
+    source: KOPS_NLB_CITATION,
     algorithm: "\"random\"",
     algorithm_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
     health_check: "\"tcp\"",
@@ -243,7 +243,7 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
         unhealthy, and about 120 s after deregistration",
     deregistration_delay: "{ uniform = [\"100s\", \"140s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_CITATION,
     on_unhealthy: "\"cut\"",
     fail_open: "true",
 });
@@ -252,9 +252,9 @@ static HAPROXY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&def
     "haproxy",
     "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
     &HAPROXY_SETTINGS,
-    &[HAPROXY_MANUAL_SOURCE],
+    &[HAPROXY_MANUAL_CITATION],
 ));
-const HAPROXY_MANUAL_SOURCE: &str =
+const HAPROXY_MANUAL_CITATION: &str =
     "HAProxy 2.6 configuration manual: inter 2s, 3 retries 1 s apart; fall 2, on-marked-down shutdown-sessions";
 const HAPROXY_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "0",
@@ -263,7 +263,7 @@ const HAPROXY_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     timeout_source: "kubeadm docs/ha-considerations.md: timeout connect 5s",
 };
 static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: HAPROXY_MANUAL_SOURCE,
+    source: HAPROXY_MANUAL_CITATION,
     algorithm: "\"round-robin\"",
     algorithm_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
     health_check: "\"readyz\"",
@@ -273,10 +273,10 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
     connect_retry: "\"3s\"",
     retry: HAPROXY_RETRY_DEFAULTS,
     propagation_delay: "\"0s\"",
-    propagation_source: HAPROXY_MANUAL_SOURCE,
+    propagation_source: HAPROXY_MANUAL_CITATION,
     deregistration_delay: "\"0s\"",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_CITATION,
     on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
@@ -284,20 +284,20 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
 static NO_LOAD_BALANCER_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "none",
     "No load balancer: clients find API servers through DNS and cache the records for one minute.",
-    &NO_BALANCER_SETTINGS,
-    &[KOPS_DNS_TTL_SOURCE],
+    &DNS_ROUND_ROBIN_API_SETTINGS,
+    &[KOPS_DNS_TTL_CITATION],
 ));
-const KOPS_DNS_TTL_SOURCE: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
-const GO_DIALER_RETRY_SOURCE: &str =
+const KOPS_DNS_TTL_CITATION: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
+const GO_DIALER_ADDRESS_FALLBACK_CITATION: &str =
     "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
 const API_DNS_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "2",
-    max_retries_source: GO_DIALER_RETRY_SOURCE,
+    max_retries_source: GO_DIALER_ADDRESS_FALLBACK_CITATION,
     connect_timeout: "\"10s\"",
-    timeout_source: GO_DIALER_RETRY_SOURCE,
+    timeout_source: GO_DIALER_ADDRESS_FALLBACK_CITATION,
 };
-static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KOPS_DNS_TTL_SOURCE,
+static DNS_ROUND_ROBIN_API_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+    source: KOPS_DNS_TTL_CITATION,
     algorithm: "\"random\"",
     algorithm_source: "DNS round robin: the order of the addresses changes with each response",
     health_check: "\"tcp\"",
@@ -307,10 +307,10 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
     connect_retry: "\"0s\"",
     retry: API_DNS_RETRY_DEFAULTS,
     propagation_delay: "{ uniform = [\"0s\", \"60s\"] }",
-    propagation_source: KOPS_DNS_TTL_SOURCE,
+    propagation_source: KOPS_DNS_TTL_CITATION,
     deregistration_delay: "{ uniform = [\"0s\", \"60s\"] }",
     vip_lease: "\"0s\"",
-    vip_lease_source: UNUSED_LEASE_DURATION_SOURCE,
+    vip_lease_source: UNUSED_LEASE_DURATION_CITATION,
     on_unhealthy: "\"keep\"",
     fail_open: "true",
 });
@@ -319,9 +319,9 @@ static KUBE_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     "kube-vip",
     "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
     &KUBE_VIP_SETTINGS,
-    &[KUBE_VIP_LEASE_SOURCE],
+    &[KUBE_VIP_LEASE_CITATION],
 ));
-const KUBE_VIP_LEASE_SOURCE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 \
+const KUBE_VIP_LEASE_CITATION: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 \
     s, retry period 2 s; the lease is released on graceful shutdown";
 const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "0",
@@ -333,7 +333,7 @@ const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
 static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",
     algorithm: "\"held\"",
-    algorithm_source: KUBE_VIP_LEASE_SOURCE,
+    algorithm_source: KUBE_VIP_LEASE_CITATION,
     health_check: "\"healthz\"",
     check_interval: "\"2s\"",
     check_timeout: "\"2s\"",
@@ -344,7 +344,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalance
     propagation_source: "client-go leaderelection: standby candidates retry every 2 s, with a jitter factor of 1.2",
     deregistration_delay: "{ uniform = [\"0s\", \"2400ms\"] }",
     vip_lease: "{ uniform = [\"13s\", \"17400ms\"] }",
-    vip_lease_source: KUBE_VIP_LEASE_SOURCE,
+    vip_lease_source: KUBE_VIP_LEASE_CITATION,
     on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
@@ -354,16 +354,16 @@ static KEEPALIVED_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&
     "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
      priority.",
     &KEEPALIVED_SETTINGS,
-    &[KUBEADM_HA_GUIDE_SOURCE, VRRP_FAILOVER_SOURCE],
+    &[KUBEADM_HA_GUIDE_CITATION, VRRP_FAILOVER_CITATION],
 ));
-const KUBEADM_HA_GUIDE_SOURCE: &str =
+const KUBEADM_HA_GUIDE_CITATION: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
-const VRRP_FAILOVER_SOURCE: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the \
+const VRRP_FAILOVER_CITATION: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the \
     skew time (0.6 s at priority 100), or only the skew time if the holder resigns";
 static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
-    source: KUBEADM_HA_GUIDE_SOURCE,
+    source: KUBEADM_HA_GUIDE_CITATION,
     algorithm: "\"preferred\"",
-    algorithm_source: KUBEADM_HA_GUIDE_SOURCE,
+    algorithm_source: KUBEADM_HA_GUIDE_CITATION,
     health_check: "\"healthz\"",
     check_interval: "\"3s\"",
     check_timeout: "\"3s\"",
@@ -371,10 +371,10 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
     connect_retry: "\"0s\"",
     retry: VIRTUAL_IP_RETRY_DEFAULTS,
     propagation_delay: "{ uniform = [\"0s\", \"1s\"] }",
-    propagation_source: VRRP_FAILOVER_SOURCE,
+    propagation_source: VRRP_FAILOVER_CITATION,
     deregistration_delay: "\"600ms\"",
     vip_lease: "{ uniform = [\"2600ms\", \"3600ms\"] }",
-    vip_lease_source: VRRP_FAILOVER_SOURCE,
+    vip_lease_source: VRRP_FAILOVER_CITATION,
     on_unhealthy: "\"cut\"",
     fail_open: "false",
 });
@@ -383,15 +383,15 @@ static TALOS_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&d
     "talos-vip",
     "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
     &TALOS_VIP_SETTINGS,
-    &[TALOS_VIP_ELECTION_SOURCE, "siderolabs/talos issue 7859"],
+    &[TALOS_VIP_ELECTION_CITATION, "siderolabs/talos issue 7859"],
 ));
-const TALOS_VIP_ELECTION_SOURCE: &str = "siderolabs/talos \
+const TALOS_VIP_ELECTION_CITATION: &str = "siderolabs/talos \
     internal/app/machined/pkg/controllers/network/operator/vip.go: the election uses a 60 s session, which a node \
     gives up when etcd stops or its kube-apiserver static pod is gone";
 static TALOS_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
     algorithm: "\"held\"",
-    algorithm_source: TALOS_VIP_ELECTION_SOURCE,
+    algorithm_source: TALOS_VIP_ELECTION_CITATION,
     health_check: "\"tcp\"",
     check_interval: "\"15s\"",
     check_timeout: "\"1s\"",

@@ -3,7 +3,7 @@
 use super::balancer_records::API_LOAD_BALANCER_PRESETS;
 use super::control_plane_records::{
     API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
-    ETCD_VERSION_SOURCE,
+    ETCD_VERSION_CITATION,
 };
 use super::layout::ParsedNodeGroup;
 use super::managed;
@@ -26,7 +26,7 @@ pub(crate) struct ParsedCluster {
     pub(crate) timings: Timings,
     /// The maximum number of instances that the cloud account may run.
     pub(crate) instance_quota: Option<u32>,
-    pub(crate) source_locations: ClusterSourceLocations,
+    pub(crate) source_locations: ClusterTomlKeyLocations,
     pub(crate) control_plane_options: ParsedControlPlaneOptions,
     pub(crate) allows_pending_pods: bool,
 }
@@ -36,11 +36,11 @@ pub(crate) struct ParsedControlPlaneOptions {
     pub(crate) node_group: ParsedNodeGroup,
     pub(crate) is_hidden: bool,
     pub(crate) controller_limits: ControllerLimits,
-    pub(crate) managed: Option<managed::ManagedControlPlaneSetting>,
+    pub(crate) managed: Option<managed::ParsedControlPlaneProvider>,
 }
 
 /// The source locations of `[cluster]` values, for messages from later checks.
-pub(crate) struct ClusterSourceLocations {
+pub(crate) struct ClusterTomlKeyLocations {
     pub(crate) replicas: InputLocation,
     pub(crate) target_version: InputLocation,
     pub(crate) has_valid_versions: bool,
@@ -68,7 +68,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     ctx.resolved_toml.write_table("[cluster.timings]", &timings.to_toml_lines());
     let cloud = TableValues::read_or_defaults(&CLOUD_SETTINGS_TABLE, &cluster.optional("cloud"));
     ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
-    let quota = cloud.get_optional("quota", SettingValues::count).map(|count| count as u32);
+    let quota = cloud.get_setting_if_enabled("quota", SettingValues::count).map(|count| count as u32);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
     if allows_pending {
         ctx.resolved_toml.write_table("[cluster]", &["allow_pending_pods = true".to_owned()]);
@@ -79,8 +79,8 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
         control_plane_options: nodes,
         allows_pending_pods: allows_pending,
         instance_quota: quota,
-        timings: build_timings(&timings),
-        source_locations: ClusterSourceLocations { replicas, target_version: target, has_valid_versions: versions },
+        timings: build_component_latencies(&timings),
+        source_locations: ClusterTomlKeyLocations { replicas, target_version: target, has_valid_versions: versions },
     }
 }
 
@@ -109,7 +109,7 @@ fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Ver
 fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Version) -> EtcdSpec {
     let (mut etcd_from, mut etcd_to) = (of_kubernetes(from), of_kubernetes(to));
     let mut lines = [("from", etcd_from), ("to", etcd_to)]
-        .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_SOURCE}"));
+        .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_CITATION}"));
     let fields = match item.table() {
         None => TableValues::defaults(&ETCD_TABLE),
         Some(mut reader) => {
@@ -133,9 +133,9 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         to: etcd_to,
         heartbeat: fields.values.span("heartbeat"),
         election: fields.values.span("election"),
-        pre_vote: fields.get_optional("pre_vote", SettingValues::flag),
+        pre_vote: fields.get_setting_if_enabled("pre_vote", SettingValues::flag),
         fsync: fields.values.dist("fsync"),
-        fsync_busy: fields.get_optional("fsync_busy", SettingValues::dist),
+        fsync_busy: fields.get_setting_if_enabled("fsync_busy", SettingValues::dist),
     };
     if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
         let place = fields.location_if_set("election").or(fields.location_if_set("heartbeat")).unwrap_or(item.place());
@@ -245,7 +245,7 @@ fn build_api_server_spec(fields: &TableValues, default_liveness_failures: u64) -
         grace: values.span("grace"),
         liveness: values.flag("liveness"),
         liveness_failures: fields
-            .optional_setting_values("liveness_failures")
+            .setting_values_if_enabled("liveness_failures")
             .map_or(default_liveness_failures, |own| own.count("liveness_failures")) as u32,
         etcd_of_all: values.choice("etcd_servers") == "all",
     }
@@ -297,23 +297,23 @@ fn build_controller_limits(fields: &TableValues) -> ControllerLimits {
 fn build_controllers_spec(fields: &TableValues) -> ControllersSpec {
     let values = &fields.values;
     ControllersSpec {
-        node_monitor_grace: fields.get_optional("node_monitor_grace", SettingValues::span),
+        node_monitor_grace: fields.get_setting_if_enabled("node_monitor_grace", SettingValues::span),
         node_monitor_period: values.span("node_monitor_period"),
         lease_duration: values.span("lease_duration"),
         renew_deadline: values.span("renew_deadline"),
         retry_period: values.span("retry_period"),
         toleration: values.span("toleration"),
-        eviction: fields.optional_setting_values("eviction").map(|values| match values.choice("eviction") {
+        eviction: fields.setting_values_if_enabled("eviction").map(|values| match values.choice("eviction") {
             "timeout" => Eviction::Timeout,
             _ => Eviction::Taints,
         }),
         pod_eviction_timeout: values.span("pod_eviction_timeout"),
         cache_sync: values.dist("cache_sync"),
-        restart: fields.get_optional("restart", SettingValues::dist),
+        restart: fields.get_setting_if_enabled("restart", SettingValues::dist),
     }
 }
 
-fn build_timings(fields: &TableValues) -> Timings {
+fn build_component_latencies(fields: &TableValues) -> Timings {
     let dist = |key: &str| fields.values.dist(key);
     Timings {
         network: dist("network"),
@@ -325,10 +325,10 @@ fn build_timings(fields: &TableValues) -> Timings {
         container_start: dist("container_start"),
         sandbox_removal: dist("sandbox_removal"),
         kubelets_together: fields.values.choice("kubelets_started") == "together",
-        reclaim: fields.get_optional("reclaim", SettingValues::dist),
+        reclaim: fields.get_setting_if_enabled("reclaim", SettingValues::dist),
         proxy_sync: dist("proxy_sync"),
         proxy_start: dist("proxy_start"),
         kubelet_start: dist("kubelet_start"),
-        proxy_min_sync: fields.get_optional("proxy_min_sync", SettingValues::span),
+        proxy_min_sync: fields.get_setting_if_enabled("proxy_min_sync", SettingValues::span),
     }
 }

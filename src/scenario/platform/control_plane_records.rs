@@ -2,19 +2,19 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    SUSPICIOUS_NODE_CAPACITY_THRESHOLD, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{CatalogEntry, Resource, Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, TomlTableDefinition};
-use crate::world::spec::MAX_CONTROLLER_FLAG_VALUE;
+use crate::world::spec::MAX_CONTROLLER_QPS_BURST_OR_WORKERS;
 
-const LEADER_ELECTION_SOURCE: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
-const NODE_LIFECYCLE_DEFAULTS_SOURCE: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
-const API_CLIENT_LIMITS_SOURCE: &str =
+const LEADER_ELECTION_CITATION: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
+const NODE_LIFECYCLE_DEFAULTS_CITATION: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
+const API_CLIENT_LIMITS_CITATION: &str =
     "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
-const CONTROLLER_WORKER_DEFAULTS_SOURCE: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
-const ETCD_DEFAULTS_SOURCE: &str = "etcd embed/config.go";
+const CONTROLLER_WORKER_DEFAULTS_CITATION: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const ETCD_DEFAULTS_CITATION: &str = "etcd embed/config.go";
 
 pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "control-plane",
@@ -48,7 +48,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=1_000_000,
         "1000",
         "Allocatable CPU of each control-plane node.",
@@ -57,7 +57,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=100_000_000,
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -89,7 +89,7 @@ pub(crate) static API_SERVER_TABLE: TomlTableDefinition = TomlTableDefinition::n
 ))
 .with_optional_keys(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
 /// The failureThreshold of kube-apiserver's liveness probe. Source: kops upup/models/nodeup.
-static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-tool",
     &count_setting(
         "liveness_failures",
@@ -146,7 +146,7 @@ pub(crate) static CONTROLLER_MANAGER_TABLE: TomlTableDefinition = TomlTableDefin
     "controllers",
     "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
     &CONTROLLER_MANAGER_SETTINGS,
-    &[LEADER_ELECTION_SOURCE, NODE_LIFECYCLE_DEFAULTS_SOURCE],
+    &[LEADER_ELECTION_CITATION, NODE_LIFECYCLE_DEFAULTS_CITATION],
 ))
 .with_optional_keys(&[
     &OPTIONAL_NODE_MONITOR_GRACE_PERIOD,
@@ -158,26 +158,26 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "node_monitor_period",
         "\"5s\"",
         "How often the node lifecycle controller checks node health (--node-monitor-period).",
-        NODE_LIFECYCLE_DEFAULTS_SOURCE,
+        NODE_LIFECYCLE_DEFAULTS_CITATION,
     ),
     interval_setting(
         "lease_duration",
         "\"15s\"",
         "Time without renewal after which another candidate can take over the leader's Lease \
          (--leader-elect-lease-duration).",
-        LEADER_ELECTION_SOURCE,
+        LEADER_ELECTION_CITATION,
     ),
     interval_setting(
         "renew_deadline",
         "\"10s\"",
         "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
-        LEADER_ELECTION_SOURCE,
+        LEADER_ELECTION_CITATION,
     ),
     interval_setting(
         "retry_period",
         "\"2s\"",
         "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
-        LEADER_ELECTION_SOURCE,
+        LEADER_ELECTION_CITATION,
     ),
     duration_setting(
         "toleration",
@@ -190,7 +190,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "\"5m\"",
         "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
          `eviction = \"timeout\"`.",
-        NODE_LIFECYCLE_DEFAULTS_SOURCE,
+        NODE_LIFECYCLE_DEFAULTS_CITATION,
     ),
     dist_setting(
         "cache_sync",
@@ -204,73 +204,73 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
     count_setting(
         "kube_api_qps",
         "requests/s",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "20",
         "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, \
          it limits how soon they leave the endpoints and are replaced.",
-        API_CLIENT_LIMITS_SOURCE,
+        API_CLIENT_LIMITS_CITATION,
     ),
     count_setting(
         "kube_api_burst",
         "requests",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "30",
         "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
-        API_CLIENT_LIMITS_SOURCE,
+        API_CLIENT_LIMITS_CITATION,
     ),
     count_setting(
         "concurrent_deployment_syncs",
         "workers",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "5",
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
     count_setting(
         "concurrent_statefulset_syncs",
         "workers",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "5",
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
     count_setting(
         "concurrent_daemonset_syncs",
         "workers",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "2",
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
     count_setting(
         "concurrent_replicaset_syncs",
         "workers",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "5",
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
     count_setting(
         "concurrent_job_syncs",
         "workers",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "5",
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
     count_setting(
         "concurrent_service_endpoint_syncs",
         "workers",
-        1..=MAX_CONTROLLER_FLAG_VALUE,
+        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "5",
         "Number of Services whose EndpointSlices are reconciled at the same time \
          (--concurrent-service-endpoint-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_SOURCE,
+        CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
 ];
 /// kube-controller-manager's `--node-monitor-grace-period`. Source: kubernetes
 /// pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
-static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-version",
     &interval_setting(
         "node_monitor_grace",
@@ -281,7 +281,7 @@ static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::un
 );
 /// Whether pods are evicted from a failed node by a NoExecute taint or after `--pod-eviction-timeout`. Source:
 /// kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
-static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-version",
     &setting(
         "eviction",
@@ -292,7 +292,7 @@ static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting::unset_by_d
         "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
     ),
 );
-static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting::set_by_default(
+static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting::enabled_by_default(
     "never",
     &dist_setting(
         "restart",
@@ -306,7 +306,7 @@ pub(crate) static ETCD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     "etcd",
     "The etcd cluster, with one member on each control-plane node.",
     &ETCD_SETTINGS,
-    &[ETCD_DEFAULTS_SOURCE],
+    &[ETCD_DEFAULTS_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY]);
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
@@ -317,7 +317,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
         SettingKind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
         "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
-        ETCD_DEFAULTS_SOURCE,
+        ETCD_DEFAULTS_CITATION,
     ),
     setting(
         "election",
@@ -325,7 +325,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
         "\"1s\"",
         "Time without a heartbeat after which an etcd follower starts an election (--election-timeout). Must be at \
          least five times `heartbeat`.",
-        ETCD_DEFAULTS_SOURCE,
+        ETCD_DEFAULTS_CITATION,
     ),
     dist_setting(
         "fsync",
@@ -335,7 +335,7 @@ static ETCD_SETTINGS: [Setting; 3] = [
     ),
 ];
 /// Whether etcd runs a Raft pre-vote before each election (`--pre-vote`). Source: etcd embed/config.go.
-static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-version",
     &bool_setting(
         "pre_vote",
@@ -345,7 +345,7 @@ static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting::unset_by_defau
     ),
 );
 
-static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &dist_setting(
         "fsync_busy",
@@ -357,9 +357,10 @@ static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::unse
     ),
 );
 
-pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&CLUSTER_TIMINGS_TABLE_ENTRY)
-    .with_optional_keys(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
-static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
+pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition =
+    TomlTableDefinition::new(&COMPONENT_LATENCIES_CATALOG_ENTRY)
+        .with_optional_keys(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
+static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-version",
     &duration_setting(
         "proxy_min_sync",
@@ -370,7 +371,7 @@ static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::u
     ),
 );
 /// How long the kubelet takes to reclaim a terminated pod's resources. Source: kubernetes pkg/kubelet/kubelet.go.
-static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-version",
     &dist_setting(
         "reclaim",
@@ -380,13 +381,13 @@ static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting::u
          1.1 s by the pod worker",
     ),
 );
-static CLUSTER_TIMINGS_TABLE_ENTRY: CatalogEntry = define_table(
+static COMPONENT_LATENCIES_CATALOG_ENTRY: CatalogEntry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
-    &TIMINGS_SETTINGS,
+    &COMPONENT_LATENCY_SETTINGS,
     &["kubernetes issue 124272", "kubernetes community sig-scalability/slos/pod_startup_latency.md"],
 );
-static TIMINGS_SETTINGS: [Setting; 12] = [
+static COMPONENT_LATENCY_SETTINGS: [Setting; 12] = [
     dist_setting(
         "network",
         "{ uniform = [\"100us\", \"900us\"] }",
@@ -467,5 +468,5 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
     ),
 ];
 
-pub(crate) const ETCD_VERSION_SOURCE: &str =
+pub(crate) const ETCD_VERSION_CITATION: &str =
     "kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's etcd version for this Kubernetes version";

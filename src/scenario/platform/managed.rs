@@ -10,10 +10,10 @@ use crate::strategy::machinery::{Groups, Stage, Step};
 use crate::world::spec::ControlPlaneSpec;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ManagedControlPlaneSetting {
+pub(crate) struct ParsedControlPlaneProvider {
     /// The provider that runs the control plane. `None` for `managed = false`.
     provider: Option<ManagedProvider>,
-    place: InputLocation,
+    location: InputLocation,
 }
 
 /// Whether the control plane is self-hosted or managed, and what upgrades it.
@@ -26,19 +26,19 @@ pub(crate) enum ControlPlaneHosting {
     UpgradedBeforeStrategy(ManagedProvider),
 }
 
-pub(crate) fn read_managed_control_plane_key(item: &Item<'_>) -> Option<ManagedControlPlaneSetting> {
+pub(crate) fn read_managed_control_plane_key(item: &Item<'_>) -> Option<ParsedControlPlaneProvider> {
     let provider = match item.value()?.kind {
         ValueKind::Bool(is_managed) => is_managed.then_some(ManagedProvider::Other),
         _ => Some(item.choice(&MANAGED_PROVIDERS_BY_NAME)?),
     };
-    Some(ManagedControlPlaneSetting { provider, place: item.place() })
+    Some(ParsedControlPlaneProvider { provider, location: item.place() })
 }
 
 impl ControlPlaneHosting {
     /// Determines who runs the control plane. A cloud provider's own strategy, such as `eks-managed`, takes precedence
     /// over `cluster.control_plane.managed`.
     pub(crate) fn resolve(
-        managed_setting: Option<ManagedControlPlaneSetting>,
+        managed_setting: Option<ParsedControlPlaneProvider>,
         strategy: &SelectedStrategy,
         problems: &Diagnostics,
     ) -> ControlPlaneHosting {
@@ -59,7 +59,7 @@ impl ControlPlaneHosting {
             let message = format!(
                 "`{MANAGED_CONTROL_PLANE_KEY}` is ignored: strategy `{name}` brings its own managed control plane"
             );
-            problems.report(Diagnostic::warning(code::VALUE, message, managed_setting.place));
+            problems.report(Diagnostic::warning(code::VALUE, message, managed_setting.location));
         }
         plane
     }
@@ -74,7 +74,7 @@ impl ControlPlaneHosting {
 
     /// Checks a user-defined upgrade plan (strategy `plan`). Warns if one of its stages upgrades a managed control
     /// plane, or if the plan upgrades the workers but leaves a self-hosted control plane behind.
-    pub(crate) fn check_plan_stages_for_control_plane(
+    pub(crate) fn warn_if_plan_mishandles_control_plane(
         strategy: &SelectedStrategy,
         control_plane: &ControlPlaneSpec,
         place: InputLocation,

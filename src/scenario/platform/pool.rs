@@ -40,12 +40,12 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
             &reader.optional("machine"),
             ctx.cloud.map(ManagedKubernetesCloud::default_instance_preset),
         );
-        ctx.record_if_cloud_default_preset("instances", &machines);
+        ctx.record_cloud_provider_default_if_used("instances", &machines);
         let groups = NODE_GROUP_PRESETS.read_with_default(
             &reader.optional("group"),
             ctx.cloud.map(ManagedKubernetesCloud::default_node_group_preset),
         );
-        ctx.record_if_cloud_default_preset("node groups", &groups);
+        ctx.record_cloud_provider_default_if_used("node groups", &groups);
         let (place, strategy) = (reader.place(), reader.optional("strategy"));
         let price = reader.optional(PRICE_PER_HOUR_KEY);
         reader.finish();
@@ -107,8 +107,8 @@ pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) 
 
 /// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
 fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: InputLocation) -> Option<(u32, u32)> {
-    let least = fields.get_optional("min_size", SettingValues::count).map(|count| count as u32);
-    let most = fields.get_optional("max_size", SettingValues::count).map(|count| count as u32);
+    let least = fields.get_setting_if_enabled("min_size", SettingValues::count).map(|count| count as u32);
+    let most = fields.get_setting_if_enabled("max_size", SettingValues::count).map(|count| count as u32);
     match (least, most) {
         (least, Some(most)) if least.unwrap_or(1) <= most => Some((least.unwrap_or(1), most)),
         (None, None) => None,
@@ -157,7 +157,7 @@ pub(crate) fn build_machine_spec(preset: &SelectedPreset, default_shutdown_grace
         volume_attach: values.dist("volume_attach"),
         shutdown_grace: preset
             .fields
-            .optional_setting_values("shutdown_grace")
+            .setting_values_if_enabled("shutdown_grace")
             .map_or(default_shutdown_grace, |own| own.span("shutdown_grace")),
         closes_sockets: values.flag("closes_sockets"),
     }
@@ -165,7 +165,7 @@ pub(crate) fn build_machine_spec(preset: &SelectedPreset, default_shutdown_grace
 
 pub(crate) fn build_node_group_spec(preset: &SelectedPreset) -> NodeGroupSpec {
     let values = &preset.fields.values;
-    let capacity = preset.fields.optional_setting_values("zone_capacity");
+    let capacity = preset.fields.setting_values_if_enabled("zone_capacity");
     NodeGroupSpec {
         zone_fallback: values.flag("zone_fallback"),
         zone_capacity: capacity.map(|values| values.count("zone_capacity") as u32),

@@ -1,13 +1,13 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
 use crate::config::constructors::{
-    SUSPICIOUS_NODE_CAPACITY_THRESHOLD, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::{Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TomlTableDefinition};
+use crate::scenario::settings::section::{OptionalSetting, SettingPresetCatalog, TomlTableDefinition};
 
-const KOPS_DEFAULT_INSTANCE_TYPE_SOURCE: &str =
+const KOPS_DEFAULT_INSTANCE_TYPE_CITATION: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
@@ -15,7 +15,7 @@ pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::ne
     "node-pool",
     "A pool of identical worker nodes.",
     &NODE_POOL_SETTINGS,
-    &[KOPS_DEFAULT_INSTANCE_TYPE_SOURCE],
+    &[KOPS_DEFAULT_INSTANCE_TYPE_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE]);
 static NODE_POOL_SETTINGS: [Setting; 8] = [
@@ -38,16 +38,16 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
-        KOPS_DEFAULT_INSTANCE_TYPE_SOURCE,
+        KOPS_DEFAULT_INSTANCE_TYPE_CITATION,
     ),
     resource_setting(
         "memory",
         Resource::Memory,
-        SUSPICIOUS_NODE_CAPACITY_THRESHOLD,
+        UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -84,7 +84,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
 ];
 
 /// The instance presets for the `machine` key of the control plane and of node pools.
-pub(crate) static INSTANCE_PRESETS: PresetCatalog = PresetCatalog {
+pub(crate) static INSTANCE_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
     description: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
     presets: &[
         &EC2_PRESET_TABLE,
@@ -93,11 +93,11 @@ pub(crate) static INSTANCE_PRESETS: PresetCatalog = PresetCatalog {
         &AZURE_VM_PRESET_TABLE,
         &IN_PLACE_HOST_PRESET_TABLE,
     ],
-    source: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
+    default_citation: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
          at boot",
 };
 
-struct MachineDefaults {
+struct MachineLifecycleTimeDefaults {
     source: &'static str,
     shutdown_time: &'static str,
     launch_delay: &'static str,
@@ -106,7 +106,7 @@ struct MachineDefaults {
     volume_attach_time: &'static str,
 }
 
-const fn machine_settings(defaults: &MachineDefaults) -> [Setting; 6] {
+const fn machine_settings(defaults: &MachineLifecycleTimeDefaults) -> [Setting; 6] {
     let source = defaults.source;
     [
         dist_setting(
@@ -156,7 +156,7 @@ static EC2_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_
     &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
     source: estimate!(
         "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
          60 s and nodeup 60 to 150 s"
@@ -172,13 +172,13 @@ static EC2_PREBUILT_IMAGE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinitio
     "ec2-image",
     "An EC2 instance that boots from an image with all binaries preinstalled.",
     &EC2_PREBUILT_IMAGE_SETTINGS,
-    &[EC2_BOOT_TIME_SOURCE],
+    &[EC2_BOOT_TIME_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const EC2_BOOT_TIME_SOURCE: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
+const EC2_BOOT_TIME_CITATION: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
      aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
-static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
-    source: EC2_BOOT_TIME_SOURCE,
+static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+    source: EC2_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
     boot_time: "{ lognormal = { median = \"50s\", p99 = \"1m40s\" } }",
@@ -190,13 +190,13 @@ static GCE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_
     "gce",
     "A Compute Engine instance, as provisioned by GKE.",
     &GCE_SETTINGS,
-    &[GCE_BOOT_TIME_SOURCE],
+    &[GCE_BOOT_TIME_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const GCE_BOOT_TIME_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
+const GCE_BOOT_TIME_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
     scale-up request until pods run";
-static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
-    source: GCE_BOOT_TIME_SOURCE,
+static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+    source: GCE_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
     boot_time: "{ lognormal = { median = \"2m15s\", p99 = \"4m\" } }",
@@ -208,13 +208,13 @@ static AZURE_VM_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     "azure",
     "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
     &AZURE_VM_SETTINGS,
-    &[AZURE_BOOT_TIME_SOURCE],
+    &[AZURE_BOOT_TIME_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const AZURE_BOOT_TIME_SOURCE: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
+const AZURE_BOOT_TIME_CITATION: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
     the same time for pods that wait for a new node";
-static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
-    source: AZURE_BOOT_TIME_SOURCE,
+static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+    source: AZURE_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
     boot_time: "{ lognormal = { median = \"3m\", p99 = \"8m\" } }",
@@ -225,12 +225,12 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
 static IN_PLACE_HOST_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "in-place",
     "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
-    &IN_PLACE_HOST_SETTINGS,
+    &IN_PLACE_NODE_RESTART_SETTINGS,
     &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
          host"],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults {
+static IN_PLACE_NODE_RESTART_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
     source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
              a 2-core Linux host",
     shutdown_time: "{ uniform = [\"200ms\", \"2s\"] }",
@@ -241,7 +241,7 @@ static IN_PLACE_HOST_SETTINGS: [Setting; 6] = machine_settings(&MachineDefaults 
 });
 
 /// How long a node delays its shutdown so that pods can terminate. Source: kubernetes pkg/kubelet/nodeshutdown.
-static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting::disabled_by_default(
     "by-tool",
     &duration_setting(
         "shutdown_grace",
@@ -253,7 +253,7 @@ static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting::u
     ),
 );
 
-static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &count_setting(
         "min_size",
@@ -261,10 +261,10 @@ static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting::unset_by_defau
         0..=100_000,
         "1",
         "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
-        CLUSTER_AUTOSCALER_SOURCE,
+        AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
     ),
 );
-static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &count_setting(
         "max_size",
@@ -273,13 +273,14 @@ static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting::unset_by_defau
         "10",
         "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not \
          autoscaled.",
-        CLUSTER_AUTOSCALER_SOURCE,
+        AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
     ),
 );
-const CLUSTER_AUTOSCALER_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
+const AUTOSCALER_POOL_SIZE_LIMITS_CITATION: &str =
+    "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.
-pub(crate) static NODE_GROUP_PRESETS: PresetCatalog = PresetCatalog {
+pub(crate) static NODE_GROUP_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
     description: "How the cloud's node group launches, health-checks and scales in its instances.",
     presets: &[
         &AUTO_SCALING_GROUP_PRESET_TABLE,
@@ -287,10 +288,10 @@ pub(crate) static NODE_GROUP_PRESETS: PresetCatalog = PresetCatalog {
         &GCE_INSTANCE_GROUP_PRESET_TABLE,
         &AZURE_SCALE_SET_PRESET_TABLE,
     ],
-    source: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
+    default_citation: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
 };
 
-struct NodeGroupDefaults {
+struct CloudNodeGroupDefaults {
     zone_fallback: (&'static str, &'static str),
     launch_retry: &'static str,
     retry_source: &'static str,
@@ -300,7 +301,7 @@ struct NodeGroupDefaults {
     rebalance_drain_timeout: (&'static str, &'static str),
 }
 
-const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
+const fn node_group_settings(defaults: &CloudNodeGroupDefaults) -> [Setting; 8] {
     [
         bool_setting(
             "zone_fallback",
@@ -361,7 +362,7 @@ const fn node_group_settings(defaults: &NodeGroupDefaults) -> [Setting; 8] {
     ]
 }
 
-const INSTANCE_HEALTH_CHECKS_OFF_SOURCE: &str = "rollproof's choice: instance health checks are off, so that automatic \
+const INSTANCE_HEALTH_CHECKS_OFF_CITATION: &str = "rollproof's choice: instance health checks are off, so that automatic \
                    replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -376,15 +377,15 @@ static AUTO_SCALING_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinitio
 ))
 .with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
 static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
-static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
-    rebalances_zones: ("true", ZONE_REBALANCE_SOURCE),
+static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGroupDefaults {
+    rebalances_zones: ("true", ZONE_REBALANCE_CITATION),
     rebalance_drain_timeout: (
         "\"15m\"",
         "EKS user guide, \"Simplify node lifecycle with managed node groups\": AZRebalance",
     ),
     ..AUTO_SCALING_GROUP_DEFAULTS
 });
-const AUTO_SCALING_GROUP_DEFAULTS: NodeGroupDefaults = NodeGroupDefaults {
+const AUTO_SCALING_GROUP_DEFAULTS: CloudNodeGroupDefaults = CloudNodeGroupDefaults {
     zone_fallback: (
         "true",
         "Amazon EC2 Auto Scaling, Availability Zone distribution: a failed launch is retried in another zone",
@@ -392,34 +393,34 @@ const AUTO_SCALING_GROUP_DEFAULTS: NodeGroupDefaults = NodeGroupDefaults {
     launch_retry: "\"30s\"",
     retry_source: estimate!("Auto Scaling activity histories show failed launches from about 30 s to minutes apart"),
     scale_in_policy: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
-    health_source: INSTANCE_HEALTH_CHECKS_OFF_SOURCE,
+    health_source: INSTANCE_HEALTH_CHECKS_OFF_CITATION,
     rebalances_zones: (
         "false",
         "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
          Auto Scaling groups rebalance zones",
     ),
-    rebalance_drain_timeout: ZERO_DRAIN_TIMEOUT_WITH_SOURCE,
+    rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
 };
-const ZERO_DRAIN_TIMEOUT_WITH_SOURCE: (&str, &str) =
+const NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
 static MANAGED_NODE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "managed-node-group",
     "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
     &MANAGED_NODE_GROUP_SETTINGS,
-    &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_SOURCE],
+    &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
-const ZONE_REBALANCE_SOURCE: &str = "aws/containers-roadmap issue 1453";
+const ZONE_REBALANCE_CITATION: &str = "aws/containers-roadmap issue 1453";
 
 static GCE_INSTANCE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "instance-group",
     "A Compute Engine managed instance group. GKE creates one per zone.",
-    &INSTANCE_GROUP_SETTINGS,
+    &GCE_INSTANCE_GROUP_SETTINGS,
     &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
 ))
 .with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
-static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
+static GCE_INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGroupDefaults {
     zone_fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     launch_retry: "\"15s\"",
     retry_source: estimate!(
@@ -431,27 +432,27 @@ static INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDef
     ),
     health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
     rebalances_zones: ("false", "GKE, Regional clusters: each zone has its own instance group"),
-    rebalance_drain_timeout: ZERO_DRAIN_TIMEOUT_WITH_SOURCE,
+    rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
 });
 
 static AZURE_SCALE_SET_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "scale-set",
     "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
-    &SCALE_SET_SETTINGS,
+    &AZURE_SCALE_SET_SETTINGS,
     &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
 ))
 .with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
-static SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&NodeGroupDefaults {
+static AZURE_SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGroupDefaults {
     zone_fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
     launch_retry: "\"60s\"",
     retry_source: estimate!("a scale set fails the launch request, and AKS retries it"),
     scale_in_policy: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
     health_source: "Azure, automatic instance repairs: off by default",
     rebalances_zones: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
-    rebalance_drain_timeout: ZERO_DRAIN_TIMEOUT_WITH_SOURCE,
+    rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
 });
 
-static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::disabled_by_default(
     "unlimited",
     &count_setting(
         "zone_capacity",
@@ -471,7 +472,7 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TomlTableDefinition = TomlTableDefinitio
 ))
 .with_optional_keys(&[&OPTIONAL_INSTANCE_QUOTA]);
 /// How many instances the cloud account may run at once. Source: AWS Service Quotas; Compute Engine quotas.
-static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting::disabled_by_default(
     "unlimited",
     &count_setting(
         "quota",

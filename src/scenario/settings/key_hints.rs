@@ -84,7 +84,7 @@ mod tests {
     use super::*;
     use crate::scenario::parse;
 
-    fn scenario_text_with_line(table_path: &str, line: &str) -> String {
+    fn scenario_toml_with_line_in_table(table_path: &str, line: &str) -> String {
         let at = |this: &str| if this == table_path { line } else { "" };
         let version = "version = { from = \"1.33\", to = \"1.34\" }";
         let version = if line.starts_with("version") { "" } else { version };
@@ -107,11 +107,16 @@ mod tests {
             ("probe", PROBE_KEY_HINTS),
         ] {
             for (theirs, here) in known {
-                let refused = parse("plan.toml", &scenario_text_with_line(place, &format!("{theirs} = 1")), &[], None);
+                let refused =
+                    parse("plan.toml", &scenario_toml_with_line_in_table(place, &format!("{theirs} = 1")), &[], None);
                 let told = refused.map(|_| ()).expect_err(theirs).to_string();
                 assert!(told.contains(&format!("help: instead of `{theirs}`, write")), "{told}");
-                let accepted =
-                    parse("plan.toml", &scenario_text_with_line(place, &here.replace(" and ", "\n")), &[], None);
+                let accepted = parse(
+                    "plan.toml",
+                    &scenario_toml_with_line_in_table(place, &here.replace(" and ", "\n")),
+                    &[],
+                    None,
+                );
                 assert!(accepted.is_ok(), "{here}: {}", accepted.map(|_| ()).expect_err(here));
             }
         }
@@ -119,7 +124,7 @@ mod tests {
 
     #[test]
     fn hint_matches_snake_case_as_well_as_camel_case() {
-        let told = parse("plan.toml", &scenario_text_with_line("app", "max_unavailable = 1"), &[], None)
+        let told = parse("plan.toml", &scenario_toml_with_line_in_table("app", "max_unavailable = 1"), &[], None)
             .map(|_| ())
             .expect_err("no such key");
         assert!(told.to_string().contains("instead of `max_unavailable`, write pdb = {"), "{told}");

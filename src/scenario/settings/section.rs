@@ -8,7 +8,7 @@ use crate::config::{
     CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Reader, Setting, SettingValues, Table, code, nearest,
     resolved,
 };
-use crate::scenario::cloud::PresetNameAndSource;
+use crate::scenario::cloud::PresetNameAndCitation;
 
 #[derive(Debug)]
 pub(crate) struct TomlTableDefinition {
@@ -44,15 +44,15 @@ pub(crate) struct OptionalSetting {
 
 impl OptionalSetting {
     /// Defines a setting that has no value unless the scenario gives one.
-    pub(crate) const fn unset_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
+    pub(crate) const fn disabled_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
         let (settings, sources) = (slice::from_ref(setting), slice::from_ref(&setting.source));
         let entry = define_table("optional-setting", setting.about, settings, sources);
         OptionalSetting { entry, disabling_keyword, is_unset_by_default: true }
     }
 
     /// Defines a setting that has its default value unless the scenario gives another value or `disabling_keyword`.
-    pub(crate) const fn set_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
-        OptionalSetting { is_unset_by_default: false, ..Self::unset_by_default(disabling_keyword, setting) }
+    pub(crate) const fn enabled_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
+        OptionalSetting { is_unset_by_default: false, ..Self::disabled_by_default(disabling_keyword, setting) }
     }
 
     pub(crate) fn key(&self) -> &'static str {
@@ -135,15 +135,19 @@ impl TableValues {
     }
 
     /// The value of the optional setting `key`, or `None` if it is turned off.
-    pub(crate) fn optional_setting_values(&self, key: &str) -> Option<&SettingValues> {
+    pub(crate) fn setting_values_if_enabled(&self, key: &str) -> Option<&SettingValues> {
         let field = self.optionals.iter().find(|field| field.definition.key() == key);
         debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
     }
 
-    /// Applies `get`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
-    pub(crate) fn get_optional<T>(&self, key: &str, get: fn(&SettingValues, &str) -> T) -> Option<T> {
-        self.optional_setting_values(key).map(|values| get(values, key))
+    /// Applies `typed_getter`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
+    pub(crate) fn get_setting_if_enabled<T>(
+        &self,
+        key: &str,
+        typed_getter: fn(&SettingValues, &str) -> T,
+    ) -> Option<T> {
+        self.setting_values_if_enabled(key).map(|values| typed_getter(values, key))
     }
 
     pub(crate) fn location_if_set(&self, key: &str) -> Option<InputLocation> {
@@ -160,13 +164,13 @@ impl TableValues {
 
 /// Named sets of defaults (presets) for one scenario table, such as the load balancer types.
 #[derive(Debug)]
-pub(crate) struct PresetCatalog {
+pub(crate) struct SettingPresetCatalog {
     /// A description of the scenario table that these presets are for, for the reference documentation.
     pub(crate) description: &'static str,
     /// The presets. The first is the default.
     pub(crate) presets: &'static [&'static TomlTableDefinition],
     /// The citation that justifies which preset is the default.
-    pub(crate) source: &'static str,
+    pub(crate) default_citation: &'static str,
 }
 
 /// The selected preset and its values, including any that the scenario overrides.
@@ -179,7 +183,7 @@ pub(crate) struct SelectedPreset {
     source: &'static str,
 }
 
-impl PresetCatalog {
+impl SettingPresetCatalog {
     /// Reads a preset's name, or a table with `preset` and the keys that differ from it.
     pub(crate) fn read(&'static self, item: &Item<'_>) -> SelectedPreset {
         self.read_with_default(item, None)
@@ -190,11 +194,11 @@ impl PresetCatalog {
     pub(crate) fn read_with_default(
         &'static self,
         item: &Item<'_>,
-        default_preset: Option<PresetNameAndSource>,
+        default_preset: Option<PresetNameAndCitation>,
     ) -> SelectedPreset {
         let find = |name| self.presets.iter().copied().find(|section| section.entry.name == name);
         let other = default_preset.and_then(|(name, source)| Some((find(name)?, source)));
-        let (first, source) = other.unwrap_or((self.presets[0], self.source));
+        let (first, source) = other.unwrap_or((self.presets[0], self.default_citation));
         let chosen = |section: &'static TomlTableDefinition, fields: Option<TableValues>, named| {
             let fields = fields.unwrap_or_else(|| TableValues::defaults(section));
             SelectedPreset { preset: section.entry.name, fields, is_explicit: named, source }

@@ -17,14 +17,14 @@ const ALL_FAULT_TARGETS_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
 #[derive(Clone, Copy)]
-pub(crate) struct ClusterForFaultTargets<'c> {
+pub(crate) struct FaultTargetLookupContext<'c> {
     pub(crate) spec: &'c Spec,
     pub(crate) layout: &'c ClusterLayout,
 }
 
-impl ClusterForFaultTargets<'_> {
+impl FaultTargetLookupContext<'_> {
     /// Converts a node's own name, as given in a `nodes` list, to the form `POOL-N`, such as `workers-2`.
-    fn positional_node_name(self, name: &str) -> Option<String> {
+    fn node_name_as_pool_and_number(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
             Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
@@ -36,7 +36,7 @@ impl ClusterForFaultTargets<'_> {
 pub(crate) struct ParsedFaults {
     pub(crate) specs: Vec<FaultSpec>,
     /// The faults that are injected once the upgrade reaches a percentage, as (index into `specs`, percentage). Adding
-    /// a [`Trigger`] variant would break the public API, so these use [`placeholder_for_percent_trigger`].
+    /// a [`Trigger`] variant would break the public API, so these use [`placeholder_upgrade_progress_trigger`].
     pub(crate) progress_triggers: Vec<(usize, Ratio)>,
 }
 
@@ -67,19 +67,19 @@ impl From<Trigger> for FaultTiming {
 
 /// Builds the dummy trigger that marks a fault as due `offset` after the upgrade reaches some percentage. `Trigger` has
 /// no variant for that, so this uses a cluster-wide upgrade phase that never occurs.
-const fn placeholder_for_percent_trigger(offset: Span) -> Trigger {
+const fn placeholder_upgrade_progress_trigger(offset: Span) -> Trigger {
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Transition, offset }
 }
 
 /// Whether `trigger` is the dummy value that marks a fault as injected once the upgrade reaches some percentage.
 pub(crate) fn is_upgrade_percentage_trigger(trigger: Trigger) -> bool {
-    matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_for_percent_trigger(offset))
+    matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_upgrade_progress_trigger(offset))
 }
 
 pub(crate) fn read_faults(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
-    cluster: ClusterForFaultTargets<'_>,
+    cluster: FaultTargetLookupContext<'_>,
 ) -> ParsedFaults {
     let mut faults = ParsedFaults::default();
     for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(ctx, reader, cluster)) {
@@ -94,7 +94,7 @@ pub(crate) fn read_faults(
 pub(crate) fn read_fault(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
-    cluster: ClusterForFaultTargets<'_>,
+    cluster: FaultTargetLookupContext<'_>,
 ) -> Option<(Vec<FaultSpec>, Option<Ratio>)> {
     let kind_item = reader.required("kind");
     let Some(kind) = kind_item.string().and_then(|name| find_fault_kind_or_report(ctx, &kind_item, name)) else {
@@ -131,7 +131,7 @@ fn read_fault_targets(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     kind: &FaultEntry,
-    cluster: ClusterForFaultTargets<'_>,
+    cluster: FaultTargetLookupContext<'_>,
 ) -> Option<Vec<FaultTarget>> {
     match kind.aim {
         FaultTargetKind::Api => return Some(vec![FaultTarget::Api]),
@@ -149,7 +149,7 @@ fn read_fault_targets(
     }
     let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
     match resolve(label)
-        .or_else(|unknown| cluster.positional_node_name(label).map_or(Err(unknown), |label| resolve(&label)))
+        .or_else(|unknown| cluster.node_name_as_pool_and_number(label).map_or(Err(unknown), |label| resolve(&label)))
     {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
@@ -163,7 +163,7 @@ fn read_fault_targets(
 fn read_fault_timing(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
-    cluster: ClusterForFaultTargets<'_>,
+    cluster: FaultTargetLookupContext<'_>,
 ) -> Option<FaultTiming> {
     let every = reader.optional("every");
     match every.is_given() {
@@ -197,7 +197,7 @@ fn read_recurring_fault_trigger(
 fn read_one_time_fault_trigger(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
-    cluster: ClusterForFaultTargets<'_>,
+    cluster: FaultTargetLookupContext<'_>,
 ) -> Option<FaultTiming> {
     let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
     let offset = offset_item.span();
@@ -208,7 +208,7 @@ fn read_one_time_fault_trigger(
     let text = at.is_string().then(|| at.string()).flatten();
     let trigger = match text {
         Some(text) if text.trim_end().ends_with('%') => read_upgrade_progress_percentage(ctx, &at).map(|share| {
-            FaultTiming { trigger: placeholder_for_percent_trigger(offset), upgrade_progress: Some(share) }
+            FaultTiming { trigger: placeholder_upgrade_progress_trigger(offset), upgrade_progress: Some(share) }
         }),
         // Parse `at` as an upgrade phase unless it starts like a number, so that a mistyped time gets an error about
         // times.
@@ -216,7 +216,7 @@ fn read_one_time_fault_trigger(
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {
                 let (node, phase) = text.split_once(':')?;
-                Some(resolve(&format!("{}:{phase}", cluster.positional_node_name(node)?)))
+                Some(resolve(&format!("{}:{phase}", cluster.node_name_as_pool_and_number(node)?)))
             };
             match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger.into()),

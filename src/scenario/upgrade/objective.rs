@@ -22,7 +22,7 @@ pub struct Limits {
     pub tail: Span,
 }
 
-const ZERO_DOWNTIME_DEFAULT_SOURCE: &str = "rollproof's choice: the default objective is zero downtime";
+const ZERO_DOWNTIME_DEFAULT_CITATION: &str = "rollproof's choice: the default objective is zero downtime";
 /// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
 const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
 /// The scenario key that limits how long a workload may be at risk of dropping requests. If it is not set for runs with
@@ -33,7 +33,7 @@ pub(crate) static PASS_CRITERIA_TABLE: TomlTableDefinition = TomlTableDefinition
     "objective",
     "The limits that an upgrade must stay within for the verdict to be HOLDS.",
     &PASS_CRITERIA_SETTINGS,
-    &[ZERO_DOWNTIME_DEFAULT_SOURCE],
+    &[ZERO_DOWNTIME_DEFAULT_CITATION],
 ))
 .with_optional_keys(&[
     &OPTIONAL_MAX_LOST_REQUESTS,
@@ -48,9 +48,9 @@ static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
     "\"must-complete\"",
     "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
      (`may-stop-safely`).",
-    ZERO_DOWNTIME_DEFAULT_SOURCE,
+    ZERO_DOWNTIME_DEFAULT_CITATION,
 )];
-static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::set_by_default(
+static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::enabled_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &count_setting(
         "max_lost",
@@ -58,20 +58,20 @@ static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::set_by_def
         0..=i64::MAX as u64,
         "0",
         "Maximum number of client requests that may be lost. `any` means no limit.",
-        ZERO_DOWNTIME_DEFAULT_SOURCE,
+        ZERO_DOWNTIME_DEFAULT_CITATION,
     ),
 );
-static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = OptionalSetting::set_by_default(
+static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = OptionalSetting::enabled_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &duration_setting(
         "max_exposed",
         "\"0s\"",
         "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
          if you set only `max_lost`.",
-        ZERO_DOWNTIME_DEFAULT_SOURCE,
+        ZERO_DOWNTIME_DEFAULT_CITATION,
     ),
 );
-static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting::set_by_default(
+static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting::enabled_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &count_setting(
         "quorum_breaks",
@@ -79,26 +79,26 @@ static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting::set_by_def
         0..=i64::MAX as u64,
         "0",
         "Maximum number of times that etcd may lose quorum. `any` means no limit.",
-        ZERO_DOWNTIME_DEFAULT_SOURCE,
+        ZERO_DOWNTIME_DEFAULT_CITATION,
     ),
 );
-static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting::disabled_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &duration_setting(
         "max_api_gap",
         "\"5s\"",
         "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
-        ZERO_DOWNTIME_DEFAULT_SOURCE,
+        ZERO_DOWNTIME_DEFAULT_CITATION,
     ),
 );
-static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::disabled_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &duration_setting(
         "max_api_degraded",
         "\"0s\"",
         "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
          means no limit.",
-        ZERO_DOWNTIME_DEFAULT_SOURCE,
+        ZERO_DOWNTIME_DEFAULT_CITATION,
     ),
 );
 
@@ -107,18 +107,18 @@ pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TomlTableDefinition = TomlTableDefin
     "duration",
     "The time limit for the whole upgrade.",
     &[],
-    &[NO_UPGRADE_TIME_LIMIT_SOURCE],
+    &[NO_UPGRADE_TIME_LIMIT_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
-const NO_UPGRADE_TIME_LIMIT_SOURCE: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::unset_by_default(
+const NO_UPGRADE_TIME_LIMIT_CITATION: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
+static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::disabled_by_default(
     UNLIMITED_THRESHOLD_KEYWORD,
     &interval_setting(
         "max_duration",
         "\"4h\"",
         "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
          to runs in which `prove` injects faults. `any` means no limit.",
-        NO_UPGRADE_TIME_LIMIT_SOURCE,
+        NO_UPGRADE_TIME_LIMIT_CITATION,
     ),
 );
 
@@ -177,7 +177,7 @@ pub(crate) const MAX_FAULT_COUNT_IN_PASS_CRITERIA: u32 = 9;
 /// Reads the upgrade's pass criteria: `[objective]`, and any `[objective.faults.N]` for runs with N faults.
 pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
     let Some(mut reader) = item.table() else {
-        let plain = pass_criteria_without_faults(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
+        let plain = build_fault_free_pass_criteria(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
         return PassCriteriaByFaultCount { without_faults: plain, by_fault_count: Vec::new(), max_duration: None };
     };
     let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
@@ -185,7 +185,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     let duration = TableValues::read(&UPGRADE_TIME_LIMIT_TABLE, &mut reader);
     let by_number = reader.optional("faults");
     reader.finish();
-    let plain = pass_criteria_without_faults(ctx, &fields, named);
+    let plain = build_fault_free_pass_criteria(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
     let mut faults = Vec::new();
     for (key, item) in by_number.entries() {
@@ -202,7 +202,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
         let named = read_invariant_names(ctx, &reader.optional("laws"));
         reader.finish();
-        faults.push((number, pass_criteria_with_faults(ctx, number, &fields, named, &plain)));
+        faults.push((number, build_pass_criteria_for_fault_count(ctx, number, &fields, named, &plain)));
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
     PassCriteriaByFaultCount { without_faults: plain, by_fault_count: faults, max_duration }
@@ -210,7 +210,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
     let key = OPTIONAL_MAX_UPGRADE_DURATION.key();
-    let (most, place) = (fields.optional_setting_values(key)?.span(key), fields.location_if_set(key)?);
+    let (most, place) = (fields.setting_values_if_enabled(key)?.span(key), fields.location_if_set(key)?);
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     if !objective.laws.contains(&laws::COMPLETION) {
         let message = "`objective.max_duration` has no effect unless `objective.laws` includes \"completion\"";
@@ -227,7 +227,7 @@ pub fn default_with_faults(plain: &Objective) -> Objective {
 }
 
 /// Builds the pass criteria for runs with N injected faults, from `[objective.faults.N]`. Omitted keys get defaults.
-fn pass_criteria_with_faults(
+fn build_pass_criteria_for_fault_count(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
     fields: &TableValues,
@@ -250,9 +250,9 @@ fn pass_criteria_with_faults(
     // default would count as explicit when parsed again, and replace the limit derived from a run with no upgrade.
     let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
-        lines.map(|(key, value)| format!("{key} = {value}{}", default_source_toml_comment(given(key)))).collect_vec();
+        lines.map(|(key, value)| format!("{key} = {value}{}", toml_comment_if_defaulted(given(key)))).collect_vec();
     ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
-    write_resolved_invariants(ctx, &objective, invariants.is_some());
+    write_invariant_names_to_toml(ctx, &objective, invariants.is_some());
     objective
 }
 
@@ -282,11 +282,11 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
     let sets_only_max_lost =
         fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
     Objective {
-        max_lost: fields.get_optional("max_lost", SettingValues::count),
-        max_exposed: fields.get_optional(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
-        quorum_breaks: fields.get_optional("quorum_breaks", SettingValues::count),
-        max_api_gap: fields.get_optional("max_api_gap", SettingValues::span),
-        max_api_degraded: fields.get_optional("max_api_degraded", SettingValues::span),
+        max_lost: fields.get_setting_if_enabled("max_lost", SettingValues::count),
+        max_exposed: fields.get_setting_if_enabled(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
+        quorum_breaks: fields.get_setting_if_enabled("quorum_breaks", SettingValues::count),
+        max_api_gap: fields.get_setting_if_enabled("max_api_gap", SettingValues::span),
+        max_api_degraded: fields.get_setting_if_enabled("max_api_degraded", SettingValues::span),
         completion: match fields.values.choice("completion") {
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,
@@ -296,7 +296,7 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
 }
 
 /// Builds the pass criteria of `[objective]` and writes them to the resolved scenario (the TOML with all defaults).
-fn pass_criteria_without_faults(
+fn build_fault_free_pass_criteria(
     ctx: &mut ReadContext<'_>,
     fields: &TableValues,
     invariant_names: Option<Vec<&'static str>>,
@@ -310,22 +310,22 @@ fn pass_criteria_without_faults(
         Some(_) | None => line,
     });
     ctx.resolved_toml.write_table("[objective]", &lines.collect_vec());
-    write_resolved_invariants(ctx, &objective, laws_given);
+    write_invariant_names_to_toml(ctx, &objective, laws_given);
     objective
 }
 
-fn write_resolved_invariants(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
+fn write_invariant_names_to_toml(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
     let names = objective.laws.iter().map(|law| toml_string_literal(law)).collect_vec();
     ctx.resolved_toml.write_line(&format!(
         "laws = [{}]{}",
         names.join(", "),
-        default_source_toml_comment(is_set_in_scenario)
+        toml_comment_if_defaulted(is_set_in_scenario)
     ));
 }
 
 /// The `# default:` TOML comment for a key of `[objective]` (the pass criteria). Empty if the scenario sets the key.
-fn default_source_toml_comment(is_set_in_scenario: bool) -> String {
-    if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME_DEFAULT_SOURCE}") }
+fn toml_comment_if_defaulted(is_set_in_scenario: bool) -> String {
+    if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME_DEFAULT_CITATION}") }
 }
 
 /// Reads the invariant names in `laws`, and reports unknown ones. `None` if the key is absent.

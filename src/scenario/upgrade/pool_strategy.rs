@@ -10,12 +10,14 @@ use crate::config::{
 use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties, toml_string_literal};
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::Actor;
-use crate::strategy::per_pool::{PER_POOL_UPGRADE_TOOLS, PerPoolUpgradeTool, PoolStrategy, can_combine_strategies};
+use crate::strategy::per_pool::{
+    NodePoolUpgradeConfig, PER_POOL_UPGRADE_TOOLS, StrategyWithNodePoolOverrides, is_pool_strategy_allowed_in_cluster,
+};
 use crate::world::ids::PoolId;
 
 /// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
 pub(crate) struct ParsedPoolStrategy {
-    tool: &'static PerPoolUpgradeTool,
+    tool: &'static StrategyWithNodePoolOverrides,
     values: SettingValues,
 }
 
@@ -23,7 +25,7 @@ impl ParsedPoolStrategy {
     /// The node pool's upgrade settings. If the pool is upgraded by the same tool as the rest of the cluster, it
     /// inherits the values that it does not set from `[strategy]`.
     pub(crate) fn effective_settings(&self, cluster_strategy: &SelectedStrategy) -> SettingValues {
-        if self.tool.name() == cluster_strategy.name() {
+        if self.tool.strategy_name() == cluster_strategy.name() {
             self.values.with_unset_values_from(&cluster_strategy.values)
         } else {
             self.values.clone()
@@ -34,8 +36,8 @@ impl ParsedPoolStrategy {
 /// The upgrade tools and settings of the node pools that override `[strategy]`.
 #[derive(Clone, Debug)]
 pub(crate) struct PoolStrategies {
-    cluster_tool: &'static PerPoolUpgradeTool,
-    pools: Vec<PoolStrategy>,
+    cluster_tool: &'static StrategyWithNodePoolOverrides,
+    pools: Vec<NodePoolUpgradeConfig>,
 }
 
 /// Reads a pool's `strategy` table, if it has one. `is_upgraded` is the pool's `upgrade` key.
@@ -50,8 +52,11 @@ pub(crate) fn read_pool_strategy(
         reader.abandon();
         return None;
     };
-    let values =
-        SettingValues::read_listed_keys_else_defaults(tool.strategy.entry, tool.per_pool_setting_keys, &mut reader);
+    let values = SettingValues::read_given_keys_and_default_the_rest(
+        tool.strategy.entry,
+        tool.per_pool_setting_keys,
+        &mut reader,
+    );
     reader.finish();
     if !is_upgraded {
         let message = format!("`{}` has no effect: the node pool has `upgrade = false`", item.path());
@@ -59,9 +64,9 @@ pub(crate) fn read_pool_strategy(
     }
     ctx.resolved_toml.write_table_header("[node_pool.strategy]");
     if name.is_given() {
-        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(tool.name())));
+        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(tool.strategy_name())));
     }
-    let inherits = ctx.strategy.as_deref() == Some(tool.name());
+    let inherits = ctx.strategy.as_deref() == Some(tool.strategy_name());
     for (setting, line) in tool.strategy.entry.settings.iter().zip(resolved(&values)) {
         if !tool.per_pool_setting_keys.contains(&setting.key) {
             continue;
@@ -80,7 +85,7 @@ fn select_pool_upgrade_tool(
     ctx: &ReadContext<'_>,
     table: &Item<'_>,
     name: &Item<'_>,
-) -> Option<&'static PerPoolUpgradeTool> {
+) -> Option<&'static StrategyWithNodePoolOverrides> {
     // Return without an error if `strategy.name` is missing or unknown: the reader of `[strategy]` reports that.
     let strategy = ctx.custom_catalog.find_strategy(ctx.strategy.as_deref()?).ok()?;
     let Some(cluster) = PER_POOL_UPGRADE_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
@@ -99,19 +104,22 @@ fn select_pool_upgrade_tool(
     }
     let given = name.string()?;
     let accepted = || PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| cluster.can_combine_with(tool));
-    if let Some(tool) = accepted().find(|tool| tool.name() == given) {
+    if let Some(tool) = accepted().find(|tool| tool.strategy_name() == given) {
         return Some(tool);
     }
-    let choices =
-        format!("with `{}`, a node pool can use {}", cluster.name(), backticked_upgrade_tool_names(accepted()));
+    let choices = format!(
+        "with `{}`, a node pool can use {}",
+        cluster.strategy_name(),
+        backticked_upgrade_tool_names(accepted())
+    );
     let problem = if ctx.custom_catalog.find_strategy(given).is_ok() {
         let message = format!(
             "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
-            cluster.name()
+            cluster.strategy_name()
         );
         Diagnostic::error(code::VALUE, message, name.place()).help(choices)
     } else {
-        let meant = nearest(given, accepted().map(PerPoolUpgradeTool::name));
+        let meant = nearest(given, accepted().map(StrategyWithNodePoolOverrides::strategy_name));
         let help = meant.map_or(choices, |meant| format!("did you mean `{meant}`?"));
         Diagnostic::error(code::UNKNOWN_CHOICE, format!("unknown strategy `{given}`"), name.place()).help(help)
     };
@@ -119,20 +127,20 @@ fn select_pool_upgrade_tool(
     None
 }
 
-fn backticked_upgrade_tool_names<'t>(tools: impl Iterator<Item = &'t PerPoolUpgradeTool>) -> String {
-    tools.map(|tool| format!("`{}`", tool.name())).collect_vec().join(", ")
+fn backticked_upgrade_tool_names<'t>(tools: impl Iterator<Item = &'t StrategyWithNodePoolOverrides>) -> String {
+    tools.map(|tool| format!("`{}`", tool.strategy_name())).collect_vec().join(", ")
 }
 
 impl PoolStrategies {
     /// Collects the node pools' own upgrade strategies. `None` if no pool has a `strategy` table.
     pub(crate) fn from_pools(pools: &[ParsedPool], strategy: &SelectedStrategy) -> Option<PoolStrategies> {
-        let cluster = PerPoolUpgradeTool::find(strategy.name())?;
+        let cluster = StrategyWithNodePoolOverrides::find(strategy.name())?;
         let own = |(index, pool): (usize, &ParsedPool)| {
             let own = pool.strategy.as_ref()?;
-            Some(PoolStrategy {
+            Some(NodePoolUpgradeConfig {
                 pool: PoolId::from_index(index),
-                tool: own.tool,
-                values: own.effective_settings(strategy),
+                upgrade_tool: own.tool,
+                setting_values: own.effective_settings(strategy),
             })
         };
         let pools = pools.iter().enumerate().filter_map(own).collect_vec();
@@ -172,10 +180,10 @@ fn drop_pool_keys_new_strategy_lacks(
         ValueKind::String(name) if key.name == "name" && Some(name.as_str()) != old_strategy => Some(name.clone()),
         _ => None,
     });
-    if own.as_deref().is_some_and(|own| can_combine_strategies(new_strategy, own)) {
+    if own.as_deref().is_some_and(|own| is_pool_strategy_allowed_in_cluster(new_strategy, own)) {
         return true;
     }
-    let keys = PerPoolUpgradeTool::find(new_strategy).map_or(&[][..], |tool| tool.per_pool_setting_keys);
+    let keys = StrategyWithNodePoolOverrides::find(new_strategy).map_or(&[][..], |tool| tool.per_pool_setting_keys);
     table.entries.retain(|(key, _): &(Key, Value)| {
         let name = key.name.as_str();
         let message = match &own {
@@ -220,14 +228,14 @@ pub(crate) fn pool_strategy_json_schema() -> Json {
                 fields.remove("default");
                 let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
                 let about = setting.map_or("", |setting| setting.about);
-                let name = tool.name();
+                let name = tool.strategy_name();
                 let about = format!("Per-pool setting, available with {tools}. With strategy `{name}`: {about}");
                 fields.insert("description".to_owned(), json!(about));
             }
             all.entry(key).or_insert(schema);
         }
     }
-    let tools = PER_POOL_UPGRADE_TOOLS.iter().map(PerPoolUpgradeTool::name).collect_vec();
+    let tools = PER_POOL_UPGRADE_TOOLS.iter().map(StrategyWithNodePoolOverrides::strategy_name).collect_vec();
     let about = "The tool that upgrades this node pool. Defaults to strategy.name.";
     all.insert("name".to_owned(), json!({ "type": "string", "enum": tools, "description": about }));
     let mut schema = closed_object_schema(Json::Object(all), &[]);

@@ -17,30 +17,30 @@ pub(crate) static SYNTHETIC_PROBE_TABLE: TomlTableDefinition = TomlTableDefiniti
     "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
      simulation events and control-plane load.",
     &SYNTHETIC_PROBE_SETTINGS,
-    &[SYNTHETIC_PROBE_DEFAULTS_SOURCE],
+    &[SYNTHETIC_PROBE_DEFAULTS_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME]);
-const SYNTHETIC_PROBE_DEFAULTS_SOURCE: &str =
+const SYNTHETIC_PROBE_DEFAULTS_CITATION: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
     interval_setting(
         "interval",
         "\"50ms\"",
         "How long the synthetic probe sleeps between requests.",
-        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
     dist_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
-        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
     dist_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
-        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
     interval_setting(
         "timeout",
@@ -52,10 +52,10 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
         "from",
         "\"0s\"",
         "Time at which the synthetic probe starts, from the start of the run.",
-        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
 ];
-static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &count_setting(
         "in_flight_max",
@@ -63,16 +63,16 @@ static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::unset
         1..=1_000_000,
         "100",
         "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
 );
-static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::disabled_by_default(
     "end",
     &duration_setting(
         "until",
         "\"1h\"",
         "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-        SYNTHETIC_PROBE_DEFAULTS_SOURCE,
+        SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
 );
 
@@ -125,9 +125,9 @@ fn read_synthetic_probe(
         overhead: fields.values.dist("overhead"),
         reaction: fields.values.dist("reaction"),
         timeout: fields.values.span("timeout"),
-        in_flight_max: fields.get_optional("in_flight_max", SettingValues::count).map(|count| count as u32),
+        in_flight_max: fields.get_setting_if_enabled("in_flight_max", SettingValues::count).map(|count| count as u32),
         from: fields.values.span("from"),
-        until: fields.get_optional("until", SettingValues::span),
+        until: fields.get_setting_if_enabled("until", SettingValues::span),
     })
 }
 

@@ -8,7 +8,7 @@ use crate::config::{
 };
 use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
-use crate::scenario::infrastructure::carry_over_kops_and_cloud_provider;
+use crate::scenario::infrastructure::keep_provider_implied_by_old_strategy;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry};
 use crate::strategy::checks::setting_checks::check_upgrade_settings;
@@ -58,10 +58,10 @@ impl SelectedStrategy {
     /// Builds the simulated upgrade tool in its initial state. The result ignores the scenario's `[node_pool.strategy]`
     /// tables and `cluster.control_plane.managed`.
     pub fn actor(&self) -> Box<dyn Actor> {
-        self.repeat_for_each_version(self.build_single_version_upgrader())
+        self.repeat_for_each_version(self.build_tool_for_one_version_upgrade())
     }
 
-    pub(crate) fn build_single_version_upgrader(&self) -> Box<dyn Actor> {
+    pub(crate) fn build_tool_for_one_version_upgrade(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(PlanExecutor::new(plan.clone())),
             None => (self.entry.build)(&self.values),
@@ -137,7 +137,7 @@ pub(crate) fn replace_scenario_strategy(
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
     let old = crate::scenario::cloud::strategy_name(root).map(str::to_owned);
     if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
-        carry_over_kops_and_cloud_provider(root, old, custom_catalog);
+        keep_provider_implied_by_old_strategy(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(table)) = (custom_catalog.find_strategy(name), root.child_table_mut("strategy")) {
@@ -197,10 +197,10 @@ mod tests {
     use super::*;
     use crate::config::{Setting, SettingKind};
 
-    static TEST_SURGE_SETTING: [Setting; 1] =
+    static TEST_SETTINGS_WITH_SURGE_FLAG: [Setting; 1] =
         [Setting { key: "surge", about: "", kind: SettingKind::Bool, default: "true", unit: "", source: "" }];
     static TEST_STRATEGY_WITH_SURGE: CatalogEntry =
-        CatalogEntry { name: "with", about: "", details: "", settings: &TEST_SURGE_SETTING, sources: &[] };
+        CatalogEntry { name: "with", about: "", details: "", settings: &TEST_SETTINGS_WITH_SURGE_FLAG, sources: &[] };
     static TEST_STRATEGY_WITHOUT_SURGE: CatalogEntry =
         CatalogEntry { name: "without", about: "", details: "", settings: &[], sources: &[] };
 

@@ -1,6 +1,6 @@
 //! `app.NAME.uses_apis`: deprecated API versions that a workload calls, and warnings if the upgrade removes them.
 
-use super::parsed::ParsedApp;
+use super::parsed::ParsedWorkload;
 use crate::base::{Collect, Version};
 use crate::config::{Diagnostic, Diagnostics, Item, code, nearest};
 use crate::scenario::context::ReadContext;
@@ -35,7 +35,7 @@ pub(crate) fn read_used_api_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>)
 }
 
 /// Warns if a workload uses an API version that the target Kubernetes version no longer serves.
-pub(crate) fn warn_about_removed_apis(app: &ParsedApp<'_>, from: Version, to: Version, problems: &Diagnostics) {
+pub(crate) fn warn_about_removed_apis(app: &ParsedWorkload<'_>, from: Version, to: Version, problems: &Diagnostics) {
     for api in &app.spec.uses_apis {
         let (before, after) = (!from.at_least(1, api.minor), to.at_least(1, api.minor));
         let message = match (before, after) {

@@ -1,11 +1,11 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
 use super::app_records::{
-    BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, FEATURE_ABSENT_BY_DEFAULT_SOURCE, HPA_TABLE,
-    INGRESS_CONTROLLER_PRESETS, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
+    BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
+    OFF_UNLESS_IN_MANIFESTS_CITATION, SIDECAR_TABLE, VOLUME_TABLE, WORKLOAD_TABLE,
 };
 use super::network::KUBE_PROXY_REPLACING_CNI;
-use super::parsed::{ParsedApp, ParsedPdb, ParsedWorkloadNetwork};
+use super::parsed::{ParsedLameduckAndL2Announcement, ParsedPdb, ParsedWorkload};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
 use super::{apis, pdb};
@@ -24,7 +24,7 @@ use crate::world::spec::{
     VolumeSpec, WorkloadKind,
 };
 
-const DISABLED_WORKLOAD_FEATURE_KEYWORD: &str = "none";
+const FEATURE_DISABLED_TOML_VALUE: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
@@ -34,7 +34,7 @@ pub(crate) fn read_workloads<'a>(
     item: &Item<'a>,
     pools: &[ParsedPool],
     control_plane: &ControlPlaneSpec,
-) -> Vec<ParsedApp<'a>> {
+) -> Vec<ParsedWorkload<'a>> {
     let mut apps = Vec::new();
     for (key, value) in item.entries() {
         if !is_label(&key.name) {
@@ -50,7 +50,7 @@ pub(crate) fn read_workloads<'a>(
     apps
 }
 
-fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedApp<'_>]) {
+fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedWorkload<'_>]) {
     let names = apps.iter().map(|app| app.spec.name.clone()).collect_vec();
     for app in apps {
         let Some((name, place)) = &app.hpa_metrics_provider else { continue };
@@ -70,10 +70,10 @@ fn read_hpa(
     item: &Item<'_>,
     cpu_request: u64,
 ) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
-    if record_if_feature_disabled(ctx, "hpa", item) {
+    if write_none_to_toml_if_disabled(ctx, "hpa", item) {
         return (None, None);
     }
-    let Some(reader) = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD) else { return (None, None) };
+    let Some(reader) = item.table_or(FEATURE_DISABLED_TOML_VALUE) else { return (None, None) };
     let fields = TableValues::read_rejecting_unknown_keys(&HPA_TABLE, reader);
     let values = &fields.values;
     ctx.resolved_toml
@@ -91,7 +91,7 @@ fn read_hpa(
     let rate_at_target_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
         / u128::from(values.span("cpu_time").as_nanos().max(1));
     let rate_at_target_cpu = Rate::from_micros(u64::try_from(rate_at_target_cpu).unwrap_or(u64::MAX));
-    let target = fields.optional_setting_values("target").map_or(rate_at_target_cpu, |values| values.rate("target"));
+    let target = fields.setting_values_if_enabled("target").map_or(rate_at_target_cpu, |values| values.rate("target"));
     if target == Rate::ZERO {
         let message = format!(
             "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
@@ -99,7 +99,7 @@ fn read_hpa(
         );
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
-    let metrics = fields.optional_setting_values("metrics").map(|values| values.text("metrics").to_owned());
+    let metrics = fields.setting_values_if_enabled("metrics").map(|values| values.text("metrics").to_owned());
     let metrics = metrics.map(|name| (name, fields.location_if_set("metrics").unwrap_or(item.place())));
     (Some(HpaSpec { min, max: max.max(min), target, metrics: None }), metrics)
 }
@@ -110,16 +110,16 @@ fn read_workload_table<'a>(
     mut reader: Reader<'a>,
     pools: &[ParsedPool],
     control_plane: &ControlPlaneSpec,
-) -> ParsedApp<'a> {
+) -> ParsedWorkload<'a> {
     let header = format!("app.{}", printed_key(&key.name));
     let fields = TableValues::read(&WORKLOAD_TABLE, &mut reader);
     ctx.resolved_toml.write_table(&format!("[{header}]"), &fields.to_toml_lines());
     let pods = ParsedPodPlacement::read(&mut reader);
     ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
-    let object = super::objects::read_object_name(ctx, &mut reader);
+    let object = super::objects::read_kubernetes_object_ref(ctx, &mut reader);
     let limit = super::workload_limit::read_request_loss_risk_time_limit(ctx, &mut reader);
-    let mut network = ParsedWorkloadNetwork::read(ctx, &mut reader);
+    let mut network = ParsedLameduckAndL2Announcement::read(ctx, &mut reader);
     let probes = ["readiness", "liveness", "startup"]
         .map(|probe| read_container_probe(ctx, &header, probe, &reader.optional(probe)));
     let uses_apis = apis::read_used_api_versions(ctx, &reader.optional("uses_apis"));
@@ -152,8 +152,8 @@ fn read_workload_table<'a>(
     spec.hpa = hpa;
     [spec.readiness, spec.liveness, spec.startup] = probes;
     spec.uses_apis = uses_apis;
-    let object = object.unwrap_or_else(|| crate::scenario::ObjectName::from_workload(&spec));
-    ParsedApp {
+    let object = object.unwrap_or_else(|| crate::scenario::ObjectName::from_workload_kind_and_name(&spec));
+    ParsedWorkload {
         spec,
         table_header: header,
         traffic,
@@ -190,7 +190,7 @@ fn read_eligible_pools(
     item: &Item<'_>,
     pools: &[ParsedPool],
 ) -> Vec<PoolId> {
-    let Some(values) = fields.optional_setting_values("pool").filter(|values| values.given("pool").is_some()) else {
+    let Some(values) = fields.setting_values_if_enabled("pool").filter(|values| values.given("pool").is_some()) else {
         return Vec::new();
     };
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
@@ -204,10 +204,10 @@ fn read_eligible_pools(
 }
 
 fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
-    if record_if_feature_disabled(ctx, name, item) {
+    if write_none_to_toml_if_disabled(ctx, name, item) {
         return None;
     }
-    let fields = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD).map_or_else(
+    let fields = item.table_or(FEATURE_DISABLED_TOML_VALUE).map_or_else(
         || TableValues::defaults(&CONTAINER_PROBE_TABLE),
         |reader| TableValues::read_rejecting_unknown_keys(&CONTAINER_PROBE_TABLE, reader),
     );
@@ -227,13 +227,13 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
 }
 
 /// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
-fn record_if_feature_disabled(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
-    if item.is_given() && !item.is_keyword(DISABLED_WORKLOAD_FEATURE_KEYWORD) {
+fn write_none_to_toml_if_disabled(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
+    if item.is_given() && !item.is_keyword(FEATURE_DISABLED_TOML_VALUE) {
         return false;
     }
     let comment =
-        if item.is_given() { String::new() } else { format!("  # default: {FEATURE_ABSENT_BY_DEFAULT_SOURCE}") };
-    ctx.resolved_toml.write_line(&format!("{key} = \"{DISABLED_WORKLOAD_FEATURE_KEYWORD}\"{comment}"));
+        if item.is_given() { String::new() } else { format!("  # default: {OFF_UNLESS_IN_MANIFESTS_CITATION}") };
+    ctx.resolved_toml.write_line(&format!("{key} = \"{FEATURE_DISABLED_TOML_VALUE}\"{comment}"));
     true
 }
 
@@ -242,10 +242,10 @@ fn strip_toml_default_comment(line: &str) -> String {
 }
 
 fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
-    if record_if_feature_disabled(ctx, "pdb", item) {
+    if write_none_to_toml_if_disabled(ctx, "pdb", item) {
         return None;
     }
-    let mut reader = item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD)?;
+    let mut reader = item.table_or(FEATURE_DISABLED_TOML_VALUE)?;
     let parsed = pdb::read_pdb(&mut reader);
     reader.finish();
     let parsed = parsed?;
@@ -254,11 +254,10 @@ fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
-    if record_if_feature_disabled(ctx, "volume", item) {
+    if write_none_to_toml_if_disabled(ctx, "volume", item) {
         return None;
     }
-    let fields =
-        TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(DISABLED_WORKLOAD_FEATURE_KEYWORD)?);
+    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(FEATURE_DISABLED_TOML_VALUE)?);
     let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
@@ -292,7 +291,7 @@ fn read_load_balancer(
     }
     let chosen = SERVICE_LOAD_BALANCER_PRESETS
         .read_with_default(item, ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item))));
-    ctx.record_if_cloud_default_preset("load balancers for Services", &chosen);
+    ctx.record_cloud_provider_default_if_used("load balancers for Services", &chosen);
     ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
     Some(build_load_balancer_spec(&chosen.fields.values))
 }
@@ -428,7 +427,7 @@ fn read_rollout(
 }
 
 fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
-    if !item.is_given() || item.is_keyword(DISABLED_WORKLOAD_FEATURE_KEYWORD) {
+    if !item.is_given() || item.is_keyword(FEATURE_DISABLED_TOML_VALUE) {
         return None;
     }
     let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
@@ -519,14 +518,14 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         },
         balancer: None,
         latency: values.dist("latency"),
-        concurrency: fields.get_optional("concurrency", SettingValues::count).map(|count| count as u32),
-        latency_busy: fields.get_optional("latency_busy", SettingValues::dist),
+        concurrency: fields.get_setting_if_enabled("concurrency", SettingValues::count).map(|count| count as u32),
+        latency_busy: fields.get_setting_if_enabled("latency_busy", SettingValues::dist),
         warm_up: values.span("warm_up"),
         router: None,
         delivered: false,
         flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
-        restart_at: fields.get_optional("restart_at", SettingValues::span),
+        restart_at: fields.get_setting_if_enabled("restart_at", SettingValues::span),
     }
 }

@@ -2,22 +2,22 @@
 
 use crate::base::Span;
 use crate::config::constructors::{
-    SUSPICIOUS_POD_REQUEST_THRESHOLD, bool_setting, count_setting, define_table, dist_setting, duration_setting,
+    UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, PresetCatalog, TomlTableDefinition};
+use crate::scenario::settings::section::{OptionalSetting, SettingPresetCatalog, TomlTableDefinition};
 
-const APPS_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
-const CORE_V1_API_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
+const APPS_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+const CORE_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
 /// The top-level settings of `[app.NAME]`.
 pub(crate) static WORKLOAD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "app",
     "A workload and its Service.",
     &WORKLOAD_SETTINGS,
-    &[APPS_V1_API_DEFAULTS_SOURCE, CORE_V1_API_DEFAULTS_SOURCE],
+    &[APPS_V1_API_DEFAULTS_CITATION, CORE_V1_API_DEFAULTS_CITATION],
 ))
 .with_optional_keys(&[
     &OPTIONAL_ELIGIBLE_NODE_POOLS,
@@ -41,7 +41,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         0..=u32::MAX as u64,
         "1",
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
-        APPS_V1_API_DEFAULTS_SOURCE,
+        APPS_V1_API_DEFAULTS_CITATION,
     ),
     setting(
         "pod_management",
@@ -49,7 +49,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "\"OrderedReady\"",
         "podManagementPolicy of a StatefulSet: `OrderedReady` creates each pod once the previous one is Ready; \
          `Parallel` creates all pods at once.",
-        APPS_V1_API_DEFAULTS_SOURCE,
+        APPS_V1_API_DEFAULTS_CITATION,
     ),
     bool_setting(
         "tolerate_all",
@@ -84,7 +84,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "cpu",
         Resource::Cpu,
-        SUSPICIOUS_POD_REQUEST_THRESHOLD,
+        UNITLESS_POD_REQUEST_WARN_BELOW,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -93,7 +93,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     resource_setting(
         "memory",
         Resource::Memory,
-        SUSPICIOUS_POD_REQUEST_THRESHOLD,
+        UNITLESS_POD_REQUEST_WARN_BELOW,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -145,7 +145,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "grace",
         "\"30s\"",
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     setting(
         "on_sigterm",
@@ -187,7 +187,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "\"ClusterIP\"",
         "Type of the workload's Service: `ClusterIP` is reachable only inside the cluster; `LoadBalancer` adds an \
          external load balancer.",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     setting(
         "addon",
@@ -212,7 +212,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "false",
         "Whether the pods use hostNetwork, which implies `host_port`. On a new node they can start before the pod \
          network is ready.",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     dist_setting(
         "latency",
@@ -228,7 +228,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
 ];
 /// The node pools that a workload's pods may be scheduled in. Source: kubernetes: nodeSelector.
-static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting::disabled_by_default(
     "any",
     &setting(
         "pool",
@@ -239,7 +239,7 @@ static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting::unset_by
         "kubernetes: a pod without a nodeSelector can run on any node",
     ),
 );
-static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &count_setting(
         "concurrency",
@@ -251,7 +251,7 @@ static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::unse
         "Go net/http: one goroutine per connection, with no limit",
     ),
 );
-static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &dist_setting(
         "latency_busy",
@@ -262,7 +262,7 @@ static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = OptionalSetting::un
          is set",
     ),
 );
-static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting::disabled_by_default(
     "never",
     &duration_setting(
         "restart_at",
@@ -278,29 +278,29 @@ pub(crate) static CONTAINER_PROBE_TABLE: TomlTableDefinition = TomlTableDefiniti
     "probe",
     "A readiness, liveness or startup probe that the kubelet runs.",
     &CONTAINER_PROBE_SETTINGS,
-    &[CORE_V1_API_DEFAULTS_SOURCE],
+    &[CORE_V1_API_DEFAULTS_CITATION],
 ));
-const DURATION_OF_AT_LEAST_ONE_SECOND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
+const DURATION_MIN_1S_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
 static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
     duration_setting(
         "initial_delay",
         "\"0s\"",
         "Delay between the container's start and the first probe (initialDelaySeconds).",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     setting(
         "period",
-        DURATION_OF_AT_LEAST_ONE_SECOND,
+        DURATION_MIN_1S_SETTING_KIND,
         "\"10s\"",
         "Interval between probes (periodSeconds).",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     setting(
         "timeout",
-        DURATION_OF_AT_LEAST_ONE_SECOND,
+        DURATION_MIN_1S_SETTING_KIND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     count_setting(
         "success_threshold",
@@ -308,7 +308,7 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         1..=1000,
         "1",
         "Consecutive successes needed for the probe to pass (successThreshold).",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
     count_setting(
         "failure_threshold",
@@ -316,10 +316,10 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         1..=1000,
         "3",
         "Consecutive failures needed for the probe to fail (failureThreshold).",
-        CORE_V1_API_DEFAULTS_SOURCE,
+        CORE_V1_API_DEFAULTS_CITATION,
     ),
 ];
-pub(crate) const FEATURE_ABSENT_BY_DEFAULT_SOURCE: &str =
+pub(crate) const OFF_UNLESS_IN_MANIFESTS_CITATION: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
 pub(crate) static VOLUME_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -384,10 +384,10 @@ pub(crate) static HPA_TABLE: TomlTableDefinition = TomlTableDefinition::new(&def
     "hpa",
     "A HorizontalPodAutoscaler (HPA) for the workload.",
     &HPA_SETTINGS,
-    &[HPA_DEFAULTS_SOURCE, "metrics-server README.md"],
+    &[HPA_DEFAULTS_CITATION, "metrics-server README.md"],
 ))
 .with_optional_keys(&[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER]);
-const HPA_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
+const HPA_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
 static HPA_SETTINGS: [Setting; 4] = [
     count_setting(
         "min",
@@ -395,7 +395,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         1..=1_000_000,
         "1",
         "Lowest number of replicas that the HPA scales down to (minReplicas).",
-        HPA_DEFAULTS_SOURCE,
+        HPA_DEFAULTS_CITATION,
     ),
     count_setting(
         "max",
@@ -410,7 +410,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         SettingKind::Ratio,
         "0.8",
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
-        HPA_DEFAULTS_SOURCE,
+        HPA_DEFAULTS_CITATION,
     ),
     interval_setting(
         "cpu_time",
@@ -420,7 +420,7 @@ static HPA_SETTINGS: [Setting; 4] = [
     ),
 ];
 /// The HPA's target in requests per second per pod. Source: kubernetes pkg/apis/autoscaling/v2/defaults.go.
-static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting::disabled_by_default(
     "cpu",
     &setting(
         "target",
@@ -430,7 +430,7 @@ static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting::unset_by_def
         "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
     ),
 );
-static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting::disabled_by_default(
     "always",
     &setting(
         "metrics",
@@ -443,50 +443,55 @@ static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting::unset_by_
 );
 
 /// The ingress controller presets for `[app.NAME.router]`.
-pub(crate) static INGRESS_CONTROLLER_PRESETS: PresetCatalog = PresetCatalog {
+pub(crate) static INGRESS_CONTROLLER_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
     description: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to \
         backend pods.",
     presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
-    source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
+    default_citation: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
 static INGRESS_NGINX_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nginx",
     "The ingress-nginx controller.",
     &NGINX_SETTINGS,
-    &[NGINX_FLAGS_SOURCE, NGINX_CONFIGMAP_DOCS_SOURCE, NGINX_LUA_BALANCER_SOURCE],
+    &[NGINX_FLAGS_CITATION, NGINX_CONFIGMAP_CITATION, NGINX_LUA_BALANCER_CITATION],
 ));
 static ENVOY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "envoy",
     "Envoy, with endpoint updates pushed by its control plane.",
     &ENVOY_SETTINGS,
-    &[ENVOY_DOCS_SOURCE],
+    &[ENVOY_CITATION],
 ));
-const NGINX_FLAGS_SOURCE: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
-const NGINX_LUA_BALANCER_SOURCE: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
-const NGINX_CONFIGMAP_DOCS_SOURCE: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
-const ENVOY_DOCS_SOURCE: &str =
+const NGINX_FLAGS_CITATION: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
+const NGINX_LUA_BALANCER_CITATION: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
+const NGINX_CONFIGMAP_CITATION: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
+const ENVOY_CITATION: &str =
     "Envoy docs: EDS updates are applied as they arrive; no retries unless a route configures them";
 const ENDPOINT_SYNC_INTERVAL_HELP: &str =
     "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
-const ENDPOINT_APPLY_DELAY_HELP: &str =
+const INGRESS_ENDPOINT_UPDATE_DELAY_HELP: &str =
     "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
 const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable or, for \
     idempotent requests, fails mid-request (proxy_next_upstream error timeout).";
 const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
 const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 static NGINX_SETTINGS: [Setting; 5] = [
-    duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_SOURCE),
-    dist_setting("apply", "{ uniform = [\"0s\", \"1s\"] }", ENDPOINT_APPLY_DELAY_HELP, NGINX_LUA_BALANCER_SOURCE),
-    count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
-    interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
-    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_DOCS_SOURCE),
+    duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_CITATION),
+    dist_setting(
+        "apply",
+        "{ uniform = [\"0s\", \"1s\"] }",
+        INGRESS_ENDPOINT_UPDATE_DELAY_HELP,
+        NGINX_LUA_BALANCER_CITATION,
+    ),
+    count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_CITATION),
+    interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_CITATION),
+    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_CITATION),
 ];
 static ENVOY_SETTINGS: [Setting; 5] = [
-    duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_DOCS_SOURCE),
-    dist_setting("apply", "\"100ms\"", ENDPOINT_APPLY_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
-    count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_DOCS_SOURCE),
+    duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
+    dist_setting("apply", "\"100ms\"", INGRESS_ENDPOINT_UPDATE_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
+    count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_CITATION),
     interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
-    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_DOCS_SOURCE),
+    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_CITATION),
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
@@ -494,23 +499,23 @@ pub(crate) static BAD_APP_VERSION_TABLE: TomlTableDefinition = TomlTableDefiniti
     "flaw",
     "Defects to simulate in each new version (pod template) of the workload.",
     &BAD_APP_VERSION_SETTINGS,
-    &[NO_RELEASE_DEFECTS_SOURCE],
+    &[NO_RELEASE_DEFECTS_CITATION],
 ));
-const NO_RELEASE_DEFECTS_SOURCE: &str =
+const NO_RELEASE_DEFECTS_CITATION: &str =
     "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
 static BAD_APP_VERSION_SETTINGS: [Setting; 3] = [
     bool_setting(
         "never_ready",
         "false",
         "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
-        NO_RELEASE_DEFECTS_SOURCE,
+        NO_RELEASE_DEFECTS_CITATION,
     ),
     setting(
         "errors",
         SettingKind::Ratio,
         "0",
         "Fraction of requests that pods of the new version answer with a 5xx error.",
-        NO_RELEASE_DEFECTS_SOURCE,
+        NO_RELEASE_DEFECTS_CITATION,
     ),
     count_setting(
         "slower",
@@ -518,6 +523,6 @@ static BAD_APP_VERSION_SETTINGS: [Setting; 3] = [
         1..=1000,
         "1",
         "Factor by which the new version's request latency exceeds the old version's.",
-        NO_RELEASE_DEFECTS_SOURCE,
+        NO_RELEASE_DEFECTS_CITATION,
     ),
 ];

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 
 use super::network_records::{
-    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, POST_SIGTERM_SERVING_KEYS,
+    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE,
 };
-use super::parsed::{ParsedApp, ParsedWorkloadNetwork};
+use super::parsed::{ParsedLameduckAndL2Announcement, ParsedWorkload};
 use crate::base::Id;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
-    ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings,
+    ClientDnsUsage, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings,
     DnsClientSettings, L2Announcement, L2AnnouncerElection, Lameduck, NetworkSpec, ServiceKind,
 };
 
@@ -25,10 +25,10 @@ pub(super) const KUBE_PROXY_REPLACING_CNI: &str = "cni-proxy";
 pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
 pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
-impl<'a> ParsedWorkloadNetwork<'a> {
+impl<'a> ParsedLameduckAndL2Announcement<'a> {
     /// Reads a workload's networking keys. Call this before any nested table is written to `ctx.resolved_toml`.
-    pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>) -> ParsedWorkloadNetwork<'a> {
-        let fields = TableValues::read(&POST_SIGTERM_SERVING_KEYS, reader);
+    pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>) -> ParsedLameduckAndL2Announcement<'a> {
+        let fields = TableValues::read(&SERVE_AFTER_SIGTERM_TABLE, reader);
         let duration = fields.values.span("lameduck");
         let fails_readiness = fields.values.flag("lameduck_fails_readiness");
         if fields.location_if_set("lameduck").is_some() {
@@ -39,7 +39,7 @@ impl<'a> ParsedWorkloadNetwork<'a> {
         }
         let speaker = reader.optional(L2_SPEAKER_KEY);
         ctx.resolved_toml.write_key_if_set(L2_SPEAKER_KEY, &speaker);
-        ParsedWorkloadNetwork {
+        ParsedLameduckAndL2Announcement {
             lameduck: (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness }),
             announcement_item: reader.optional(L2_ANNOUNCEMENT_KEY),
             announcement: None,
@@ -92,7 +92,7 @@ impl<'a> UnparsedClientDnsKeys<'a> {
         &self,
         ctx: &mut ReadContext<'_>,
         group: &ClientGroupSpec,
-    ) -> Option<ClientAddressing> {
+    ) -> Option<ClientDnsUsage> {
         let queries =
             read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsClientSettings {
                 reuses_ports: fields.values.choice("ports") == "reused",
@@ -108,8 +108,8 @@ impl<'a> UnparsedClientDnsKeys<'a> {
             }
         });
         let (addressing, item) = match (queries, cache) {
-            (Some(queries), _) => (ClientAddressing::DnsQueries(queries), &self.dns_queries),
-            (None, Some(cache)) => (ClientAddressing::Cached(cache), &self.address_cache),
+            (Some(queries), _) => (ClientDnsUsage::DnsQueries(queries), &self.dns_queries),
+            (None, Some(cache)) => (ClientDnsUsage::Cached(cache), &self.address_cache),
             (None, None) => return None,
         };
         let conflict = if queries.is_some() && cache.is_some() {
@@ -143,8 +143,8 @@ fn read_table_unless_none(
 
 /// Collects the networking keys of all workloads, and reports those that contradict each other.
 pub(crate) fn build_network_spec(
-    apps: &[ParsedApp<'_>],
-    addressing: BTreeMap<GroupId, ClientAddressing>,
+    apps: &[ParsedWorkload<'_>],
+    addressing: BTreeMap<GroupId, ClientDnsUsage>,
     problems: &Diagnostics,
 ) -> NetworkSpec {
     let mut network = NetworkSpec { addressing, ..NetworkSpec::default() };
@@ -164,7 +164,11 @@ pub(crate) fn build_network_spec(
     network
 }
 
-fn check_only_one_kube_proxy_workload(plugin: &ParsedApp<'_>, apps: &[ParsedApp<'_>], problems: &Diagnostics) {
+fn check_only_one_kube_proxy_workload(
+    plugin: &ParsedWorkload<'_>,
+    apps: &[ParsedWorkload<'_>],
+    problems: &Diagnostics,
+) {
     if let Some(other) = apps.iter().find(|app| app.spec.is_kube_proxy && app.spec.name != plugin.spec.name) {
         let message =
             format!("`{}` replaces kube-proxy, but `{}` also implements Services", plugin.spec.name, other.spec.name);
@@ -175,11 +179,11 @@ fn check_only_one_kube_proxy_workload(plugin: &ParsedApp<'_>, apps: &[ParsedApp<
 
 /// The workload's layer 2 address announcement, with the name in `l2_speaker` resolved to a workload.
 fn resolve_l2_announcement(
-    app: &ParsedApp<'_>,
-    apps: &[ParsedApp<'_>],
+    app: &ParsedWorkload<'_>,
+    apps: &[ParsedWorkload<'_>],
     problems: &Diagnostics,
 ) -> Option<L2Announcement> {
-    let ParsedWorkloadNetwork { announcement, announcement_item, speaker: item, .. } = &app.network;
+    let ParsedLameduckAndL2Announcement { announcement, announcement_item, speaker: item, .. } = &app.network;
     let report = |place: InputLocation, message: String, help: &str| {
         problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     };

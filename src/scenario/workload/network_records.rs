@@ -5,16 +5,16 @@ use crate::config::constructors::{
     bool_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
 use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::{PresetCatalog, TomlTableDefinition};
+use crate::scenario::settings::section::{SettingPresetCatalog, TomlTableDefinition};
 
-const COREDNS_HEALTH_PLUGIN_SOURCE: &str = "coredns plugin/health/README.md";
+const COREDNS_HEALTH_PLUGIN_CITATION: &str = "coredns plugin/health/README.md";
 
 /// The keys of `[app.NAME]` that delay a process's shutdown after SIGTERM (its lameduck period).
-pub(crate) static POST_SIGTERM_SERVING_KEYS: TomlTableDefinition = TomlTableDefinition::new(&define_table(
+pub(crate) static SERVE_AFTER_SIGTERM_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "lameduck",
     "A period after SIGTERM in which the process keeps serving.",
     &POST_SIGTERM_SETTINGS,
-    &[COREDNS_HEALTH_PLUGIN_SOURCE],
+    &[COREDNS_HEALTH_PLUGIN_CITATION],
 ));
 static POST_SIGTERM_SETTINGS: [Setting; 2] = [
     duration_setting(
@@ -32,14 +32,14 @@ static POST_SIGTERM_SETTINGS: [Setting; 2] = [
     ),
 ];
 
-const CONNTRACK_CLEANUP_SOURCE: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
+const CONNTRACK_CLEANUP_CITATION: &str = "kubernetes pkg/proxy/conntrack/cleanup.go";
 
 pub(crate) static DNS_QUERIES_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "dns-queries",
     "Makes the requests DNS queries over UDP. A conntrack entry sends all queries from one source port to the same \
      pod, until that pod's endpoint is no longer serving.",
     &DNS_QUERY_SETTINGS,
-    &[CONNTRACK_CLEANUP_SOURCE],
+    &[CONNTRACK_CLEANUP_CITATION],
 ));
 static DNS_QUERY_SETTINGS: [Setting; 2] = [
     setting(
@@ -59,14 +59,14 @@ static DNS_QUERY_SETTINGS: [Setting; 2] = [
     ),
 ];
 
-const GRPC_DNS_RESOLVER_SOURCE: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
+const GRPC_DNS_RESOLVER_CITATION: &str = "grpc-go internal/resolver/dns/dns_resolver.go";
 
 pub(crate) static CLIENT_ADDRESS_CACHE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "address-cache",
     "Makes the clients connect directly to the pod addresses that DNS returns for a headless Service, and keep \
      them until their next lookup.",
     &ADDRESS_CACHE_SETTINGS,
-    &[GRPC_DNS_RESOLVER_SOURCE],
+    &[GRPC_DNS_RESOLVER_CITATION],
 ));
 static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
     setting(
@@ -75,7 +75,7 @@ static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
         "\"on-disconnect\"",
         "When a client looks up the addresses again. `on-disconnect`: after a connection has ended, and meanwhile it \
          uses the others, as gRPC does; `periodic`: every `interval`, and meanwhile it uses all cached addresses.",
-        GRPC_DNS_RESOLVER_SOURCE,
+        GRPC_DNS_RESOLVER_CITATION,
     ),
     interval_setting(
         "interval",
@@ -86,24 +86,24 @@ static ADDRESS_CACHE_SETTINGS: [Setting; 2] = [
 ];
 
 /// The presets for `[app.NAME.l2_announcement]`.
-pub(crate) static L2_ANNOUNCEMENT_PRESETS: PresetCatalog = PresetCatalog {
+pub(crate) static L2_ANNOUNCEMENT_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
     description: "Gives a Service of type LoadBalancer an address that one node at a time announces on the local \
         network, in place of a cloud load balancer.",
     presets: &[&METALLB_PRESET_TABLE, &CILIUM_PRESET_TABLE],
-    source: "rollproof's choice: the default is MetalLB in layer 2 mode",
+    default_citation: "rollproof's choice: the default is MetalLB in layer 2 mode",
 };
 
-const METALLB_SPEAKER_SOURCE: &str = "metallb speaker/layer2_controller.go";
-const CILIUM_DOCS_SOURCE: &str = "cilium Documentation/network/l2-announcements.rst";
+const METALLB_SPEAKER_CITATION: &str = "metallb speaker/layer2_controller.go";
+const CILIUM_CITATION: &str = "cilium Documentation/network/l2-announcements.rst";
 
 static METALLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "metallb",
     "MetalLB in layer 2 mode.",
     &METALLB_SETTINGS,
-    &[METALLB_SPEAKER_SOURCE],
+    &[METALLB_SPEAKER_CITATION],
 ));
 static METALLB_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
-    source: METALLB_SPEAKER_SOURCE,
+    source: METALLB_SPEAKER_CITATION,
     election: "\"hash\"",
     failover_time: "{ uniform = [\"3s\", \"8s\"] }",
     failover_source: estimate!("speakers detect a failed node by gossip, which MetalLB's manual expects within 10 s"),
@@ -117,10 +117,10 @@ static CILIUM_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&defi
     "cilium",
     "Cilium's L2 announcements.",
     &CILIUM_SETTINGS,
-    &[CILIUM_DOCS_SOURCE],
+    &[CILIUM_CITATION],
 ));
 static CILIUM_SETTINGS: [Setting; 6] = l2_announcement_settings(&L2AnnouncementDefaults {
-    source: CILIUM_DOCS_SOURCE,
+    source: CILIUM_CITATION,
     election: "\"lease\"",
     failover_time: "{ uniform = [\"10s\", \"20s\"] }",
     failover_source: "cilium Documentation/network/l2-announcements.rst: leaseDuration 15s, plus or minus \

@@ -34,7 +34,7 @@ impl ObjectName {
     }
 
     /// The default object for a workload without an `object` key: its kind and name, without a namespace.
-    pub(crate) fn from_workload(app: &AppSpec) -> ObjectName {
+    pub(crate) fn from_workload_kind_and_name(app: &AppSpec) -> ObjectName {
         let kind = match (app.keeper, app.kind) {
             (PodController::Nobody, _) => "Pod",
             (PodController::Job, _) => "Job",
@@ -59,7 +59,7 @@ impl fmt::Display for ObjectName {
     }
 }
 
-pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
+pub(crate) fn read_kubernetes_object_ref(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
     let item = reader.optional("object");
     ctx.resolved_toml.write_key_if_set("object", &item);
     let object = ObjectName::parse(item.string()?);
@@ -70,7 +70,7 @@ pub(crate) fn read_object_name(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_
     object
 }
 
-pub(crate) fn object_name_json_schema() -> Json {
+pub(crate) fn kubernetes_object_ref_json_schema() -> Json {
     json!({
         "type": "string",
         "description": "The Kubernetes object that the workload stands for, such as \"Deployment shop/web\". Findings \

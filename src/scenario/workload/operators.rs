@@ -3,7 +3,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::parsed::{ParsedApp, ParsedOperatorSettings, ParsedReplication};
+use super::parsed::{ParsedDataReplicationSettings, ParsedOperatorAndReplication, ParsedWorkload};
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
@@ -12,13 +12,16 @@ use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
     self, AppLeadershipSpec, ClusterLayout, Connections, CustomResource, EVICTION_WEBHOOK_SCHEMA, EvictionHook,
-    EvictionHookResponse, LastVolumeCopyPolicy, LeaderSwitchover, NodeReplicatedStorage, OPERATOR_SETTINGS_SCHEMA,
-    OperatorLayout, OperatorPdbPolicy, PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, Spec,
+    EvictionHookResponse, LeaderSwitchover, OPERATOR_SETTINGS_SCHEMA, OperatorManagedAppsSpec, OperatorPdbPolicy,
+    PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ReplicatedVolumesSpec, Spec,
+    VolumeReplicaDrainPolicy,
 };
 
-pub(crate) static REPLICATION_TABLE: TomlTableDefinition = TomlTableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
-pub(crate) static APP_OPERATOR_TABLE: TomlTableDefinition = TomlTableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
-pub(crate) static WEBHOOK_EVICTIONS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
+pub(crate) static APP_DATA_REPLICATION_TOML_TABLE: TomlTableDefinition =
+    TomlTableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
+pub(crate) static WORKLOAD_OPERATOR_TOML_TABLE: TomlTableDefinition =
+    TomlTableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
+pub(crate) static EVICTION_WEBHOOK_TOML_TABLE: TomlTableDefinition = TomlTableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
 
 /// The keys of `replication` that list workloads, each with its description.
 const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
@@ -32,29 +35,29 @@ pub(crate) fn read_operator_settings<'a>(
     ctx: &mut ReadContext<'_>,
     header: &str,
     app: &mut Reader<'a>,
-) -> ParsedOperatorSettings<'a> {
+) -> ParsedOperatorAndReplication<'a> {
     let replication = app.optional("replication").table().map(|mut reader| {
         let (lists, place) = (REPLICATION_LIST_KEYS_AND_HELP.map(|(key, _)| reader.optional(key)), reader.place());
-        let fields = TableValues::read_rejecting_unknown_keys(&REPLICATION_TABLE, reader);
+        let fields = TableValues::read_rejecting_unknown_keys(&APP_DATA_REPLICATION_TOML_TABLE, reader);
         ctx.resolved_toml.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
         REPLICATION_LIST_KEYS_AND_HELP
             .iter()
             .zip(&lists)
             .for_each(|((key, _), item)| ctx.resolved_toml.write_key_if_set(key, item));
-        ParsedReplication { values: fields.values, workload_lists: lists, place }
+        ParsedDataReplicationSettings { values: fields.values, peer_voter_and_client_lists: lists, place }
     });
-    let mut keys = ParsedOperatorSettings {
+    let mut keys = ParsedOperatorAndReplication {
         replication,
         resource: None,
         pdb: OperatorPdbPolicy::None,
-        pdb_place: InputLocation::Nowhere,
+        pdb_location: InputLocation::Nowhere,
     };
     let Some(mut reader) = app.optional("operator").table() else { return keys };
     let entries = reader.optional("fields").entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
     let fields = entries.collect_map();
-    keys.pdb_place = reader.place_of("pdb");
-    let own = TableValues::read_rejecting_unknown_keys(&APP_OPERATOR_TABLE, reader);
+    keys.pdb_location = reader.place_of("pdb");
+    let own = TableValues::read_rejecting_unknown_keys(&WORKLOAD_OPERATOR_TOML_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
     fields.iter().for_each(|(key, field)| {
         ctx.resolved_toml.write_line(&format!("fields.{} = {}", printed_key(key), toml_string_literal(field)))
@@ -69,15 +72,15 @@ fn read_operator_pdb_mode(values: &SettingValues) -> OperatorPdbPolicy {
     match (values.choice("pdb"), values.choice("last_copy")) {
         ("by-role", _) => OperatorPdbPolicy::ByRole,
         ("until-in-sync", _) => OperatorPdbPolicy::UntilInSync,
-        ("per-node", "move") => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move),
-        ("per-node", "move-all") => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::MoveAll),
-        ("per-node", "allow") => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Allow),
-        ("per-node", _) => OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block),
+        ("per-node", "move") => OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move),
+        ("per-node", "move-all") => OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::MoveAll),
+        ("per-node", "allow") => OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Allow),
+        ("per-node", _) => OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Block),
         _ => OperatorPdbPolicy::None,
     }
 }
 
-fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<AppId> {
+fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[ParsedWorkload<'_>]) -> Vec<AppId> {
     let known = apps.iter().map(|app| app.spec.name.as_str());
     let id = |item: &Item<'_>| find_name_index_or_report(problems, item, item.string()?, "workload", known.clone());
     let mut ids = list.items().iter().filter_map(id).map(AppId::from_index).collect_vec();
@@ -92,11 +95,11 @@ pub(crate) fn read_webhook_evictions_table(
     item: &Item<'_>,
     webhook: WebhookId,
     spec: &spec::WebhookSpec,
-    apps: &[ParsedApp<'_>],
+    apps: &[ParsedWorkload<'_>],
 ) -> Option<EvictionHook> {
     let mut reader = item.table()?;
     let list = reader.required("of");
-    let fields = TableValues::read_rejecting_unknown_keys(&WEBHOOK_EVICTIONS_TABLE, reader);
+    let fields = TableValues::read_rejecting_unknown_keys(&EVICTION_WEBHOOK_TOML_TABLE, reader);
     ctx.resolved_toml.write_table("[webhook.evictions]", &fields.to_toml_lines());
     ctx.resolved_toml.write_key_if_set("of", &list);
     if !spec.rules.iter().any(|rule| rule.matches("CREATE", "pods/eviction")) {
@@ -121,21 +124,21 @@ pub(crate) fn read_webhook_evictions_table(
 }
 
 /// Resolves and checks the `replication` and `operator` tables of all workloads, and stores them in `layout.operators`.
-pub(crate) fn resolve_app_operators_into_layout(
-    apps: &[ParsedApp<'_>],
+pub(crate) fn resolve_operators_and_data_replication(
+    apps: &[ParsedWorkload<'_>],
     eviction_hooks: Vec<EvictionHook>,
     spec: &mut Spec,
     layout: &mut ClusterLayout,
     problems: &Diagnostics,
 ) {
-    let mut operators = OperatorLayout { eviction_hooks, ..OperatorLayout::default() };
+    let mut operators = OperatorManagedAppsSpec { eviction_hooks, ..OperatorManagedAppsSpec::default() };
     for (app, parsed) in spec.apps.ids().zip(apps) {
         let keys = &parsed.operators;
         operators.resources.extend(keys.resource.clone().map(|resource| (app, resource)));
         let Some(replication) = &keys.replication else {
             if keys.pdb != OperatorPdbPolicy::None {
                 let message = format!("`{}.operator.pdb` needs a `replication` table", parsed.table_header);
-                problems.report(Diagnostic::error(code::VALUE, message, keys.pdb_place));
+                problems.report(Diagnostic::error(code::VALUE, message, keys.pdb_location));
             }
             continue;
         };
@@ -162,7 +165,7 @@ pub(crate) fn resolve_app_operators_into_layout(
 
 /// Simplifies the clients of a replicated application that retry failed requests: simulates them as opening a new
 /// connection per request. They lose no request when a connection closes, so their connection pools do not matter.
-fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &mut Spec) {
+fn use_new_connections_for_retrying_clients(operators: &OperatorManagedAppsSpec, spec: &mut Spec) {
     for group in
         spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)
     {
@@ -173,23 +176,23 @@ fn use_new_connections_for_retrying_clients(operators: &OperatorLayout, spec: &m
     }
 }
 
-impl ParsedReplication<'_> {
+impl ParsedDataReplicationSettings<'_> {
     fn build_replicated_application(
         &self,
         app: AppId,
         initial_leader_node: Option<NodeId>,
-        apps: &[ParsedApp<'_>],
+        apps: &[ParsedWorkload<'_>],
         problems: &Diagnostics,
     ) -> ReplicatedApp {
         let (values, parsed) = (&self.values, &apps[app.index()]);
         let [with, voters, used_by] =
-            self.workload_lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
+            self.peer_voter_and_client_lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
         let members = [app].into_iter().chain(with.into_iter().filter(|other| *other != app)).collect_vec();
         let unless_zero = |key: &str| Some(values.count(key) as u32).filter(|count| *count > 0);
-        let storage = NodeReplicatedStorage {
-            volumes: unless_zero("volumes"),
-            used_by,
-            replace_after: values.span("replace_after"),
+        let storage = ReplicatedVolumesSpec {
+            volume_count: unless_zero("volumes"),
+            mounted_by: used_by,
+            rebuild_failed_copy_after: values.span("replace_after"),
         };
         ReplicatedApp {
             app,
@@ -287,7 +290,7 @@ fn workload_list_schema(about: &str) -> Json {
     json!({ "type": "array", "items": { "type": "string" }, "description": about })
 }
 
-pub(crate) fn replication_schema_properties() -> [(&'static str, Json); 3] {
+pub(crate) fn data_replication_json_schema_fields() -> [(&'static str, Json); 3] {
     REPLICATION_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
 }
 

@@ -11,7 +11,7 @@ use crate::world::spec::{
 };
 
 /// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
-pub(crate) struct ParsedApp<'a> {
+pub(crate) struct ParsedWorkload<'a> {
     pub(crate) spec: AppSpec,
     /// The TOML table header without brackets, such as `app.web`.
     pub(crate) table_header: String,
@@ -19,8 +19,8 @@ pub(crate) struct ParsedApp<'a> {
     pub(crate) pdb: Option<ParsedPdb>,
     pub(crate) fields: TableValues,
     pub(crate) pods: ParsedPodPlacement,
-    pub(crate) operators: ParsedOperatorSettings<'a>,
-    pub(crate) network: ParsedWorkloadNetwork<'a>,
+    pub(crate) operators: ParsedOperatorAndReplication<'a>,
+    pub(crate) network: ParsedLameduckAndL2Announcement<'a>,
     pub(crate) role: Option<WorkloadRole>,
     pub(crate) object_name: ObjectName,
     pub(crate) time_at_risk_limit: Option<MaxTimeAtRiskOfRequestLoss>,
@@ -29,7 +29,7 @@ pub(crate) struct ParsedApp<'a> {
     pub(super) hpa_metrics_provider: Option<(String, InputLocation)>,
 }
 
-impl ParsedApp<'_> {
+impl ParsedWorkload<'_> {
     /// The location of `key`, or of the workload itself if the key is not set.
     pub(crate) fn key_location(&self, key: &str) -> InputLocation {
         self.fields.location_if_set(key).unwrap_or(self.place)
@@ -43,32 +43,32 @@ pub(crate) struct ParsedPdb {
     pub(crate) toml_lines: Vec<String>,
 }
 
-pub(crate) struct ParsedWorkloadNetwork<'a> {
+pub(crate) struct ParsedLameduckAndL2Announcement<'a> {
     pub(super) lameduck: Option<Lameduck>,
     pub(super) announcement_item: Item<'a>,
     pub(super) announcement: Option<L2Announcement>,
     pub(super) speaker: Item<'a>,
 }
 
-impl ParsedWorkloadNetwork<'_> {
+impl ParsedLameduckAndL2Announcement<'_> {
     pub(crate) const fn has_l2_announcement(&self) -> bool {
         self.announcement.is_some()
     }
 }
 
 /// A workload's `replication` and `operator` tables, before the names in them are resolved.
-pub(crate) struct ParsedOperatorSettings<'a> {
-    pub(super) replication: Option<ParsedReplication<'a>>,
+pub(crate) struct ParsedOperatorAndReplication<'a> {
+    pub(super) replication: Option<ParsedDataReplicationSettings<'a>>,
     pub(super) resource: Option<CustomResource>,
     pub(super) pdb: OperatorPdbPolicy,
-    pub(super) pdb_place: InputLocation,
+    pub(super) pdb_location: InputLocation,
 }
 
-pub(super) struct ParsedReplication<'a> {
+pub(super) struct ParsedDataReplicationSettings<'a> {
     pub(super) values: SettingValues,
     /// The lists of workload names in `replication.with`, `voters` and `used_by`, in that order, not yet resolved to
     /// ids.
-    pub(super) workload_lists: [Item<'a>; 3],
+    pub(super) peer_voter_and_client_lists: [Item<'a>; 3],
     pub(super) place: InputLocation,
 }
 

@@ -1,6 +1,6 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
-use super::parsed::{ParsedApp, ParsedPdb};
+use super::parsed::{ParsedPdb, ParsedWorkload};
 use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_value;
@@ -47,7 +47,7 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
 }
 
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
-pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedApp<'_>]) -> Vec<PdbSpec> {
+pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedWorkload<'_>]) -> Vec<PdbSpec> {
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
         let pdb = app.pdb.as_ref()?;
         let apps = vec![AppId::from_index(index)];

@@ -1,6 +1,6 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
-use super::parsed::ParsedApp;
+use super::parsed::ParsedWorkload;
 use crate::base::{Id, Time};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
@@ -10,7 +10,11 @@ use crate::world::ids::AppId;
 use crate::world::spec::PodController;
 
 /// Reads all `[[rollout]]` tables. Marks the workloads whose ReplicaSets a tool such as Argo Rollouts manages.
-pub(crate) fn read_rollouts(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &mut [ParsedApp<'_>]) -> Vec<Rollout> {
+pub(crate) fn read_rollouts(
+    ctx: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    apps: &mut [ParsedWorkload<'_>],
+) -> Vec<Rollout> {
     let mut rollouts: Vec<Rollout> = Vec::new();
     for reader in item.tables() {
         let Some(rollout) = read_rollout(ctx, reader, apps, &rollouts) else { continue };
@@ -23,12 +27,12 @@ pub(crate) fn read_rollouts(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &m
 fn read_rollout(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
-    apps: &[ParsedApp<'_>],
+    apps: &[ParsedWorkload<'_>],
     earlier_rollouts: &[Rollout],
 ) -> Option<Rollout> {
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
-    let Some(entry) = tool.and_then(|name| find_delivery_tool_or_report(ctx, &tool_item, name)) else {
+    let Some(entry) = tool.and_then(|name| find_rollout_tool_or_report_error(ctx, &tool_item, name)) else {
         // Without a known `tool`, the other keys of `[[rollout]]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return None;
@@ -67,7 +71,7 @@ fn read_rollout(
     Some(Rollout { asked: RolloutRequest { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
 }
 
-fn find_delivery_tool_or_report(
+fn find_rollout_tool_or_report_error(
     ctx: &ReadContext<'_>,
     item: &Item<'_>,
     name: &str,

@@ -9,10 +9,10 @@ use super::service_balancer_settings::{
 use crate::config::Setting;
 use crate::config::constructors::{define_table, estimate};
 use crate::scenario::platform::balancer_records::{ELB_RETRY_DEFAULTS, NLB_RETRY_DEFAULTS, RetryDefaults};
-use crate::scenario::settings::section::{PresetCatalog, TomlTableDefinition};
+use crate::scenario::settings::section::{SettingPresetCatalog, TomlTableDefinition};
 
 /// The presets for `[app.NAME.load_balancer]`.
-pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
+pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
     description: "The cloud load balancer of a Service of type LoadBalancer, or of an Ingress that the cloud provider \
          implements.",
     presets: &[
@@ -28,25 +28,25 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: PresetCatalog = PresetCatalog {
         &AZURE_LB_PRESET_TABLE,
         &GENERIC_LB_PRESET_TABLE,
     ],
-    source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
+    default_citation: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
-const READINESS_GATE_OFF_VALUE_AND_SOURCE: (&str, &str) =
+const READINESS_GATE_OFF_VALUE_AND_CITATION: (&str, &str) =
     ("false", "kubernetes: a pod has no readiness gates by default");
 
 static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "elb-classic",
     "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
     &ELB_SETTINGS,
-    &[AWS_IN_TREE_PROVIDER_SOURCE],
+    &[AWS_IN_TREE_PROVIDER_CITATION],
 ));
-const AWS_IN_TREE_PROVIDER_SOURCE: &str =
+const AWS_IN_TREE_PROVIDER_CITATION: &str =
     "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
-const ELB_CONNECTION_DRAINING_SOURCE: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off \
+const ELB_CONNECTION_DRAINING_CITATION: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off \
     unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
     completed";
 static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
-    source: AWS_IN_TREE_PROVIDER_SOURCE,
+    source: AWS_IN_TREE_PROVIDER_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
         interval: "\"10s\"",
@@ -67,40 +67,40 @@ static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefault
     retry: ELB_RETRY_DEFAULTS,
     fail_open: ("false", "AWS Classic Load Balancers user guide: returns 503 when no instance is healthy"),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"cut\"", ELB_CONNECTION_DRAINING_SOURCE),
+        on_deregistered: ("\"cut\"", ELB_CONNECTION_DRAINING_CITATION),
         draining_timeout: "\"0s\"",
-        on_unhealthy: ("\"cut\"", ELB_CONNECTION_DRAINING_SOURCE),
+        on_unhealthy: ("\"cut\"", ELB_CONNECTION_DRAINING_CITATION),
     },
-    readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
+    readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
 });
 
 static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb",
     "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
     &NLB_SETTINGS,
-    &[AWS_IN_TREE_PROVIDER_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
+    &[AWS_IN_TREE_PROVIDER_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
 static NLB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb-local",
     "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
      health checks.",
     &NLB_LOCAL_POLICY_SETTINGS,
-    &[NLB_LOCAL_HEALTH_CHECK_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
+    &[NLB_LOCAL_HEALTH_CHECK_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
-const NLB_LOCAL_HEALTH_CHECK_SOURCE: &str =
+const NLB_LOCAL_HEALTH_CHECK_CITATION: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb-ip",
     "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
      Controller.",
     &NLB_IP_SETTINGS,
-    &[AWS_LB_CONTROLLER_SERVICE_SOURCE, NLB_PROPAGATION_DELAY_SOURCE],
+    &[AWS_LB_CONTROLLER_SERVICE_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
-const AWS_LB_CONTROLLER_SERVICE_SOURCE: &str =
+const AWS_LB_CONTROLLER_SERVICE_CITATION: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
-const NLB_PROPAGATION_DELAY_SOURCE: &str =
+const NLB_PROPAGATION_DELAY_CITATION: &str =
     "aws/containers-roadmap issue 470 and kubernetes-sigs/aws-load-balancer-controller issue 1834";
-const NLB_TARGET_REMOVAL_SOURCE: &str = "AWS Network Load Balancers user guide, target group attributes: by default, \
+const NLB_TARGET_REMOVAL_CITATION: &str = "AWS Network Load Balancers user guide, target group attributes: by default, \
     connections to a deregistered target stay open and connections to an unhealthy target are terminated";
 const fn nlb_settings(
     source: &'static str,
@@ -113,7 +113,7 @@ const fn nlb_settings(
         traffic_policy,
         health_checks: checks,
         delays: LbPropagationDelays {
-            source: NLB_PROPAGATION_DELAY_SOURCE,
+            source: NLB_PROPAGATION_DELAY_CITATION,
             propagation: "{ uniform = [\"30s\", \"40s\"] }",
             deregistration: "{ uniform = [\"100s\", \"140s\"] }",
             registration: "{ uniform = [\"180s\", \"300s\"] }",
@@ -123,27 +123,27 @@ const fn nlb_settings(
         retry: NLB_RETRY_DEFAULTS,
         fail_open: ("true", "AWS Network Load Balancers user guide, health checks: an NLB fails open"),
         target_removal: LbTargetRemovalDefaults {
-            on_deregistered: ("\"keep\"", NLB_TARGET_REMOVAL_SOURCE),
+            on_deregistered: ("\"keep\"", NLB_TARGET_REMOVAL_CITATION),
             draining_timeout: "\"300s\"",
-            on_unhealthy: ("\"cut\"", NLB_TARGET_REMOVAL_SOURCE),
+            on_unhealthy: ("\"cut\"", NLB_TARGET_REMOVAL_CITATION),
         },
-        readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
+        readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
     })
 }
 static NLB_SETTINGS: [Setting; 17] = nlb_settings(
-    AWS_IN_TREE_PROVIDER_SOURCE,
+    AWS_IN_TREE_PROVIDER_CITATION,
     "\"Cluster\"",
     LbHealthCheckDefaults { interval: "\"30s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
     "false",
 );
 static NLB_LOCAL_POLICY_SETTINGS: [Setting; 17] = nlb_settings(
-    NLB_LOCAL_HEALTH_CHECK_SOURCE,
+    NLB_LOCAL_HEALTH_CHECK_CITATION,
     "\"Local\"",
     LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "2", healthy_threshold: "2" },
     "false",
 );
 static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
-    AWS_LB_CONTROLLER_SERVICE_SOURCE,
+    AWS_LB_CONTROLLER_SERVICE_CITATION,
     "\"Cluster\"",
     LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
     "true",
@@ -153,25 +153,25 @@ static ALB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_
     "alb",
     "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
     &ALB_SETTINGS,
-    &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
+    &[AWS_LB_CONTROLLER_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
 ));
 static ALB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "alb-ip",
     "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
      type `ip`.",
     &ALB_IP_SETTINGS,
-    &[AWS_LB_CONTROLLER_INGRESS_SOURCE, ALB_PROPAGATION_DELAY_SOURCE],
+    &[AWS_LB_CONTROLLER_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
 ));
-const AWS_LB_CONTROLLER_INGRESS_SOURCE: &str =
+const AWS_LB_CONTROLLER_INGRESS_CITATION: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
-const ALB_PROPAGATION_DELAY_SOURCE: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was \
+const ALB_PROPAGATION_DELAY_CITATION: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was \
     deregistered after 2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new target \
     is healthy after one check";
-const ALB_TARGET_REMOVAL_SOURCE: &str =
+const ALB_TARGET_REMOVAL_CITATION: &str =
     "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
 const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
     load_balancer_settings(&LoadBalancerDefaults {
-        source: AWS_LB_CONTROLLER_INGRESS_SOURCE,
+        source: AWS_LB_CONTROLLER_INGRESS_CITATION,
         traffic_policy: "\"Cluster\"",
         health_checks: LbHealthCheckDefaults {
             interval: "\"15s\"",
@@ -180,7 +180,7 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
             healthy_threshold: "2",
         },
         delays: LbPropagationDelays {
-            source: ALB_PROPAGATION_DELAY_SOURCE,
+            source: ALB_PROPAGATION_DELAY_CITATION,
             propagation: "{ uniform = [\"1s\", \"5s\"] }",
             deregistration: "{ uniform = [\"12s\", \"20s\"] }",
             registration: "{ uniform = [\"5s\", \"20s\"] }",
@@ -194,9 +194,9 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
         },
         fail_open: ("true", "AWS Application Load Balancers user guide, health checks: an ALB fails open"),
         target_removal: LbTargetRemovalDefaults {
-            on_deregistered: ("\"cut\"", ALB_TARGET_REMOVAL_SOURCE),
+            on_deregistered: ("\"cut\"", ALB_TARGET_REMOVAL_CITATION),
             draining_timeout: "\"300s\"",
-            on_unhealthy: ("\"keep\"", ALB_TARGET_REMOVAL_SOURCE),
+            on_unhealthy: ("\"keep\"", ALB_TARGET_REMOVAL_CITATION),
         },
         readiness_gate: (
             "false",
@@ -212,18 +212,18 @@ static GOOGLE_L4_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new
     "google",
     "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
     &GOOGLE_L4_LB_SETTINGS,
-    &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
+    &[GOOGLE_L4_HEALTH_CHECK_CITATION],
 ));
 static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-local",
     "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
      has more frequent health checks.",
     &GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
-    &[GOOGLE_L4_HEALTH_CHECK_SOURCE],
+    &[GOOGLE_L4_HEALTH_CHECK_CITATION],
 ));
-const GOOGLE_L4_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed \
+const GOOGLE_L4_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed \
     checks 8 s apart (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
-const GOOGLE_CONNECTION_DRAINING_SOURCE: &str =
+const GOOGLE_CONNECTION_DRAINING_CITATION: &str =
     "kubernetes/ingress-gce pkg/l4/backends/backends.go: connection draining for 30 s";
 const fn google_l4_balancer_settings(
     traffic_policy: &'static str,
@@ -231,7 +231,7 @@ const fn google_l4_balancer_settings(
     unhealthy_threshold: &'static str,
 ) -> [Setting; 17] {
     load_balancer_settings(&LoadBalancerDefaults {
-        source: GOOGLE_L4_HEALTH_CHECK_SOURCE,
+        source: GOOGLE_L4_HEALTH_CHECK_CITATION,
         traffic_policy,
         health_checks: LbHealthCheckDefaults {
             interval,
@@ -260,14 +260,14 @@ const fn google_l4_balancer_settings(
              traffic",
         ),
         target_removal: LbTargetRemovalDefaults {
-            on_deregistered: ("\"cut\"", GOOGLE_CONNECTION_DRAINING_SOURCE),
+            on_deregistered: ("\"cut\"", GOOGLE_CONNECTION_DRAINING_CITATION),
             draining_timeout: "\"30s\"",
             on_unhealthy: (
                 "\"keep\"",
                 "Google Cloud documentation, connection tracking: TCP connections persist on unhealthy backends",
             ),
         },
-        readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
+        readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
     })
 }
 static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
@@ -277,16 +277,16 @@ static GOOGLE_HTTP_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::n
     "google-http",
     "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
     &GOOGLE_HTTP_LB_SETTINGS,
-    &[GOOGLE_INGRESS_HEALTH_CHECK_SOURCE, GOOGLE_INGRESS_502_SOURCE],
+    &[GOOGLE_INGRESS_HEALTH_CHECK_CITATION, GOOGLE_INGRESS_502_CITATION],
 ));
-const GOOGLE_INGRESS_HEALTH_CHECK_SOURCE: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
+const GOOGLE_INGRESS_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
     after two failed checks 15 s apart; healthy after one success";
-const GOOGLE_INGRESS_502_SOURCE: &str =
+const GOOGLE_INGRESS_502_CITATION: &str =
     "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
-const GOOGLE_INGRESS_NO_DRAINING_SOURCE: &str =
+const GOOGLE_INGRESS_NO_DRAINING_CITATION: &str =
     "kubernetes/ingress-gce: no connection draining unless a BackendConfig enables it";
 static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
-    source: GOOGLE_INGRESS_HEALTH_CHECK_SOURCE,
+    source: GOOGLE_INGRESS_HEALTH_CHECK_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
         interval: "\"15s\"",
@@ -304,10 +304,10 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBala
     },
     targets_pods: "true",
     balances_per_request: "true",
-    retry: RetryDefaults { max_retries_source: GOOGLE_INGRESS_502_SOURCE, ..NLB_RETRY_DEFAULTS },
+    retry: RetryDefaults { max_retries_source: GOOGLE_INGRESS_502_CITATION, ..NLB_RETRY_DEFAULTS },
     fail_open: ("false", "kubernetes/ingress-gce issue 1718: returns 502 while no endpoint is healthy"),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"cut\"", GOOGLE_INGRESS_NO_DRAINING_SOURCE),
+        on_deregistered: ("\"cut\"", GOOGLE_INGRESS_NO_DRAINING_CITATION),
         draining_timeout: "\"0s\"",
         on_unhealthy: (
             "\"keep\"",
@@ -325,14 +325,14 @@ static AZURE_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     "azure",
     "An Azure Standard Load Balancer, as configured by AKS.",
     &AZURE_LB_SETTINGS,
-    &[AZURE_HEALTH_PROBE_SOURCE, AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE],
+    &[AZURE_HEALTH_PROBE_CITATION, AZURE_LB_KEEPS_OPEN_FLOWS_CITATION],
 ));
-const AZURE_HEALTH_PROBE_SOURCE: &str =
+const AZURE_HEALTH_PROBE_CITATION: &str =
     "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
-const AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE: &str =
+const AZURE_LB_KEEPS_OPEN_FLOWS_CITATION: &str =
     "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
 static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
-    source: AZURE_HEALTH_PROBE_SOURCE,
+    source: AZURE_HEALTH_PROBE_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
         interval: "\"5s\"",
@@ -358,11 +358,11 @@ static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDe
         "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
     ),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE),
+        on_deregistered: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_CITATION),
         draining_timeout: "\"0s\"",
-        on_unhealthy: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_SOURCE),
+        on_unhealthy: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_CITATION),
     },
-    readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
+    readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
 });
 
 /// The defaults for a load balancer of unknown type. It sends requests straight to ready endpoints, so it neither
@@ -372,11 +372,11 @@ pub(super) static GENERIC_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefini
     "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
      endpoints, and neither causes failures nor hides those of the pods.",
     &GENERIC_LB_SETTINGS,
-    &[GENERIC_LOAD_BALANCER_SOURCE],
+    &[GENERIC_LOAD_BALANCER_CITATION],
 ));
-const GENERIC_LOAD_BALANCER_SOURCE: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
+const GENERIC_LOAD_BALANCER_CITATION: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
 static GENERIC_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
-    source: GENERIC_LOAD_BALANCER_SOURCE,
+    source: GENERIC_LOAD_BALANCER_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
         interval: "\"10s\"",
@@ -392,12 +392,12 @@ static GENERIC_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancer
     },
     targets_pods: "true",
     balances_per_request: "false",
-    retry: RetryDefaults { max_retries_source: GENERIC_LOAD_BALANCER_SOURCE, ..NLB_RETRY_DEFAULTS },
-    fail_open: ("false", GENERIC_LOAD_BALANCER_SOURCE),
+    retry: RetryDefaults { max_retries_source: GENERIC_LOAD_BALANCER_CITATION, ..NLB_RETRY_DEFAULTS },
+    fail_open: ("false", GENERIC_LOAD_BALANCER_CITATION),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"keep\"", GENERIC_LOAD_BALANCER_SOURCE),
+        on_deregistered: ("\"keep\"", GENERIC_LOAD_BALANCER_CITATION),
         draining_timeout: "\"0s\"",
-        on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_SOURCE),
+        on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_CITATION),
     },
-    readiness_gate: READINESS_GATE_OFF_VALUE_AND_SOURCE,
+    readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
 });

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::network::UnparsedClientDnsKeys;
-use super::parsed::ParsedApp;
+use super::parsed::ParsedWorkload;
 use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_CYCLE_TABLE};
 use crate::base::{Collect, Id, IdVec, Ratio};
 use crate::config::printed::printed_key;
@@ -14,20 +14,20 @@ use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId, PoolId};
 use crate::world::spec::{
-    AppSpec, Arrivals, ClientAddressing, ClientGroupSpec, ClientPlacement, Connections, RateStep, RequestModel,
+    AppSpec, Arrivals, ClientDnsUsage, ClientGroupSpec, ClientPlacement, Connections, RateStep, RequestModel,
     ServiceKind, Wave,
 };
 
 pub(crate) struct ClientGroups {
     pub(crate) specs: IdVec<GroupId, ClientGroupSpec>,
     /// The DNS query and address cache settings of the groups of simulated clients that have them.
-    pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
+    pub(crate) addressing: BTreeMap<GroupId, ClientDnsUsage>,
 }
 
 /// Reads all groups of clients (`[app.NAME.traffic.NAME]`), in workload order and then in file order.
 pub(crate) fn read_client_groups(
     ctx: &mut ReadContext<'_>,
-    apps: &[ParsedApp<'_>],
+    apps: &[ParsedWorkload<'_>],
     pools: &[ParsedPool],
 ) -> ClientGroups {
     let mut groups = ClientGroups { specs: IdVec::new(), addressing: BTreeMap::new() };
@@ -57,7 +57,7 @@ pub(crate) fn read_client_groups(
 /// The workload that a client group calls, and all workloads and node pools that the group's keys may name.
 struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
-    apps: &'k [ParsedApp<'a>],
+    apps: &'k [ParsedWorkload<'a>],
     app_ids_by_name: &'k BTreeMap<&'k str, AppId>,
     pools: &'k [ParsedPool],
 }
@@ -112,7 +112,7 @@ fn read_client_group(
         timeout: values.span("timeout"),
         retries: values.count("retries") as u32,
         retry_backoff: values.span("retry_backoff"),
-        retry_budget: fields.optional_setting_values("retry_budget").map(|values| values.ratio("retry_budget")),
+        retry_budget: fields.setting_values_if_enabled("retry_budget").map(|values| values.ratio("retry_budget")),
         idempotent: values.flag("idempotent"),
         settling: match values.choice("mode") {
             "per-request" => RequestModel::PerRequest,

@@ -11,10 +11,10 @@ pub(crate) static CLIENT_GROUP_TABLE: TomlTableDefinition = TomlTableDefinition:
     "traffic",
     "A group of identical clients that send requests to the workload.",
     &CLIENT_GROUP_SETTINGS,
-    &[CLIENT_DEFAULTS_SOURCE],
+    &[CLIENT_DEFAULTS_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_RETRY_BUDGET]);
-const CLIENT_DEFAULTS_SOURCE: &str = "rollproof's choice: clients default to the simplest behaviour";
+const CLIENT_DEFAULTS_CITATION: &str = "rollproof's choice: clients default to the simplest behaviour";
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     setting(
         "connections",
@@ -22,7 +22,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "\"new\"",
         "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
          `stream`: long-lived streams.",
-        CLIENT_DEFAULTS_SOURCE,
+        CLIENT_DEFAULTS_CITATION,
     ),
     setting(
         "pool",
@@ -31,7 +31,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
          `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
          net/http, Apache HttpAsyncClient).",
-        CLIENT_DEFAULTS_SOURCE,
+        CLIENT_DEFAULTS_CITATION,
     ),
     count_setting(
         "pool_size",
@@ -47,14 +47,14 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         1..=1_000_000,
         "10",
         "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
-        CLIENT_DEFAULTS_SOURCE,
+        CLIENT_DEFAULTS_CITATION,
     ),
     setting(
         "rps",
         SettingKind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
-        CLIENT_DEFAULTS_SOURCE,
+        CLIENT_DEFAULTS_CITATION,
     ),
     setting(
         "arrivals",
@@ -76,7 +76,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         0..=100,
         "0",
         "Maximum number of times that a client retries a failed request.",
-        CLIENT_DEFAULTS_SOURCE,
+        CLIENT_DEFAULTS_CITATION,
     ),
     duration_setting(
         "retry_backoff",
@@ -101,7 +101,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
          gives the same distribution",
     ),
 ];
-static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting::unset_by_default(
+static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting::disabled_by_default(
     "none",
     &setting(
         "retry_budget",
@@ -117,7 +117,7 @@ pub(crate) static REQUEST_RATE_CYCLE_TABLE: TomlTableDefinition = TomlTableDefin
     "wave",
     "A periodic variation of the request rate, such as a daily traffic cycle.",
     &REQUEST_RATE_CYCLE_SETTINGS,
-    &[CLIENT_DEFAULTS_SOURCE],
+    &[CLIENT_DEFAULTS_CITATION],
 ));
 static REQUEST_RATE_CYCLE_SETTINGS: [Setting; 2] = [
     interval_setting(
@@ -131,6 +131,6 @@ static REQUEST_RATE_CYCLE_SETTINGS: [Setting; 2] = [
         SettingKind::Ratio,
         "0.5",
         "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
-        CLIENT_DEFAULTS_SOURCE,
+        CLIENT_DEFAULTS_CITATION,
     ),
 ];

@@ -1,6 +1,6 @@
 //! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
 
-use super::parsed::ParsedApp;
+use super::parsed::ParsedWorkload;
 use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
@@ -14,9 +14,9 @@ pub(crate) static WEBHOOK_TABLE: TomlTableDefinition = TomlTableDefinition::new(
     "webhook",
     "An admission webhook that is served by the pods of a workload.",
     &WEBHOOK_SETTINGS,
-    &[WEBHOOK_DEFAULTS_SOURCE],
+    &[WEBHOOK_DEFAULTS_CITATION],
 ));
-const WEBHOOK_DEFAULTS_SOURCE: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
+const WEBHOOK_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
 static WEBHOOK_SETTINGS: [Setting; 3] = [
     setting(
         "type",
@@ -32,14 +32,14 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
         "\"Fail\"",
         "Whether an API request is rejected (`Fail`) or admitted (`Ignore`) when the webhook does not respond \
          (failurePolicy).",
-        WEBHOOK_DEFAULTS_SOURCE,
+        WEBHOOK_DEFAULTS_CITATION,
     ),
     setting(
         "timeout",
         SettingKind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
         "How long the API server waits for the webhook to respond (timeoutSeconds).",
-        WEBHOOK_DEFAULTS_SOURCE,
+        WEBHOOK_DEFAULTS_CITATION,
     ),
 ];
 
@@ -67,7 +67,7 @@ const WEBHOOK_RULE_RESOURCES: [&str; 16] = [
 pub(crate) fn read_webhooks(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
-    apps: &[ParsedApp<'_>],
+    apps: &[ParsedWorkload<'_>],
 ) -> (IdVec<WebhookId, WebhookSpec>, Vec<EvictionHook>) {
     let (mut webhooks, mut eviction_hooks) = (Vec::new(), Vec::new());
     for mut reader in item.tables() {
@@ -83,7 +83,7 @@ pub(crate) fn read_webhooks(
 fn read_webhook(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
-    apps: &[ParsedApp<'_>],
+    apps: &[ParsedWorkload<'_>],
     earlier_webhooks: &[WebhookSpec],
 ) -> Option<WebhookSpec> {
     let (name_item, app_item) = (reader.required("name"), reader.required("app"));

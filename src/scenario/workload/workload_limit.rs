@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedApp};
+use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedWorkload};
 use crate::base::{Id, Span};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
@@ -23,17 +23,17 @@ pub(crate) fn read_request_loss_risk_time_limit(
 }
 
 /// Collects each workload's own `max_exposed`: how long it may be at risk of dropping requests. A value below the
-/// scenario-wide `objective_limit` is an error, because it would have no effect: a workload that exceeds its own limit
+/// scenario-wide `scenario_wide_limit` is an error, because it would have no effect: a workload that exceeds its own limit
 /// still passes if it stays within the scenario-wide one.
-pub(crate) fn workload_time_at_risk_limits(
-    apps: &[ParsedApp<'_>],
-    objective_limit: Option<Span>,
+pub(crate) fn collect_request_loss_risk_time_limits(
+    apps: &[ParsedWorkload<'_>],
+    scenario_wide_limit: Option<Span>,
     problems: &Diagnostics,
 ) -> BTreeMap<AppId, Span> {
     let mut limits = BTreeMap::new();
     for (index, app) in apps.iter().enumerate() {
         let Some(limit) = app.time_at_risk_limit else { continue };
-        if objective_limit.is_none_or(|objective_limit| objective_limit > limit.max_duration) {
+        if scenario_wide_limit.is_none_or(|scenario_wide_limit| scenario_wide_limit > limit.max_duration) {
             let message = format!(
                 "`{}.{MAX_TIME_AT_RISK_TOML_KEY}` has no effect, because `objective.{MAX_TIME_AT_RISK_TOML_KEY}` allows more",
                 app.table_header

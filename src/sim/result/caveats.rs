@@ -110,7 +110,7 @@ impl Caveats {
     /// The reasons why an upgrade without violations still does not pass, each with its description. The reason is
     /// [`GAP`] for input that could not be simulated, and [`ASSUMPTION`] for an assumed value under `--strict`.
     pub(crate) fn caveats_preventing_a_pass(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let gaps = self.open_gaps().map(|gap| (GAP, gap.warning_text()));
+        let gaps = self.open_gaps().map(|gap| (GAP, gap.unsimulated_input_warning()));
         gaps.chain(self.assumption_warnings_in_strict_mode().map(|warning| (ASSUMPTION, warning)))
     }
 

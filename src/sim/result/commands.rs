@@ -69,7 +69,7 @@ pub(crate) struct RunbookFailureCause {
 
 impl RunbookFailureCause {
     pub(in crate::sim) fn from_runbook(run: &RunbookRun) -> Option<RunbookFailureCause> {
-        let stop = run.failure()?;
+        let stop = run.recorded_failure()?;
         let (fix, drain) = (stop.failure.fix.clone(), stop.failure.drain.as_deref().copied());
         Some(RunbookFailureCause { command_index: stop.command_index, fix, drain })
     }
@@ -77,7 +77,7 @@ impl RunbookFailureCause {
 
 pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
     let results = run.command_log().iter().map(|entry| {
-        let step = run.step_of(entry);
+        let step = run.runbook_step_for_log_entry(entry);
         let named = step.action.named_nodes();
         CommandResult {
             location: run.command_location(entry),
@@ -85,11 +85,11 @@ pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             name: step.name.clone(),
             command: step.text.clone(),
             nodes: if named.is_empty() { step.host.as_slice() } else { named }.to_vec(),
-            start_s: entry.start.secs_f64(),
+            start_s: entry.started_at.secs_f64(),
             end_s: entry.exit_time_and_code.map(|(at, _)| at.secs_f64()),
             exit_code: entry.exit_time_and_code.map(|(_, code)| code),
             output: entry.output.to_string(),
-            step: entry.step,
+            step: entry.runbook_step_index,
             is_unsimulated: entry.is_unsimulated,
             is_disruptive: step.action.is_disruptive(),
         }

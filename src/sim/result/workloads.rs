@@ -33,16 +33,16 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) pending_reason: Option<String>,
     /// The workload's state, such as being held by a PDB, when an incomplete upgrade ended. All unset if it completed.
     pub(crate) at_stop: WorkloadStateAtRunEnd,
-    pub(crate) delayed_queries: DelayedDnsQueryTime,
+    pub(crate) delayed_queries: ConntrackDnsDelayDuration,
 }
 
 /// How long stale conntrack entries delayed queries to a DNS server. DNS clients tolerate this delay.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct DelayedDnsQueryTime {
+pub(crate) struct ConntrackDnsDelayDuration {
     pub(crate) total: Span,
     /// The part of `total` (the time with delayed DNS queries) during which nothing else put requests at risk of
     /// failing.
-    pub(crate) beyond_other_risks: Span,
+    pub(crate) without_other_request_loss_risk: Span,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -88,7 +88,7 @@ pub(crate) struct ClientDisruption {
 }
 
 impl ClientDisruption {
-    pub(crate) fn keep_max_time_at_risk_and_outage(&mut self, other: ClientDisruption) {
+    pub(crate) fn merge_keeping_longest_durations(&mut self, other: ClientDisruption) {
         self.time_at_risk = self.time_at_risk.max(other.time_at_risk);
         self.longest_outage = self.longest_outage.max(other.longest_outage);
     }

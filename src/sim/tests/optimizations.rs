@@ -15,7 +15,7 @@ const KUBE_PROXY_SCENARIOS: [&str; 6] =
     ["book-ch18", "no-prestop", "ingress-drained", "kcp-surge", "webhook-leases", "strategies/big-bang-worst"];
 
 /// Scenarios in which containers are probed, start late, crash, restart, and outlive their kubelets or nodes.
-const CONTAINER_PROBE_SCENARIOS: [&str; 8] = [
+const CONTAINER_LIFECYCLE_SCENARIO_NAMES: [&str; 8] = [
     "book-ch18",
     "measured-cluster",
     "measured/nodekill",
@@ -90,7 +90,7 @@ proptest! {
 
     #[test]
     fn compacting_idle_pod_workers_does_not_change_the_run(
-        name in prop::sample::select(&CONTAINER_PROBE_SCENARIOS[..]), seed in 1_u64..1_000
+        name in prop::sample::select(&CONTAINER_LIFECYCLE_SCENARIO_NAMES[..]), seed in 1_u64..1_000
     ) {
         prop_assert_eq!(
             trace_hash_and_event_count(name, seed, |_| {}),

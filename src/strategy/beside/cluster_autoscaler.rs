@@ -32,7 +32,7 @@ const NODE_DELETE_DELAY_AFTER_TAINT: Span = Span::secs(5);
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
 /// PodEvictionHeadroom.
-const EXTRA_WAIT_AFTER_GRACE_PERIOD: Span = Span::secs(30);
+const EXTRA_WAIT_AFTER_POD_TERMINATION_GRACE: Span = Span::secs(30);
 /// Backoff of a node group after its first failed scale-up. Source: --initial-node-group-backoff-duration.
 const INITIAL_SCALE_UP_BACKOFF: Span = Span::mins(5);
 /// Longest backoff of a node group after failed scale-ups. Source: --max-node-group-backoff-duration.
@@ -185,7 +185,7 @@ impl ClusterAutoscaler {
             }
         }
         for request in self.requested_nodes.iter().filter(|request| request.launched_instance(cluster_view).is_none()) {
-            let zone = zone_of_pool_position(request.pool, request.slot, cluster_view);
+            let zone = zone_for_node_index_in_pool(request.pool, request.slot, cluster_view);
             snapshot.add_upcoming_node(request.pool, zone, cluster_view);
         }
         snapshot
@@ -225,9 +225,9 @@ impl ClusterAutoscaler {
                 if free == 0 {
                     continue;
                 }
-                let slot = self.first_free_pool_position(pool, &slots, seen);
+                let slot = self.first_unused_node_index_in_pool(pool, &slots, seen);
                 let mut grown = tried.clone();
-                grown.add_upcoming_node(pool, zone_of_pool_position(pool, slot, seen), seen);
+                grown.add_upcoming_node(pool, zone_for_node_index_in_pool(pool, slot, seen), seen);
                 if grown.try_place_pod(*app, seen) {
                     (tried, free) = (grown, free - 1);
                     slots.push(slot);
@@ -266,7 +266,12 @@ impl ClusterAutoscaler {
         true
     }
 
-    fn first_free_pool_position(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
+    fn first_unused_node_index_in_pool(
+        &self,
+        pool: PoolId,
+        claimed_slots: &[u32],
+        cluster_view: &ReportedState<'_>,
+    ) -> u32 {
         let taken = |slot: u32| {
             claimed_slots.contains(&slot)
                 || self.requested_nodes.iter().any(|request| request.pool == pool && request.slot == slot)
@@ -367,7 +372,7 @@ impl ClusterAutoscaler {
             let grace = longest_grace.min(self.max_graceful_termination);
             let how = DrainSettings {
                 retry: EVICTION_RETRY_INTERVAL,
-                timeout: Some(self.max_pod_eviction_time + grace + EXTRA_WAIT_AFTER_GRACE_PERIOD),
+                timeout: Some(self.max_pod_eviction_time + grace + EXTRA_WAIT_AFTER_POD_TERMINATION_GRACE),
                 // Override the pods' termination grace period only if the longest one exceeds the autoscaler's maximum.
                 grace: (longest_grace > self.max_graceful_termination).then_some(self.max_graceful_termination),
                 ..DrainSettings::new()
@@ -503,7 +508,7 @@ fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluste
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
 }
 
-fn zone_of_pool_position(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
+fn zone_for_node_index_in_pool(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
     cluster_view.store().layout().zone_for_node_group_index(cluster_view.spec, Some(pool), slot)
 }
 

@@ -26,11 +26,11 @@ static DESCHEDULER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               that are about to be drained. It never evicts critical pods and does not count cordoned nodes as \
               destinations.",
     settings: &DESCHEDULER_SETTINGS,
-    sources: &[DESCHEDULER_README_SOURCE, "kubernetes-sigs/descheduler pkg/framework/plugins"],
+    sources: &[DESCHEDULER_README_CITATION, "kubernetes-sigs/descheduler pkg/framework/plugins"],
 };
 
-const DESCHEDULER_README_SOURCE: &str = "kubernetes-sigs/descheduler README.md";
-const DESCHEDULER_MANIFEST_SOURCE: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
+const DESCHEDULER_README_CITATION: &str = "kubernetes-sigs/descheduler README.md";
+const DESCHEDULER_MANIFEST_CITATION: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
 const PERCENT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: 100 };
 
 static DESCHEDULER_SETTINGS: [Setting; 6] = [
@@ -39,28 +39,28 @@ static DESCHEDULER_SETTINGS: [Setting; 6] = [
         SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
         "Time between descheduling cycles (--descheduling-interval).",
-        DESCHEDULER_MANIFEST_SOURCE,
+        DESCHEDULER_MANIFEST_CITATION,
     ),
     setting(
         "remove_duplicates",
         SettingKind::Bool,
         "true",
         "Whether the RemoveDuplicates plugin is enabled.",
-        DESCHEDULER_README_SOURCE,
+        DESCHEDULER_README_CITATION,
     ),
     setting(
         "low_node_utilization",
         SettingKind::Bool,
         "true",
         "Whether the LowNodeUtilization plugin is enabled.",
-        DESCHEDULER_README_SOURCE,
+        DESCHEDULER_README_CITATION,
     ),
     setting(
         "topology_spread",
         SettingKind::Bool,
         "true",
         "Whether the RemovePodsViolatingTopologySpreadConstraint plugin is enabled.",
-        DESCHEDULER_README_SOURCE,
+        DESCHEDULER_README_CITATION,
     ),
     Setting {
         unit: "percent",
@@ -70,7 +70,7 @@ static DESCHEDULER_SETTINGS: [Setting; 6] = [
             "20",
             "A node is underutilized if its CPU requests, memory requests and pod count are all below this percentage \
              of its capacity (thresholds).",
-            DESCHEDULER_README_SOURCE,
+            DESCHEDULER_README_CITATION,
         )
     },
     Setting {
@@ -81,7 +81,7 @@ static DESCHEDULER_SETTINGS: [Setting; 6] = [
             "50",
             "A node is overutilized if its CPU requests, memory requests or pod count exceed this percentage of its \
              capacity (targetThresholds).",
-            DESCHEDULER_README_SOURCE,
+            DESCHEDULER_README_CITATION,
         )
     },
 ];
@@ -122,21 +122,25 @@ impl Descheduler {
             cluster_view.spec.apps.ids().for_each(|app| select_duplicate_pods(app, cluster_view, &mut victims));
         }
         if self.low_node_utilization {
-            self.select_from_overutilized_nodes(cluster_view, &mut victims);
+            self.select_pods_on_overutilized_nodes(cluster_view, &mut victims);
         }
         if self.topology_spread {
-            cluster_view.spec.apps.ids().for_each(|app| select_spread_violations(app, cluster_view, &mut victims));
+            cluster_view
+                .spec
+                .apps
+                .ids()
+                .for_each(|app| select_pods_violating_topology_spread(app, cluster_view, &mut victims));
         }
         victims
     }
 
     /// The LowNodeUtilization plugin: selects pods from overutilized nodes, fullest first, until each is below the
     /// target or the underutilized nodes would reach it. Source: plugins/nodeutilization.
-    fn select_from_overutilized_nodes(&self, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
+    fn select_pods_on_overutilized_nodes(&self, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
         let snapshot = SchedulingSnapshot::capture(cluster_view);
         let shares = |node: NodeId| {
             let room = snapshot.nodes.iter().find(|room| room.node == Some(node));
-            room.map_or([0; 3], |room| room.cpu_memory_and_pods_percent())
+            room.map_or([0; 3], |room| room.cpu_memory_pods_utilization_percent())
         };
         let pools = |node: &NodeId| cluster_view.instance(*node).pool.is_some();
         let open =
@@ -168,7 +172,7 @@ impl Descheduler {
                 if !over || spare_capacity.iter().any(|spare_capacity| *spare_capacity <= 0) {
                     break;
                 }
-                let requested = requested_node_share_permille(pod, node, cluster_view);
+                let requested = pod_requests_as_permille_of_node(pod, node, cluster_view);
                 used.iter_mut().zip(requested).for_each(|(used, requested)| *used -= requested);
                 spare_capacity
                     .iter_mut()
@@ -181,7 +185,7 @@ impl Descheduler {
 }
 
 /// Returns the share of a node's CPU, memory and pod capacity that `pod` requests, in thousandths.
-fn requested_node_share_permille(pod: PodId, node: NodeId, cluster_view: &ReportedState<'_>) -> [i64; 3] {
+fn pod_requests_as_permille_of_node(pod: PodId, node: NodeId, cluster_view: &ReportedState<'_>) -> [i64; 3] {
     let app = &cluster_view.spec.apps[cluster_view.store().pods().app(pod)];
     let Some(pool) = cluster_view.instance(node).pool else { return [0; 3] };
     let pool = &cluster_view.spec.pools[pool];
@@ -232,7 +236,7 @@ fn select_duplicate_pods(app: AppId, cluster_view: &ReportedState<'_>, victims: 
 
 /// The RemovePodsViolatingTopologySpreadConstraint plugin: selects pods to move from the largest topology domain to the
 /// smallest until maxSkew is met. Source: plugins/removepodsviolatingtopologyspreadconstraint.
-fn select_spread_violations(app: AppId, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
+fn select_pods_violating_topology_spread(app: AppId, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
     let (skew, by_zone) = match cluster_view.spec.apps[app].spread {
         Spread::Zones(skew) => (skew as usize, true),
         Spread::Hosts(skew) => (skew as usize, false),

@@ -20,10 +20,10 @@ static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               time, and only while the remaining etcd members have quorum. If booting takes longer than \
               `node_startup_timeout`, every new Machine is deleted before it can join.",
     settings: &MACHINE_HEALTH_CHECK_SETTINGS,
-    sources: &[CLUSTER_API_BOOK_SOURCE, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
+    sources: &[CLUSTER_API_BOOK_CITATION, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
 };
 
-const CLUSTER_API_BOOK_SOURCE: &str = "The Cluster API Book, Configure a MachineHealthCheck";
+const CLUSTER_API_BOOK_CITATION: &str = "The Cluster API Book, Configure a MachineHealthCheck";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
@@ -33,34 +33,34 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
         "\"300s\"",
         "How long a node's Ready condition must be False or Unknown before remediation (timeout in \
          unhealthyConditions).",
-        CLUSTER_API_BOOK_SOURCE,
+        CLUSTER_API_BOOK_CITATION,
     ),
     setting(
         "node_startup_timeout",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
-        CLUSTER_API_BOOK_SOURCE,
+        CLUSTER_API_BOOK_CITATION,
     ),
     setting(
         "max_unhealthy",
         SettingKind::Ratio,
         "1.0",
         "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
-        CLUSTER_API_BOOK_SOURCE,
+        CLUSTER_API_BOOK_CITATION,
     ),
     setting(
         "node_drain_timeout",
         DURATION_SETTING_KIND,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
-        CLUSTER_API_BOOK_SOURCE,
+        CLUSTER_API_BOOK_CITATION,
     ),
     setting(
         "masters",
         SettingKind::Bool,
         "false",
         "Whether control-plane nodes are also remediated.",
-        CLUSTER_API_BOOK_SOURCE,
+        CLUSTER_API_BOOK_CITATION,
     ),
 ];

@@ -44,7 +44,7 @@ static GKE_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          updates, auto-repair keeps recreating healthy nodes.",
     settings: &GKE_AUTO_REPAIR_SETTINGS,
     sources: &[
-        GKE_AUTO_REPAIR_DOC_SOURCE,
+        GKE_AUTO_REPAIR_CITATION,
         "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)",
     ],
 };
@@ -56,7 +56,7 @@ static AKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          replaces the instance. If the new instance does not become Ready either, the sequence is repeated, up to \
          three times in total, and the node is then left for manual repair.",
     settings: &AKS_AUTO_REPAIR_SETTINGS,
-    sources: &[AKS_AUTO_REPAIR_DOC_SOURCE],
+    sources: &[AKS_AUTO_REPAIR_CITATION],
 };
 static EKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "eks-auto-repair",
@@ -64,12 +64,12 @@ static EKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     details: "EKS node auto-repair stops in a node group with more than five nodes while the fraction of unhealthy \
               nodes exceeds `max_unhealthy`.",
     settings: &EKS_AUTO_REPAIR_SETTINGS,
-    sources: &[EKS_AUTO_REPAIR_DOC_SOURCE],
+    sources: &[EKS_AUTO_REPAIR_CITATION],
 };
 
-const GKE_AUTO_REPAIR_DOC_SOURCE: &str = "GKE, Auto-repair nodes";
-const AKS_AUTO_REPAIR_DOC_SOURCE: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
-const EKS_AUTO_REPAIR_DOC_SOURCE: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
+const GKE_AUTO_REPAIR_CITATION: &str = "GKE, Auto-repair nodes";
+const AKS_AUTO_REPAIR_CITATION: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
+const EKS_AUTO_REPAIR_CITATION: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 const UNHEALTHY_AFTER_SETTING_HELP: &str =
     "How long a node must be NotReady or stop reporting its status before it is repaired.";
@@ -112,9 +112,9 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         DURATION_SETTING_KIND,
         "\"10m\"",
         UNHEALTHY_AFTER_SETTING_HELP,
-        GKE_AUTO_REPAIR_DOC_SOURCE,
+        GKE_AUTO_REPAIR_CITATION,
     ),
-    setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_DOC_SOURCE),
+    setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_CITATION),
     REPAIR_ACTION_DELAY_SETTING,
     setting(
         "max_unhealthy",
@@ -135,7 +135,7 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
         DURATION_SETTING_KIND,
         "\"10m\"",
         UNHEALTHY_AFTER_SETTING_HELP,
-        AKS_AUTO_REPAIR_DOC_SOURCE,
+        AKS_AUTO_REPAIR_CITATION,
     ),
     setting(
         "between",
@@ -160,7 +160,7 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         DURATION_SETTING_KIND,
         "\"30m\"",
         UNHEALTHY_AFTER_SETTING_HELP,
-        EKS_AUTO_REPAIR_DOC_SOURCE,
+        EKS_AUTO_REPAIR_CITATION,
     ),
     setting(
         "drain_limit",
@@ -170,7 +170,7 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
     REPAIR_ACTION_DELAY_SETTING,
-    setting("max_unhealthy", SettingKind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_DOC_SOURCE),
+    setting("max_unhealthy", SettingKind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_CITATION),
     repair_concurrency_setting(
         "1",
         "rollproof's estimate of the number of concurrent node repairs: one node at a time",
@@ -329,7 +329,7 @@ impl NodeRepairController {
         let (now, seen) = (turn.now(), turn.seen);
         let watched = self.auto_repairable_nodes(seen).collect_vec();
         for node in watched {
-            let slot = pool_and_position(node, seen);
+            let slot = node_pool_and_index_in_pool(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
                 self.slots_awaiting_replacement.retain(|other| *other != slot);
             }
@@ -395,7 +395,7 @@ impl NodeRepairController {
                 RepairAction::Reboot => Command::Reboot(node),
                 RepairAction::Reimage => Command::Reimage(node),
                 RepairAction::Replace => {
-                    self.slots_awaiting_replacement.push(pool_and_position(node, turn.seen));
+                    self.slots_awaiting_replacement.push(node_pool_and_index_in_pool(node, turn.seen));
                     Command::Terminate(node)
                 }
             };
@@ -429,7 +429,7 @@ impl NodeRepairController {
 }
 
 /// Returns an instance's node pool and its position in that pool, which its replacement inherits.
-fn pool_and_position(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
+fn node_pool_and_index_in_pool(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
     let machine = cluster_view.instance(node);
     (machine.pool, machine.slot)
 }

@@ -26,10 +26,10 @@ static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          operator or a controller such as Self Node Remediation applies the taint. The taint is removed when the \
          node is Ready again.",
     settings: &OUT_OF_SERVICE_TAINT_SETTINGS,
-    sources: &[NON_GRACEFUL_SHUTDOWN_DOC_SOURCE, "KEP-2268"],
+    sources: &[NON_GRACEFUL_SHUTDOWN_CITATION, "KEP-2268"],
 };
 
-const NON_GRACEFUL_SHUTDOWN_DOC_SOURCE: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
+const NON_GRACEFUL_SHUTDOWN_CITATION: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 /// Polling interval for node health. Estimate.
 const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);

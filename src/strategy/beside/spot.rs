@@ -14,14 +14,20 @@ use crate::world::messages::reported::ReportedState;
 use crate::world::purpose::Purpose;
 
 /// The `ec2-spot` actor: Amazon EC2 Spot interruptions.
-pub(super) static EC2_SPOT_ACTOR: BackgroundActorEntry =
-    BackgroundActorEntry { entry: &EC2_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+pub(super) static EC2_SPOT_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
+    entry: &EC2_SPOT_CATALOG_ENTRY,
+    build: |values| Box::new(SpotInterruptionSimulator::new(values)),
+};
 /// The `gce-spot` actor: Compute Engine Spot VM preemptions.
-pub(super) static GCE_SPOT_ACTOR: BackgroundActorEntry =
-    BackgroundActorEntry { entry: &GCE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+pub(super) static GCE_SPOT_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
+    entry: &GCE_SPOT_CATALOG_ENTRY,
+    build: |values| Box::new(SpotInterruptionSimulator::new(values)),
+};
 /// The `azure-spot` actor: Azure Spot VM evictions.
-pub(super) static AZURE_SPOT_ACTOR: BackgroundActorEntry =
-    BackgroundActorEntry { entry: &AZURE_SPOT_CATALOG_ENTRY, build: |values| Box::new(SpotInterruptions::new(values)) };
+pub(super) static AZURE_SPOT_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
+    entry: &AZURE_SPOT_CATALOG_ENTRY,
+    build: |values| Box::new(SpotInterruptionSimulator::new(values)),
+};
 
 const SPOT_INTERRUPTION_DESCRIPTION: &str = "Spot interruptions hit one random worker node at a time from the node \
                        pools being upgraded. The first interruption notice comes at the time set in `first`, and later \
@@ -71,7 +77,7 @@ const fn spot_interruption_settings(
 ) -> [Setting; 4] {
     const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const SPOT_INTERRUPTION_TIMING_SOURCE: &str = "rollproof's choice: spot interruptions are timed to occur during an \
+    const SPOT_INTERRUPTION_TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during an \
                         upgrade, because real ones are unpredictable";
     [
         setting(
@@ -79,14 +85,14 @@ const fn spot_interruption_settings(
             DURATION_SETTING_KIND,
             "\"5m\"",
             "Time from the start of the run to the first spot interruption notice.",
-            SPOT_INTERRUPTION_TIMING_SOURCE,
+            SPOT_INTERRUPTION_TIMING_CITATION,
         ),
         setting(
             "every",
             INTERVAL_SETTING_KIND,
             "\"30m\"",
             "Time between spot interruption notices.",
-            SPOT_INTERRUPTION_TIMING_SOURCE,
+            SPOT_INTERRUPTION_TIMING_CITATION,
         ),
         setting(
             "notice",
@@ -113,7 +119,7 @@ struct InterruptedNode {
 }
 
 #[derive(Clone, Debug)]
-struct SpotInterruptions {
+struct SpotInterruptionSimulator {
     next_notice_at: Time,
     interval: Span,
     notice_period: Span,
@@ -124,9 +130,9 @@ struct SpotInterruptions {
     command_ids: CommandIds,
 }
 
-impl SpotInterruptions {
-    fn new(values: &SettingValues) -> SpotInterruptions {
-        SpotInterruptions {
+impl SpotInterruptionSimulator {
+    fn new(values: &SettingValues) -> SpotInterruptionSimulator {
+        SpotInterruptionSimulator {
             next_notice_at: Time::ZERO + values.span("first"),
             interval: values.span("every"),
             notice_period: values.span("notice"),
@@ -178,7 +184,7 @@ impl SpotInterruptions {
     }
 }
 
-impl Actor for SpotInterruptions {
+impl Actor for SpotInterruptionSimulator {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut command_ids = self.command_ids;
         let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::{Span, Time};
 use crate::strategy::actor::Actor;
-use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
+use crate::strategy::tests::harness::{StrategyHarness, cluster_spec, time_at_secs};
 use crate::world::ids::PoolId;
 use crate::world::spec::Spec;
 use crate::world::store::{Change, NodeReady};
@@ -18,8 +18,8 @@ fn autoscaled_cluster_spec(workers: u32) -> Spec {
     spec
 }
 
-fn actor_with_defaults(name: &str) -> Box<dyn Actor> {
-    let entry = find(name).expect("the actor is in the catalog");
+fn build_strategy_with_default_settings(strategy_name: &str) -> Box<dyn Actor> {
+    let entry = find(strategy_name).expect("the actor is in the catalog");
     (entry.build)(&entry.entry.defaults())
 }
 
@@ -37,7 +37,8 @@ fn every_background_controller_is_valid_and_builds_with_default_settings() {
 /// Source: cluster-autoscaler FAQ: --scan-interval is 10 s, and an unschedulable pod triggers a scale-up.
 #[test]
 fn autoscaler_scales_up_at_its_next_scan_for_an_unschedulable_pod() {
-    let mut harness = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
+    let mut harness =
+        StrategyHarness::new(autoscaled_cluster_spec(1), build_strategy_with_default_settings("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-1"]);
     harness.schedule_action(time_at_secs(13), |harness| {
         harness
@@ -53,7 +54,8 @@ fn autoscaler_scales_up_at_its_next_scan_for_an_unschedulable_pod() {
 /// must fit elsewhere.
 #[test]
 fn autoscaler_removes_a_node_that_is_unneeded_for_ten_minutes() {
-    let mut harness = Harness::new(autoscaled_cluster_spec(3), actor_with_defaults("cluster-autoscaler"));
+    let mut harness =
+        StrategyHarness::new(autoscaled_cluster_spec(3), build_strategy_with_default_settings("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-2"]);
     harness.set_pdb_disruptions_allowed(3);
     harness.run_until(time_at_secs(3600));
@@ -69,7 +71,7 @@ fn autoscaler_keeps_a_node_whose_pods_fit_nowhere_else() {
     let mut spec = autoscaled_cluster_spec(2);
     let web = spec.apps.ids().next().expect("web");
     spec.apps[web].spread = crate::world::spec::Spread::OnePerHost;
-    let mut harness = Harness::new(spec, actor_with_defaults("cluster-autoscaler"));
+    let mut harness = StrategyHarness::new(spec, build_strategy_with_default_settings("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-2"]);
     harness.run_until(time_at_secs(3600));
     assert_eq!(harness.log, []);
@@ -78,7 +80,8 @@ fn autoscaler_keeps_a_node_whose_pods_fit_nowhere_else() {
 /// Source: autoscaler simulator/drainability/rules/pdb/rule.go: "not enough pod disruption budget to move" the pod.
 #[test]
 fn autoscaler_keeps_a_node_whose_pod_is_protected_by_a_pdb() {
-    let mut harness = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
+    let mut harness =
+        StrategyHarness::new(autoscaled_cluster_spec(2), build_strategy_with_default_settings("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-2"]);
     harness.run_until(time_at_secs(3600));
     assert_eq!(harness.log, []);
@@ -88,7 +91,8 @@ fn autoscaler_keeps_a_node_whose_pod_is_protected_by_a_pdb() {
 /// min.
 #[test]
 fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
-    let mut harness = Harness::new(autoscaled_cluster_spec(2), actor_with_defaults("cluster-autoscaler"));
+    let mut harness =
+        StrategyHarness::new(autoscaled_cluster_spec(2), build_strategy_with_default_settings("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-2"]);
     harness.set_pdb_disruptions_allowed(1);
     // Just after the autoscaler has checked the PDB at 600 s, another client uses up its only allowed disruption.
@@ -104,7 +108,8 @@ fn autoscaler_abandons_a_scale_down_that_a_pdb_blocks_for_two_minutes() {
 /// --initial-node-group-backoff-duration 5 min.
 #[test]
 fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
-    let mut harness = Harness::new(autoscaled_cluster_spec(1), actor_with_defaults("cluster-autoscaler"));
+    let mut harness =
+        StrategyHarness::new(autoscaled_cluster_spec(1), build_strategy_with_default_settings("cluster-autoscaler"));
     harness.add_ready_pods(&["workers-1", "workers-1"]);
     harness.broken_boot = true;
     harness.schedule_action(time_at_secs(5), |harness| {
@@ -120,7 +125,7 @@ fn autoscaler_abandons_an_unregistered_instance_and_backs_off_its_group() {
 /// Source: the descheduler README's RemoveDuplicates plugin, which runs every 5 min.
 #[test]
 fn descheduler_evicts_pods_above_a_nodes_even_share_once_per_interval() {
-    let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults("descheduler"));
+    let mut harness = StrategyHarness::new(cluster_spec(1, 3), build_strategy_with_default_settings("descheduler"));
     harness.add_ready_pods(&["workers-1"; 3]);
     harness.run_until(time_at_secs(299));
     let asked = ["evict web-1", "evict web-2"].map(|pod| harness.count_logged(&format!("order {pod}")));
@@ -132,7 +137,7 @@ fn descheduler_evicts_pods_above_a_nodes_even_share_once_per_interval() {
 
 #[test]
 fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
-    let mut harness = Harness::new(cluster_spec(1, 2), actor_with_defaults("descheduler"));
+    let mut harness = StrategyHarness::new(cluster_spec(1, 2), build_strategy_with_default_settings("descheduler"));
     harness.add_ready_pods(&["workers-1", "workers-1"]);
     let node = harness.node_id_by_name("workers-2");
     harness.apply_store_change(&Change::Cordon { node, unschedulable: true }).expect("the node exists");
@@ -145,7 +150,7 @@ fn descheduler_evicts_nothing_when_no_other_node_is_schedulable() {
 #[test]
 fn each_auto_repair_applies_its_repair_action_after_its_delay() {
     let sick = |name: &str, until: u64| {
-        let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults(name));
+        let mut harness = StrategyHarness::new(cluster_spec(1, 3), build_strategy_with_default_settings(name));
         harness.schedule_node_ready(time_at_secs(100), "workers-2", NodeReady::Unknown);
         harness.run_until(time_at_secs(until));
         let acts = harness.log.iter().filter(|(_, line)| line.starts_with("order")).cloned();
@@ -164,7 +169,7 @@ fn each_auto_repair_applies_its_repair_action_after_its_delay() {
 /// times".
 #[test]
 fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
-    let mut harness = Harness::new(cluster_spec(1, 3), actor_with_defaults("aks-auto-repair"));
+    let mut harness = StrategyHarness::new(cluster_spec(1, 3), build_strategy_with_default_settings("aks-auto-repair"));
     harness.broken_image = true;
     harness.schedule_node_ready(time_at_secs(100), "workers-2", NodeReady::Unknown);
     harness.run_until(Time::ZERO + Span::mins(24 * 60));
@@ -176,7 +181,8 @@ fn aks_runs_its_repair_sequence_three_times_and_then_gives_up() {
 #[test]
 fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
     let acts = |sick: &'static [&'static str]| {
-        let mut harness = Harness::new(cluster_spec(1, 6), actor_with_defaults("eks-auto-repair"));
+        let mut harness =
+            StrategyHarness::new(cluster_spec(1, 6), build_strategy_with_default_settings("eks-auto-repair"));
         harness.schedule_action(time_at_secs(10), |harness| {
             sick.iter().for_each(|label| harness.set_node_ready(harness.node_id_by_name(label), NodeReady::Unknown));
         });
@@ -190,7 +196,8 @@ fn eks_repairs_nothing_when_too_much_of_a_group_is_unhealthy() {
 /// Source: The Cluster API Book, on the `nodeStartupTimeout` of a MachineHealthCheck.
 #[test]
 fn a_machine_health_check_replaces_machines_that_never_become_nodes() {
-    let mut harness = Harness::new(cluster_spec(1, 2), actor_with_defaults("machine-health-check"));
+    let mut harness =
+        StrategyHarness::new(cluster_spec(1, 2), build_strategy_with_default_settings("machine-health-check"));
     harness.broken_boot = true;
     harness.schedule_node_ready(time_at_secs(10), "workers-1", NodeReady::False);
     harness.run_until(Time::ZERO + Span::mins(40));

@@ -15,7 +15,7 @@ const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
 /// Which `do-not-disrupt` or `safe-to-evict` annotations an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HonoredDisruptionAnnotations {
+pub(crate) enum DoNotDisruptAnnotationPolicy {
     Nothing,
     /// Karpenter drift without terminationGracePeriod: skips a node if it or one of its pods has the
     /// `karpenter.sh/do-not-disrupt` annotation.
@@ -31,10 +31,10 @@ pub(crate) enum HonoredDisruptionAnnotations {
 
 /// An annotation, such as `karpenter.sh/do-not-disrupt`, that currently protects a pod or node from the upgrade tool.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DisruptionProtection {
+pub(crate) struct ActiveDoNotDisruptAnnotation {
     /// When the protection expires; [`Time::NEVER`] if it does not.
-    pub(crate) until: Time,
-    subject: DisruptionProtectedObject,
+    pub(crate) expires_at: Time,
+    annotated_object: DisruptionProtectedObject,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,54 +44,54 @@ enum DisruptionProtectedObject {
     ExtendedDurationPod(PodId),
 }
 
-impl HonoredDisruptionAnnotations {
-    pub(crate) const fn is_karpenter(self) -> bool {
+impl DoNotDisruptAnnotationPolicy {
+    pub(crate) const fn honors_karpenter_do_not_disrupt(self) -> bool {
         matches!(
             self,
-            HonoredDisruptionAnnotations::KarpenterDrift
-                | HonoredDisruptionAnnotations::KarpenterDriftWithGrace
-                | HonoredDisruptionAnnotations::KarpenterExpiration
+            DoNotDisruptAnnotationPolicy::KarpenterDrift
+                | DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace
+                | DoNotDisruptAnnotationPolicy::KarpenterExpiration
         )
     }
 
     /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
-    pub(crate) fn protection_blocking_node(
+    pub(crate) fn annotation_blocking_node_replacement(
         self,
         node: NodeId,
         cluster_view: &ReportedState<'_>,
-    ) -> Option<DisruptionProtection> {
+    ) -> Option<ActiveDoNotDisruptAnnotation> {
         let mut pods = cluster_view.pods_on(node).iter();
         match self {
-            HonoredDisruptionAnnotations::Nothing | HonoredDisruptionAnnotations::KarpenterExpiration => None,
-            HonoredDisruptionAnnotations::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
+            DoNotDisruptAnnotationPolicy::Nothing | DoNotDisruptAnnotationPolicy::KarpenterExpiration => None,
+            DoNotDisruptAnnotationPolicy::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
                 .or_else(|| pods.find_map(|pod| pod_do_not_disrupt_protection(*pod, cluster_view))),
-            HonoredDisruptionAnnotations::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
-            HonoredDisruptionAnnotations::GkeAutopilot => {
+            DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
+            DoNotDisruptAnnotationPolicy::GkeAutopilot => {
                 pods.find_map(|pod| extended_duration_protection(*pod, cluster_view))
             }
         }
     }
 
     /// Returns the annotation, if any, that keeps the tool's drain from evicting `pod` now.
-    pub(crate) fn protection_blocking_eviction(
+    pub(crate) fn annotation_blocking_eviction(
         self,
         pod: PodId,
         cluster_view: &ReportedState<'_>,
-    ) -> Option<DisruptionProtection> {
+    ) -> Option<ActiveDoNotDisruptAnnotation> {
         match self {
-            HonoredDisruptionAnnotations::Nothing | HonoredDisruptionAnnotations::GkeAutopilot => None,
-            HonoredDisruptionAnnotations::KarpenterDrift
-            | HonoredDisruptionAnnotations::KarpenterDriftWithGrace
-            | HonoredDisruptionAnnotations::KarpenterExpiration => pod_do_not_disrupt_protection(pod, cluster_view),
+            DoNotDisruptAnnotationPolicy::Nothing | DoNotDisruptAnnotationPolicy::GkeAutopilot => None,
+            DoNotDisruptAnnotationPolicy::KarpenterDrift
+            | DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace
+            | DoNotDisruptAnnotationPolicy::KarpenterExpiration => pod_do_not_disrupt_protection(pod, cluster_view),
         }
     }
 }
 
-impl DisruptionProtection {
+impl ActiveDoNotDisruptAnnotation {
     /// Describes the protective annotation as the reason why the upgrade tool is waiting, for reports.
     pub(crate) fn wait_reason(self, cluster_view: &ReportedState<'_>) -> WaitReason {
         let label = |pod: PodId| cluster_view.store().pod_label(pod, cluster_view.spec);
-        WaitReason::Annotation(match self.subject {
+        WaitReason::Annotation(match self.annotated_object {
             DisruptionProtectedObject::Node(node) => format!(
                 "Karpenter does not replace node {}, which has the annotation karpenter.sh/do-not-disrupt",
                 cluster_view.instance(node).label
@@ -111,26 +111,30 @@ impl DisruptionProtection {
     }
 }
 
-fn node_do_not_disrupt_protection(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<DisruptionProtection> {
+fn node_do_not_disrupt_protection(
+    node: NodeId,
+    cluster_view: &ReportedState<'_>,
+) -> Option<ActiveDoNotDisruptAnnotation> {
     let listed = cluster_view.store().layout().initial_node_by_id(cluster_view.instance(node).pool, node)?;
-    listed
-        .do_not_disrupt
-        .then_some(DisruptionProtection { until: Time::NEVER, subject: DisruptionProtectedObject::Node(node) })
+    listed.do_not_disrupt.then_some(ActiveDoNotDisruptAnnotation {
+        expires_at: Time::NEVER,
+        annotated_object: DisruptionProtectedObject::Node(node),
+    })
 }
 
-fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<DisruptionProtection> {
+fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let lasts =
         match cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).do_not_disrupt? {
             DoNotDisrupt::Always => None,
             DoNotDisrupt::For(span) => Some(span),
         };
-    Some(DisruptionProtection {
-        until: pod_protected_until(pod, lasts, cluster_view)?,
-        subject: DisruptionProtectedObject::DoNotDisruptPod(pod),
+    Some(ActiveDoNotDisruptAnnotation {
+        expires_at: pod_protected_until(pod, lasts, cluster_view)?,
+        annotated_object: DisruptionProtectedObject::DoNotDisruptPod(pod),
     })
 }
 
-fn extended_duration_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<DisruptionProtection> {
+fn extended_duration_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let is_annotated =
         cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).safe_to_evict
             == Some(false);
@@ -138,7 +142,10 @@ fn extended_duration_protection(pod: PodId, cluster_view: &ReportedState<'_>) ->
         return None;
     }
     let until = pod_protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
-    Some(DisruptionProtection { until, subject: DisruptionProtectedObject::ExtendedDurationPod(pod) })
+    Some(ActiveDoNotDisruptAnnotation {
+        expires_at: until,
+        annotated_object: DisruptionProtectedObject::ExtendedDurationPod(pod),
+    })
 }
 
 /// Returns when a pod's disruption protection expires: `duration` after its creation, or never without a duration.

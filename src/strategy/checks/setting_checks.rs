@@ -9,7 +9,7 @@ use crate::config::{Diagnostic, InputLocation, SettingValues, Severity, code};
 const EKS_MAX_UNAVAILABLE_NODES: u32 = 100;
 /// The shortest maintenance window that GKE considers and AKS recommends. Sources: GKE documentation, "Configure
 /// maintenance windows and exclusions"; AKS documentation, planned-maintenance.
-const MIN_MAINTENANCE_WINDOW: Span = Span::mins(4 * 60);
+const MIN_MAINTENANCE_WINDOW_DURATION: Span = Span::mins(4 * 60);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ToolSettingProblem {
@@ -65,7 +65,7 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
         // Cluster API forbids maxSurge 0 with maxUnavailable 0, but its own defaults can produce that pair, so only
         // warn about it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
         "cluster-api" => {
-            vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(downgrade_zero_limits_error_to_warning)]
+            vec![check_surge_or_unavailable_nonzero(values, "Cluster API").map(zero_surge_and_unavailable_as_warning)]
         }
         // `max_surge` and `max_unavailable` both being 0 is a warning, not an error: a saved scenario lists the default
         // `max_unavailable` of 0, which kOps raises to 1 if there is no surge. Source: kops
@@ -75,7 +75,7 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
             vec![
                 check_surge_or_unavailable_nonzero(values, "kOps")
                     .filter(|_| is_explicit)
-                    .map(downgrade_zero_limits_error_to_warning),
+                    .map(zero_surge_and_unavailable_as_warning),
             ]
         }
         "karpenter-drift" => vec![check_karpenter_budget_has_duration(values)],
@@ -100,9 +100,9 @@ fn check_surge_or_unavailable_nonzero(values: &SettingValues, tool: &str) -> Opt
 }
 
 /// Downgrades the error that `max_surge` and `max_unavailable` are both 0 to a warning.
-fn downgrade_zero_limits_error_to_warning(problem: ToolSettingProblem) -> ToolSettingProblem {
-    let message = format!("{}; `max_unavailable` is simulated as 1", problem.message);
-    ToolSettingProblem { severity: Severity::Warning, message, ..problem }
+fn zero_surge_and_unavailable_as_warning(zero_values_error: ToolSettingProblem) -> ToolSettingProblem {
+    let message = format!("{}; `max_unavailable` is simulated as 1", zero_values_error.message);
+    ToolSettingProblem { severity: Severity::Warning, message, ..zero_values_error }
 }
 
 fn check_eks_max_unavailable(values: &SettingValues, pool_size: u32) -> Option<ToolSettingProblem> {
@@ -156,10 +156,11 @@ fn check_aks_settings(values: &SettingValues) -> Vec<Option<ToolSettingProblem>>
 fn check_maintenance_window_length(values: &SettingValues, key: &'static str) -> Option<ToolSettingProblem> {
     let lasts = values.span(key);
     let message = format!(
-        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW}, but `{key}` is {lasts}"
+        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW_DURATION}, but `{key}` is {lasts}"
     );
     let help = "the shorter window is simulated, but you may not be able to configure it";
-    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| ToolSettingProblem::warning(key, message, help))
+    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW_DURATION)
+        .then(|| ToolSettingProblem::warning(key, message, help))
 }
 
 fn check_karpenter_budget_has_duration(values: &SettingValues) -> Option<ToolSettingProblem> {

@@ -15,7 +15,7 @@ pub(crate) enum InstanceGroupKey {
 }
 
 impl InstanceGroupKey {
-    pub(crate) fn for_instance(instance: &Instance) -> Option<InstanceGroupKey> {
+    pub(crate) fn group_containing_instance(instance: &Instance) -> Option<InstanceGroupKey> {
         instance.master.map(InstanceGroupKey::ControlPlane).or(instance.pool.map(InstanceGroupKey::Pool))
     }
     /// Returns the group's current desired capacity (kops `TargetSize`).
@@ -102,7 +102,7 @@ pub(crate) struct KopsValidationCache {
 impl KopsValidationCache {
     /// Returns a kOps validation failure in `scope`, preferring the cached one while it persists, to avoid a full
     /// check.
-    pub(crate) fn recheck_or_find_failure(
+    pub(crate) fn find_failure_checking_last_one_first(
         &mut self,
         cluster_view: &ReportedState<'_>,
         scope: ValidatedInstanceGroups,

@@ -139,7 +139,7 @@ pub fn series_check(values: &SettingValues) -> Result<(), String> {
 const MIN_ROLLOUT_ANALYSIS_INTERVAL: Span = Span::secs(1);
 /// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
-const METRIC_QUERY_RETRY_DELAY: Span = Span::secs(10);
+const EMPTY_METRIC_QUERY_RETRY_DELAY: Span = Span::secs(10);
 
 /// A rollout's metric analysis in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,11 +163,11 @@ pub enum AnalysisStatus {
 
 /// The ReplicaSet whose metrics a rollout analysis measures.
 #[derive(Clone, Copy)]
-pub(super) struct AnalyzedReplicaSet {
-    pub(super) app: AppId,
+pub(super) struct RolloutAnalysisTarget {
+    pub(super) workload: AppId,
     /// The rollout's name, which seeds the random request and error counts of its metric measurements.
-    pub(super) name: Name,
-    pub(super) set: SetId,
+    pub(super) rollout_name: Name,
+    pub(super) replica_set: SetId,
 }
 
 impl RunningAnalysis {
@@ -191,28 +191,40 @@ impl RunningAnalysis {
         ordinal: &mut u64,
         turn: &ActorTurn<'_, '_>,
     ) -> AnalysisStatus {
-        self.advance(series, endless, AnalyzedReplicaSet { app, name, set }, ordinal, turn)
+        self.take_measurement_if_due(
+            series,
+            endless,
+            RolloutAnalysisTarget { workload: app, rollout_name: name, replica_set: set },
+            ordinal,
+            turn,
+        )
     }
 
     /// Takes a metric measurement if one is due, and returns the status of the rollout analysis.
     /// [`RunningAnalysis::look`] is the public wrapper.
-    pub(super) fn advance(
+    pub(super) fn take_measurement_if_due(
         &mut self,
-        series: &AnalysisConfig,
-        endless: bool,
-        subject: AnalyzedReplicaSet,
-        ordinal: &mut u64,
+        analysis_config: &AnalysisConfig,
+        runs_indefinitely: bool,
+        measured_replica_set: RolloutAnalysisTarget,
+        measurement_counter: &mut u64,
         turn: &ActorTurn<'_, '_>,
     ) -> AnalysisStatus {
         if turn.now() < self.next_measurement_at {
             return AnalysisStatus::Open(self.next_measurement_at);
         }
-        *ordinal += 1;
-        match series.bounds.measure(subject.app, subject.name, subject.set, *ordinal, turn) {
+        *measurement_counter += 1;
+        match analysis_config.bounds.measure(
+            measured_replica_set.workload,
+            measured_replica_set.rollout_name,
+            measured_replica_set.replica_set,
+            *measurement_counter,
+            turn,
+        ) {
             MeasurementResult::NoData => {
                 self.consecutive_errors += 1;
-                self.next_measurement_at = turn.now() + METRIC_QUERY_RETRY_DELAY;
-                return if self.consecutive_errors > series.error_limit {
+                self.next_measurement_at = turn.now() + EMPTY_METRIC_QUERY_RETRY_DELAY;
+                return if self.consecutive_errors > analysis_config.error_limit {
                     AnalysisStatus::Failed
                 } else {
                     AnalysisStatus::Open(self.next_measurement_at)
@@ -223,11 +235,11 @@ impl RunningAnalysis {
         }
         self.consecutive_errors = 0;
         self.measurement_count += 1;
-        self.next_measurement_at = turn.now() + series.interval;
-        let single = series.interval.is_zero() && !endless;
-        if self.failed_measurements > series.failure_limit {
+        self.next_measurement_at = turn.now() + analysis_config.interval;
+        let single = analysis_config.interval.is_zero() && !runs_indefinitely;
+        if self.failed_measurements > analysis_config.failure_limit {
             AnalysisStatus::Failed
-        } else if !endless && (single || self.measurement_count >= series.count) {
+        } else if !runs_indefinitely && (single || self.measurement_count >= analysis_config.count) {
             AnalysisStatus::Passed
         } else {
             AnalysisStatus::Open(self.next_measurement_at)

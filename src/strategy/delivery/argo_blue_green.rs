@@ -4,7 +4,7 @@
 //! Source: argo-rollouts `rollout/bluegreen.go`, docs/features/bluegreen.md.
 
 use super::analysis::{
-    AnalysisConfig, AnalysisStatus, AnalyzedReplicaSet, MAX_ERRORS, MAX_P99, RunningAnalysis, WINDOW, series_check,
+    AnalysisConfig, AnalysisStatus, MAX_ERRORS, MAX_P99, RolloutAnalysisTarget, RunningAnalysis, WINDOW, series_check,
 };
 use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
@@ -33,7 +33,7 @@ pub static ARGO_BLUE_GREEN: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-const ARGO_BLUE_GREEN_DOC_SOURCE: &str = "argo-rollouts docs/features/bluegreen.md";
+const ARGO_BLUE_GREEN_CITATION: &str = "argo-rollouts docs/features/bluegreen.md";
 
 static ARGO_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "argo-blue-green",
@@ -47,7 +47,7 @@ static ARGO_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               its delay. Pre-promotion analysis is not simulated, because the preview receives no client traffic to \
               measure.",
     settings: &ARGO_BLUE_GREEN_SETTINGS,
-    sources: &[ARGO_BLUE_GREEN_DOC_SOURCE, "argo-rollouts rollout/bluegreen.go"],
+    sources: &[ARGO_BLUE_GREEN_CITATION, "argo-rollouts rollout/bluegreen.go"],
 };
 
 pub(super) const AUTO_PROMOTION_SETTING: Setting = Setting {
@@ -57,7 +57,7 @@ pub(super) const AUTO_PROMOTION_SETTING: Setting = Setting {
     kind: SettingKind::Bool,
     default: "true",
     unit: "",
-    source: ARGO_BLUE_GREEN_DOC_SOURCE,
+    source: ARGO_BLUE_GREEN_CITATION,
 };
 pub(super) const AUTO_PROMOTION_DELAY_SETTING: Setting = Setting {
     key: "auto_promotion_after",
@@ -65,7 +65,7 @@ pub(super) const AUTO_PROMOTION_DELAY_SETTING: Setting = Setting {
     kind: SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION },
     default: "\"0s\"",
     unit: "",
-    source: ARGO_BLUE_GREEN_DOC_SOURCE,
+    source: ARGO_BLUE_GREEN_CITATION,
 };
 pub(super) const POST_PROMOTION_ANALYSIS_SETTING: Setting = Setting {
     key: "post_analysis",
@@ -74,7 +74,7 @@ pub(super) const POST_PROMOTION_ANALYSIS_SETTING: Setting = Setting {
     kind: SettingKind::Bool,
     default: "false",
     unit: "",
-    source: ARGO_BLUE_GREEN_DOC_SOURCE,
+    source: ARGO_BLUE_GREEN_CITATION,
 };
 
 static ARGO_BLUE_GREEN_SETTINGS: [Setting; 14] = [
@@ -167,8 +167,8 @@ impl BlueGreenController {
         }
     }
 
-    fn send_command(&mut self, delivery: DeliveryChange) {
-        self.write_queue.write(Command::Deliver(self.request.app, delivery));
+    fn queue_rollout_api_write(&mut self, rollout_change: DeliveryChange) {
+        self.write_queue.write(Command::Deliver(self.request.app, rollout_change));
     }
     fn green_replica_counts(&self, turn: &ActorTurn<'_, '_>) -> ReplicaSetCounts {
         count(self.request.app, self.green, Span::ZERO, turn.seen).0
@@ -182,7 +182,7 @@ impl BlueGreenController {
                 let Some(set) = turn.seen.store().set_beside(self.request.app) else { return false };
                 self.green = set;
                 let replicas = turn.seen.store().deployments().now(self.request.app).replicas;
-                self.send_command(DeliveryChange::Scale { set, replicas });
+                self.queue_rollout_api_write(DeliveryChange::Scale { set, replicas });
                 self.state = RolloutState::ScalingUp(0, turn.now());
                 true
             }
@@ -196,7 +196,7 @@ impl BlueGreenController {
                     return false;
                 }
                 if !self.settings.abort_scale_down_delay.is_zero() {
-                    self.send_command(DeliveryChange::Scale { set: self.green, replicas: 0 });
+                    self.queue_rollout_api_write(DeliveryChange::Scale { set: self.green, replicas: 0 });
                 }
                 self.write_queue.end(Err(format!("the rollout of {} was aborted", self.request.name)));
                 self.state = RolloutState::Done;
@@ -215,8 +215,8 @@ impl BlueGreenController {
         self.blue = deployment.sets[0];
         let template = deployment.template + 1;
         // Point the Service at the old (blue) ReplicaSet first, so that the new pods get no traffic when they start.
-        self.send_command(DeliveryChange::Select(Some(self.blue)));
-        self.send_command(DeliveryChange::Create { template });
+        self.queue_rollout_api_write(DeliveryChange::Select(Some(self.blue)));
+        self.queue_rollout_api_write(DeliveryChange::Create { template });
         turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
         self.state = RolloutState::Creating;
         true
@@ -257,7 +257,7 @@ impl BlueGreenController {
         if self.green_replica_counts(turn).available < self.green_replica_counts(turn).spec {
             return false;
         }
-        self.send_command(DeliveryChange::Select(Some(self.green)));
+        self.queue_rollout_api_write(DeliveryChange::Select(Some(self.green)));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, 100));
         self.state = RolloutState::ServiceSwitched(turn.now());
         true
@@ -269,8 +269,15 @@ impl BlueGreenController {
                 .analysis
                 .take()
                 .unwrap_or_else(|| RunningAnalysis::new(turn.now() + self.settings.analysis.bounds.window));
-            let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.green };
-            let verdict = running.advance(&self.settings.analysis, false, subject, &mut self.measurement_count, turn);
+            let subject =
+                RolloutAnalysisTarget { workload: self.request.app, rollout_name: self.name, replica_set: self.green };
+            let verdict = running.take_measurement_if_due(
+                &self.settings.analysis,
+                false,
+                subject,
+                &mut self.measurement_count,
+                turn,
+            );
             self.analysis = Some(running);
             match verdict {
                 AnalysisStatus::Open(next) => {
@@ -278,7 +285,7 @@ impl BlueGreenController {
                     return false;
                 }
                 AnalysisStatus::Failed => {
-                    self.send_command(DeliveryChange::Select(Some(self.blue)));
+                    self.queue_rollout_api_write(DeliveryChange::Select(Some(self.blue)));
                     return self.abort_rollout("its post-promotion analysis failed", turn);
                 }
                 AnalysisStatus::Passed => self.analysis_passed = true,
@@ -288,7 +295,7 @@ impl BlueGreenController {
             turn.until(switched_at + self.settings.scale_down_delay);
             return false;
         }
-        self.send_command(DeliveryChange::Scale { set: self.blue, replicas: 0 });
+        self.queue_rollout_api_write(DeliveryChange::Scale { set: self.blue, replicas: 0 });
         turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
         self.write_queue.end(Ok(()));
         self.state = RolloutState::Done;

@@ -1,8 +1,8 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
-use super::analysis::{AnalysisConfig, AnalysisStatus, AnalyzedReplicaSet, RunningAnalysis, series_check};
+use super::analysis::{AnalysisConfig, AnalysisStatus, RolloutAnalysisTarget, RunningAnalysis, series_check};
 use super::argo_settings::{ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
-use super::counts::{ReplicaSetCounts, ScalingLimits, TargetReplicas, count, split};
+use super::counts::{ReplicaSetCounts, RolloutScalingLimits, TargetReplicas, count, split};
 use super::hand::SerialWrites;
 use super::steps::{CanaryStep, steps};
 use super::{DeliveryEntry, RolloutRequest};
@@ -84,7 +84,7 @@ struct CanaryController {
     step_analysis: Option<RunningAnalysis>,
     background_analysis: Option<RunningAnalysis>,
     measurement_count: u64,
-    progress: LastRolloutProgress,
+    progress: CanaryProgressSnapshot,
     reported_deadline_exceeded: bool,
 }
 
@@ -92,8 +92,8 @@ struct CanaryController {
 /// available new pods or fewer old pods; a pause stops the clock (Paused, Resumed). Source: argo-rollouts
 /// `utils/conditions/conditions.go`, `RolloutProgressing`.
 #[derive(Clone, Copy, Debug)]
-struct LastRolloutProgress {
-    at: Time,
+struct CanaryProgressSnapshot {
+    last_progress_at: Time,
     available_canary_pods: u32,
     stable_pods: u32,
 }
@@ -134,13 +134,13 @@ impl CanaryController {
             step_analysis: None,
             background_analysis: None,
             measurement_count: 0,
-            progress: LastRolloutProgress { at: Time::ZERO, available_canary_pods: 0, stable_pods: 0 },
+            progress: CanaryProgressSnapshot { last_progress_at: Time::ZERO, available_canary_pods: 0, stable_pods: 0 },
             reported_deadline_exceeded: false,
         }
     }
 
-    fn send_command(&mut self, delivery: DeliveryChange) {
-        self.write_queue.write(Command::Deliver(self.request.app, delivery));
+    fn queue_rollout_api_write(&mut self, rollout_change: DeliveryChange) {
+        self.write_queue.write(Command::Deliver(self.request.app, rollout_change));
     }
     fn deployment_replica_count(&self, turn: &ActorTurn<'_, '_>) -> u32 {
         turn.seen.store().deployments().now(self.request.app).replicas
@@ -154,15 +154,19 @@ impl CanaryController {
 
     /// Resolves maxSurge and maxUnavailable to pod counts, for a rollout without a traffic router. If both are zero,
     /// one pod may be unavailable.
-    fn scaling_limits(&self, replicas: u32) -> ScalingLimits {
+    fn scaling_limits(&self, replicas: u32) -> RolloutScalingLimits {
         let surge = self.settings.max_surge.of_rounding_up(replicas);
         let unavailable = self.settings.max_unavailable.of_rounding_down(replicas);
-        ScalingLimits { replicas, surge, unavailable: if surge == 0 { unavailable.max(1) } else { unavailable } }
+        RolloutScalingLimits {
+            desired_replicas: replicas,
+            max_surge: surge,
+            max_unavailable: if surge == 0 { unavailable.max(1) } else { unavailable },
+        }
     }
 
     fn target_replicas(&self, replicas: u32) -> TargetReplicas {
         if !self.settings.has_traffic_router {
-            let (canary, stable) = split(replicas, self.desired_weight, self.scaling_limits(replicas).surge > 0);
+            let (canary, stable) = split(replicas, self.desired_weight, self.scaling_limits(replicas).max_surge > 0);
             return TargetReplicas { canary, stable };
         }
         let share = |percent: u32| (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
@@ -178,17 +182,21 @@ impl CanaryController {
         let replicas = self.deployment_replica_count(turn);
         let (canary, stable) = self.canary_and_stable_counts(turn);
         if canary.available > self.progress.available_canary_pods || stable.spec < self.progress.stable_pods {
-            self.progress.at = turn.now();
+            self.progress.last_progress_at = turn.now();
         }
         (self.progress.available_canary_pods, self.progress.stable_pods) = (canary.available, stable.spec);
         let limits = match self.settings.has_traffic_router {
             // With a traffic router, Argo ignores maxSurge and maxUnavailable, so use limits too high to matter.
-            true => ScalingLimits { replicas, surge: target.canary + replicas, unavailable: replicas },
+            true => RolloutScalingLimits {
+                desired_replicas: replicas,
+                max_surge: target.canary + replicas,
+                max_unavailable: replicas,
+            },
             false => self.scaling_limits(replicas),
         };
-        if let Some((is_canary, replicas)) = limits.next_step(canary, stable, target) {
+        if let Some((is_canary, replicas)) = limits.next_replica_set_to_scale(canary, stable, target) {
             let set = if is_canary { self.canary } else { self.stable };
-            self.send_command(DeliveryChange::Scale { set, replicas });
+            self.queue_rollout_api_write(DeliveryChange::Scale { set, replicas });
             return false;
         }
         canary.spec == target.canary && stable.spec == target.stable && canary.available >= target.canary
@@ -203,7 +211,7 @@ impl CanaryController {
             CanaryState::Idle => {
                 let deployment = turn.seen.store().deployments().now(self.request.app);
                 self.stable = deployment.sets[0];
-                self.send_command(DeliveryChange::Create { template: deployment.template + 1 });
+                self.queue_rollout_api_write(DeliveryChange::Create { template: deployment.template + 1 });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
                 self.state = CanaryState::Creating;
                 ReconcileResult::RequeueNow
@@ -212,9 +220,9 @@ impl CanaryController {
                 let Some(set) = turn.seen.store().set_beside(self.request.app) else { return ReconcileResult::Wait };
                 self.canary = set;
                 if self.settings.has_traffic_router {
-                    self.send_command(DeliveryChange::Weigh { set, percent: 0 });
+                    self.queue_rollout_api_write(DeliveryChange::Weigh { set, percent: 0 });
                 }
-                self.progress = LastRolloutProgress { at: turn.now(), ..self.progress };
+                self.progress = CanaryProgressSnapshot { last_progress_at: turn.now(), ..self.progress };
                 self.state = CanaryState::RunningStep(0, turn.now());
                 ReconcileResult::RequeueNow
             }
@@ -267,8 +275,18 @@ impl CanaryController {
             CanaryStep::Pause(Some(_)) => {}
             CanaryStep::Analysis => {
                 let mut running = self.step_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
-                let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.canary };
-                match running.advance(&self.settings.analysis, false, subject, &mut self.measurement_count, turn) {
+                let subject = RolloutAnalysisTarget {
+                    workload: self.request.app,
+                    rollout_name: self.name,
+                    replica_set: self.canary,
+                };
+                match running.take_measurement_if_due(
+                    &self.settings.analysis,
+                    false,
+                    subject,
+                    &mut self.measurement_count,
+                    turn,
+                ) {
                     AnalysisStatus::Open(at) => {
                         self.step_analysis = Some(running);
                         turn.until(at);
@@ -280,7 +298,7 @@ impl CanaryController {
             }
         }
         self.state = CanaryState::RunningStep(step + 1, turn.now());
-        self.progress.at = turn.now();
+        self.progress.last_progress_at = turn.now();
         ReconcileResult::RequeueNow
     }
 
@@ -288,7 +306,7 @@ impl CanaryController {
         (self.desired_weight, self.applied_weight) = (percent, percent);
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
         if self.settings.has_traffic_router {
-            self.send_command(DeliveryChange::Weigh { set: self.canary, percent });
+            self.queue_rollout_api_write(DeliveryChange::Weigh { set: self.canary, percent });
         }
         ReconcileResult::RequeueNow
     }
@@ -299,8 +317,10 @@ impl CanaryController {
             return None;
         }
         let mut running = self.background_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
-        let subject = AnalyzedReplicaSet { app: self.request.app, name: self.name, set: self.canary };
-        let verdict = running.advance(&self.settings.analysis, true, subject, &mut self.measurement_count, turn);
+        let subject =
+            RolloutAnalysisTarget { workload: self.request.app, rollout_name: self.name, replica_set: self.canary };
+        let verdict =
+            running.take_measurement_if_due(&self.settings.analysis, true, subject, &mut self.measurement_count, turn);
         self.background_analysis = Some(running);
         match verdict {
             AnalysisStatus::Open(at) => turn.until(at),
@@ -312,7 +332,7 @@ impl CanaryController {
 
     /// Waits for pods to become available, and handles the expiry of the progress deadline.
     fn wait_for_pods(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
-        let due = self.progress.at + self.settings.progress_deadline;
+        let due = self.progress.last_progress_at + self.settings.progress_deadline;
         if turn.now() < due {
             turn.until(due);
         } else if self.settings.aborts_at_deadline {
@@ -349,12 +369,12 @@ impl CanaryController {
         turn.remark(format!("the rollout of {} was aborted: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.canary_replica_override = None;
-        if self.abort_must_shift_traffic_gradually() {
+        if self.needs_gradual_traffic_shift_on_abort() {
             self.desired_weight = 0;
         } else {
             (self.desired_weight, self.applied_weight) = (0, 0);
             if self.settings.has_traffic_router {
-                self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
+                self.queue_rollout_api_write(DeliveryChange::Weigh { set: self.canary, percent: 0 });
             }
         }
         self.state = CanaryState::Aborted(turn.now());
@@ -362,7 +382,7 @@ impl CanaryController {
     }
 
     fn reconcile_aborted_rollout(&mut self, aborted_at: Time, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
-        if self.abort_must_shift_traffic_gradually() {
+        if self.needs_gradual_traffic_shift_on_abort() {
             return self.shift_traffic_back_to_stable(turn);
         }
         let replicas = self.deployment_replica_count(turn);
@@ -385,7 +405,7 @@ impl CanaryController {
     }
 
     /// Whether an abort must return traffic gradually, because `dynamicStableScale` shrinks the stable ReplicaSet.
-    fn abort_must_shift_traffic_gradually(&self) -> bool {
+    fn needs_gradual_traffic_shift_on_abort(&self) -> bool {
         self.settings.has_traffic_router && self.settings.dynamic_stable_scale
     }
 

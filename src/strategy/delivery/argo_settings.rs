@@ -4,10 +4,10 @@ use super::analysis::{AnalysisConfig, AnalysisThresholds, MAX_ERRORS, MAX_P99, W
 use crate::config::constructors::{bool_setting, duration_setting};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 
-const ARGO_ROLLOUT_SPEC_DOC_SOURCE: &str = "argo-rollouts docs/features/specification.md";
+const ARGO_ROLLOUT_SPEC_CITATION: &str = "argo-rollouts docs/features/specification.md";
 /// Citation for the maxSurge and maxUnavailable defaults. Argo's specification gives 1 for both, but its code uses 25%.
-const ARGO_DEFAULTS_SOURCE: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
-const ARGO_ANALYSIS_DOC_SOURCE: &str = "argo-rollouts docs/features/analysis.md";
+const ARGO_DEFAULTS_CITATION: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
+const ARGO_ANALYSIS_CITATION: &str = "argo-rollouts docs/features/analysis.md";
 
 pub(super) static ARGO_CANARY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "argo-canary",
@@ -33,7 +33,7 @@ pub(super) const ANALYSIS_INTERVAL_SETTING: Setting = duration_setting(
     "interval",
     "\"0s\"",
     "Time between analysis measurements; 0s means a single measurement.",
-    ARGO_ANALYSIS_DOC_SOURCE,
+    ARGO_ANALYSIS_CITATION,
 );
 pub(super) const ANALYSIS_MEASUREMENTS_SETTING: Setting = Setting {
     key: "count",
@@ -49,7 +49,7 @@ pub(super) const ANALYSIS_FAILURE_LIMIT_SETTING: Setting = Setting {
     kind: SettingKind::Count { min: 0, max: 100_000 },
     default: "0",
     unit: "measurements",
-    source: ARGO_ANALYSIS_DOC_SOURCE,
+    source: ARGO_ANALYSIS_CITATION,
 };
 pub(super) const ANALYSIS_ERROR_LIMIT_SETTING: Setting = Setting {
     key: "error_limit",
@@ -58,31 +58,31 @@ pub(super) const ANALYSIS_ERROR_LIMIT_SETTING: Setting = Setting {
     kind: SettingKind::Count { min: 0, max: 100_000 },
     default: "4",
     unit: "measurements",
-    source: ARGO_ANALYSIS_DOC_SOURCE,
+    source: ARGO_ANALYSIS_CITATION,
 };
 pub(super) const ARGO_SCALE_DOWN_DELAY_SETTING: Setting = duration_setting(
     "scale_down_delay",
     "\"30s\"",
     "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
-    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
+    ARGO_ROLLOUT_SPEC_CITATION,
 );
 pub(super) const ABORT_SCALE_DOWN_DELAY_SETTING: Setting = duration_setting(
     "abort_scale_down_delay",
     "\"30s\"",
     "How long the new ReplicaSet keeps running after an abort (abortScaleDownDelaySeconds); 0s keeps it indefinitely.",
-    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
+    ARGO_ROLLOUT_SPEC_CITATION,
 );
 pub(super) const PROGRESS_DEADLINE_SETTING: Setting = duration_setting(
     "progress_deadline",
     "\"10m\"",
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
-    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
+    ARGO_ROLLOUT_SPEC_CITATION,
 );
 pub(super) const PROGRESS_DEADLINE_ABORT_SETTING: Setting = bool_setting(
     "progress_deadline_abort",
     "false",
     "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
-    ARGO_ROLLOUT_SPEC_DOC_SOURCE,
+    ARGO_ROLLOUT_SPEC_CITATION,
 );
 
 static ARGO_CANARY_SETTINGS: [Setting; 18] = [
@@ -111,7 +111,7 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         kind: SettingKind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
-        source: ARGO_DEFAULTS_SOURCE,
+        source: ARGO_DEFAULTS_CITATION,
     },
     Setting {
         key: "max_unavailable",
@@ -120,20 +120,20 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         kind: SettingKind::IntOrPercent,
         default: "\"25%\"",
         unit: "",
-        source: ARGO_DEFAULTS_SOURCE,
+        source: ARGO_DEFAULTS_CITATION,
     },
     bool_setting(
         "dynamic_stable_scale",
         "false",
         "Whether the stable ReplicaSet scales down as its traffic weight falls (dynamicStableScale); requires a \
          traffic router. After an abort, traffic returns as stable pods become available.",
-        ARGO_ROLLOUT_SPEC_DOC_SOURCE,
+        ARGO_ROLLOUT_SPEC_CITATION,
     ),
     bool_setting(
         "background",
         "false",
         "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",
-        ARGO_ANALYSIS_DOC_SOURCE,
+        ARGO_ANALYSIS_CITATION,
     ),
     ANALYSIS_INTERVAL_SETTING,
     ANALYSIS_MEASUREMENTS_SETTING,
@@ -150,7 +150,7 @@ static ARGO_CANARY_SETTINGS: [Setting; 18] = [
         "min_ready",
         "\"0s\"",
         "How long a new pod must be Ready before it counts as available (minReadySeconds).",
-        ARGO_ROLLOUT_SPEC_DOC_SOURCE,
+        ARGO_ROLLOUT_SPEC_CITATION,
     ),
 ];
 

@@ -43,22 +43,22 @@ pub(super) struct TargetReplicas {
 
 /// A rollout's `spec.replicas`, with its `maxSurge` and `maxUnavailable` in pods.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ScalingLimits {
-    pub(super) replicas: u32,
-    pub(super) surge: u32,
-    pub(super) unavailable: u32,
+pub(super) struct RolloutScalingLimits {
+    pub(super) desired_replicas: u32,
+    pub(super) max_surge: u32,
+    pub(super) max_unavailable: u32,
 }
 
-impl ScalingLimits {
+impl RolloutScalingLimits {
     /// Returns which ReplicaSet to scale next (true for the canary) and its new replica count, or `None` if neither can
     /// be scaled now. [`next_scaling_step`] is the public wrapper.
-    pub(super) fn next_step(
+    pub(super) fn next_replica_set_to_scale(
         self,
         canary: ReplicaSetCounts,
         stable: ReplicaSetCounts,
         target: TargetReplicas,
     ) -> Option<(bool, u32)> {
-        let room = (self.replicas + self.surge).saturating_sub(canary.spec + stable.spec);
+        let room = (self.desired_replicas + self.max_surge).saturating_sub(canary.spec + stable.spec);
         if canary.spec < target.canary && room > 0 {
             return Some((true, (canary.spec + room).min(target.canary)));
         }
@@ -67,7 +67,7 @@ impl ScalingLimits {
         }
         // Pods that are already being scaled down do not count as available (Argo's `GetReplicasForScaleDown`).
         let available_pods = canary.available.min(canary.spec) + stable.available.min(stable.spec);
-        let spare = available_pods.saturating_sub(self.replicas.saturating_sub(self.unavailable));
+        let spare = available_pods.saturating_sub(self.desired_replicas.saturating_sub(self.max_unavailable));
         // Never scale a ReplicaSet below its target: the unavailable pods that it needs are still starting, so keep
         // them.
         let scale_down = |replica_set: ReplicaSetCounts, target: u32| {
@@ -90,7 +90,8 @@ pub fn next_scaling_step(
     (surge, unavailable): (u32, u32),
 ) -> Option<(bool, u32)> {
     let target = TargetReplicas { canary: wanted.0, stable: wanted.1 };
-    ScalingLimits { replicas, surge, unavailable }.next_step(canary, stable, target)
+    RolloutScalingLimits { desired_replicas: replicas, max_surge: surge, max_unavailable: unavailable }
+        .next_replica_set_to_scale(canary, stable, target)
 }
 
 /// Returns the canary and stable replica counts that best approximate the canary `weight` (in percent) without a
@@ -132,21 +133,21 @@ mod tests {
         assert_eq!(split(1, 40, false), (0, 1));
     }
 
-    fn replica_set_counts(spec: u32, available: u32) -> ReplicaSetCounts {
-        ReplicaSetCounts { spec, available }
+    fn replica_set_counts(desired_replicas: u32, available_replicas: u32) -> ReplicaSetCounts {
+        ReplicaSetCounts { spec: desired_replicas, available: available_replicas }
     }
 
-    /// Simulates scaling a canary rollout to `target_counts`, with new pods available at once. Returns `((final canary
+    /// Simulates scaling a canary rollout to `canary_and_stable_targets`, with new pods available at once. Returns `((final canary
     /// replicas, final stable replicas), lowest available pod count, highest total pod count)`.
-    fn scale_canary_to_completion(
-        target_counts: (u32, u32),
+    fn simulate_canary_scaling(
+        canary_and_stable_targets: (u32, u32),
         replicas: u32,
-        surge_and_unavailable: (u32, u32),
+        max_surge_and_unavailable: (u32, u32),
     ) -> ((u32, u32), u32, u32) {
         let (mut canary, mut stable) = (replica_set_counts(0, 0), replica_set_counts(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
         while let Some((is_canary, to)) =
-            next_scaling_step((canary, stable), target_counts, replicas, surge_and_unavailable)
+            next_scaling_step((canary, stable), canary_and_stable_targets, replicas, max_surge_and_unavailable)
         {
             let scaled = if is_canary { &mut canary } else { &mut stable };
             // Assume the worst case for availability: removed pods are gone before any new pod becomes available.
@@ -162,9 +163,9 @@ mod tests {
 
     #[test]
     fn without_a_router_scaling_respects_max_surge_and_max_unavailable() {
-        assert_eq!(scale_canary_to_completion((2, 8), 10, (3, 2)), ((2, 8), 10, 12));
-        assert_eq!(scale_canary_to_completion((10, 0), 10, (3, 2)).0, (10, 0));
-        let (end, fewest, most) = scale_canary_to_completion((10, 0), 10, (0, 1));
+        assert_eq!(simulate_canary_scaling((2, 8), 10, (3, 2)), ((2, 8), 10, 12));
+        assert_eq!(simulate_canary_scaling((10, 0), 10, (3, 2)).0, (10, 0));
+        let (end, fewest, most) = simulate_canary_scaling((10, 0), 10, (0, 1));
         assert_eq!((end, fewest, most), ((10, 0), 9, 10));
     }
 

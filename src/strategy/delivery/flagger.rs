@@ -29,8 +29,8 @@ pub static FLAGGER: DeliveryEntry = DeliveryEntry {
     owns_sets: false,
 };
 
-const FLAGGER_USAGE_DOC_SOURCE: &str = "flagger docs/gitbook/usage/how-it-works.md";
-const FLAGGER_METRICS_DOC_SOURCE: &str = "flagger docs/gitbook/usage/metrics.md";
+const FLAGGER_USAGE_CITATION: &str = "flagger docs/gitbook/usage/how-it-works.md";
+const FLAGGER_METRICS_CITATION: &str = "flagger docs/gitbook/usage/metrics.md";
 
 static FLAGGER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "flagger",
@@ -45,17 +45,24 @@ static FLAGGER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               scaled down. Promotion takes at least interval x max_weight / step_weight; a rollback takes interval x \
               threshold. Not simulated: iterations, mirroring, webhooks and session affinity.",
     settings: &FLAGGER_SETTINGS,
-    sources: &["flagger pkg/controller/scheduler.go", FLAGGER_USAGE_DOC_SOURCE, FLAGGER_METRICS_DOC_SOURCE],
+    sources: &["flagger pkg/controller/scheduler.go", FLAGGER_USAGE_CITATION, FLAGGER_METRICS_CITATION],
 };
 
-const fn count_setting(
+const fn positive_integer_setting(
     key: &'static str,
     unit: &'static str,
     max: u64,
     default: &'static str,
-    about: &'static str,
+    help_text: &'static str,
 ) -> Setting {
-    Setting { key, about, kind: SettingKind::Count { min: 1, max }, default, unit, source: FLAGGER_USAGE_DOC_SOURCE }
+    Setting {
+        key,
+        about: help_text,
+        kind: SettingKind::Count { min: 1, max },
+        default,
+        unit,
+        source: FLAGGER_USAGE_CITATION,
+    }
 }
 
 static FLAGGER_SETTINGS: [Setting; 9] = [
@@ -65,23 +72,23 @@ static FLAGGER_SETTINGS: [Setting; 9] = [
         kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
         default: "\"60s\"",
         unit: "",
-        source: FLAGGER_USAGE_DOC_SOURCE,
+        source: FLAGGER_USAGE_CITATION,
     },
-    count_setting(
+    positive_integer_setting(
         "threshold",
         "checks",
         100_000,
         "1",
         "Number of failed checks that triggers a rollback (analysis.threshold).",
     ),
-    count_setting(
+    positive_integer_setting(
         "step_weight",
         "percent",
         100,
         "10",
         "Traffic weight added to the canary after each successful check (analysis.stepWeight).",
     ),
-    count_setting(
+    positive_integer_setting(
         "max_weight",
         "percent",
         100,
@@ -95,7 +102,7 @@ static FLAGGER_SETTINGS: [Setting; 9] = [
         kind: SettingKind::Count { min: 1, max: 100 },
         default: "100",
         unit: "percent",
-        source: FLAGGER_USAGE_DOC_SOURCE,
+        source: FLAGGER_USAGE_CITATION,
     },
     Setting {
         key: "progress_deadline",
@@ -103,7 +110,7 @@ static FLAGGER_SETTINGS: [Setting; 9] = [
         kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
         default: "\"10m\"",
         unit: "",
-        source: FLAGGER_USAGE_DOC_SOURCE,
+        source: FLAGGER_USAGE_CITATION,
     },
     WINDOW,
     Setting {
@@ -131,7 +138,7 @@ struct FlaggerSettings {
 
 /// The state of a rollout, modeled on `status.phase` of Flagger's Canary resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CanaryPhase {
+enum FlaggerCanaryPhase {
     Initialized,
     Creating,
     /// The canary's traffic weight is being raised step by step.
@@ -151,7 +158,7 @@ struct Flagger {
     settings: FlaggerSettings,
     command_ids: CommandIds,
     write_queue: SerialWrites,
-    phase: CanaryPhase,
+    phase: FlaggerCanaryPhase,
     canary: SetId,
     weight: u32,
     failed_checks: u32,
@@ -177,7 +184,7 @@ impl Flagger {
             settings,
             command_ids: CommandIds::default(),
             write_queue: SerialWrites::default(),
-            phase: CanaryPhase::Initialized,
+            phase: FlaggerCanaryPhase::Initialized,
             canary: SetId(0),
             weight: 0,
             failed_checks: 0,
@@ -187,8 +194,8 @@ impl Flagger {
         }
     }
 
-    fn send_command(&mut self, delivery: DeliveryChange) {
-        self.write_queue.write(Command::Deliver(self.request.app, delivery));
+    fn queue_rollout_api_write(&mut self, rollout_change: DeliveryChange) {
+        self.write_queue.write(Command::Deliver(self.request.app, rollout_change));
     }
 
     /// Returns the times at which Flagger checks the canary. The first is random, because Flagger's start time is
@@ -201,32 +208,32 @@ impl Flagger {
     fn set_canary_weight(&mut self, percent: u32, turn: &mut ActorTurn<'_, '_>) {
         self.weight = percent;
         turn.orders.rollouts.push((self.request.app, RolloutStage::Weighted, percent));
-        self.send_command(DeliveryChange::Weigh { set: self.canary, percent });
+        self.queue_rollout_api_write(DeliveryChange::Weigh { set: self.canary, percent });
     }
 
     /// Runs one interval's reconciliation, like Flagger's `advanceCanary`.
     fn reconcile(&mut self, turn: &mut ActorTurn<'_, '_>) {
         match self.phase {
-            CanaryPhase::Initialized if turn.now() >= self.request.at => {
+            FlaggerCanaryPhase::Initialized if turn.now() >= self.request.at => {
                 // The canary gets the next pod template revision, which the primary Deployment adopts when it is
                 // promoted.
                 let template = turn.seen.store().deployments().now(self.request.app).template + 1;
-                self.send_command(DeliveryChange::Create { template });
+                self.queue_rollout_api_write(DeliveryChange::Create { template });
                 turn.orders.rollouts.push((self.request.app, RolloutStage::Began, 0));
-                self.phase = CanaryPhase::Creating;
+                self.phase = FlaggerCanaryPhase::Creating;
             }
-            CanaryPhase::Initialized | CanaryPhase::Creating | CanaryPhase::Done => {}
-            CanaryPhase::Progressing => self.advance_canary(turn),
-            CanaryPhase::Promoting => self.advance_promotion(turn),
-            CanaryPhase::Finalising(is_promoted) => {
-                self.send_command(DeliveryChange::Scale { set: self.canary, replicas: 0 });
+            FlaggerCanaryPhase::Initialized | FlaggerCanaryPhase::Creating | FlaggerCanaryPhase::Done => {}
+            FlaggerCanaryPhase::Progressing => self.advance_canary(turn),
+            FlaggerCanaryPhase::Promoting => self.advance_promotion(turn),
+            FlaggerCanaryPhase::Finalising(is_promoted) => {
+                self.queue_rollout_api_write(DeliveryChange::Scale { set: self.canary, replicas: 0 });
                 if is_promoted {
                     self.write_queue.end(Ok(()));
                     turn.orders.rollouts.push((self.request.app, RolloutStage::Completed, 100));
                 } else {
                     self.write_queue.end(Err(format!("Flagger rolled back {}", self.request.name)));
                 }
-                self.phase = CanaryPhase::Done;
+                self.phase = FlaggerCanaryPhase::Done;
             }
         }
     }
@@ -236,10 +243,10 @@ impl Flagger {
         let Some(set) = turn.seen.store().set_beside(self.request.app) else { return };
         self.canary = set;
         let replicas = turn.seen.store().deployments().now(self.request.app).replicas;
-        self.send_command(DeliveryChange::Weigh { set, percent: 0 });
-        self.send_command(DeliveryChange::Scale { set, replicas });
+        self.queue_rollout_api_write(DeliveryChange::Weigh { set, percent: 0 });
+        self.queue_rollout_api_write(DeliveryChange::Scale { set, replicas });
         self.unready_since = Some(turn.now());
-        self.phase = CanaryPhase::Progressing;
+        self.phase = FlaggerCanaryPhase::Progressing;
     }
 
     fn advance_canary(&mut self, turn: &mut ActorTurn<'_, '_>) {
@@ -270,7 +277,7 @@ impl Flagger {
         }
         self.write_queue.write(Command::RestartRollout(self.request.app));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Promoted, self.weight));
-        self.phase = CanaryPhase::Promoting;
+        self.phase = FlaggerCanaryPhase::Promoting;
     }
 
     fn canary_metrics_pass(&mut self, turn: &ActorTurn<'_, '_>) -> bool {
@@ -286,7 +293,7 @@ impl Flagger {
         let left = self.weight.saturating_sub(self.settings.step_weight_promotion);
         self.set_canary_weight(left, turn);
         if left == 0 {
-            self.phase = CanaryPhase::Finalising(true);
+            self.phase = FlaggerCanaryPhase::Finalising(true);
         }
     }
 
@@ -312,8 +319,8 @@ impl Flagger {
         turn.remark(format!("Flagger is rolling back {}: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.weight = 0;
-        self.send_command(DeliveryChange::Weigh { set: self.canary, percent: 0 });
-        self.phase = CanaryPhase::Finalising(false);
+        self.queue_rollout_api_write(DeliveryChange::Weigh { set: self.canary, percent: 0 });
+        self.phase = FlaggerCanaryPhase::Finalising(false);
         // Reconcile again at once, so that the canary is scaled to 0 now rather than at Flagger's next interval.
         self.reconcile(turn);
     }
@@ -325,7 +332,7 @@ impl Actor for Flagger {
         let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         let ticks = self.analysis_poll_schedule(&turn);
         if self.write_queue.is_free(&mut turn) {
-            if self.phase == CanaryPhase::Creating {
+            if self.phase == FlaggerCanaryPhase::Creating {
                 self.scale_up_canary(&mut turn);
             } else if ticks.ticks_at(turn.now()) && self.last_reconciled_at != Some(turn.now()) && seen.api.is_ok() {
                 self.last_reconciled_at = Some(turn.now());
@@ -333,8 +340,8 @@ impl Actor for Flagger {
             }
             let _ = self.write_queue.is_free(&mut turn);
         }
-        if self.phase != CanaryPhase::Done {
-            let awaits_start = self.phase == CanaryPhase::Initialized && self.request.at > turn.now();
+        if self.phase != FlaggerCanaryPhase::Done {
+            let awaits_start = self.phase == FlaggerCanaryPhase::Initialized && self.request.at > turn.now();
             turn.until(if awaits_start { ticks.from(self.request.at) } else { ticks.after(turn.now()) });
         }
         turn.finish(&mut self.command_ids)

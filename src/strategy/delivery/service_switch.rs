@@ -21,7 +21,7 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 };
 
 /// The text that documents where a setting's default comes from, for defaults that are only examples.
-const EXAMPLE_RUNBOOK_DEFAULTS_SOURCE: &str =
+const EXAMPLE_RUNBOOK_DEFAULTS_CITATION: &str =
     "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 
 static SERVICE_SWITCH_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -31,23 +31,23 @@ static SERVICE_SWITCH_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          runbook: the new version is observed before the switch, its error rate is monitored afterwards, and the old \
          Deployment is kept for an hour for rollback. The endpoints change atomically, but each proxy applies the \
          change with its own delay. Open connections stay on the old pods until those terminate.",
-    settings: &SERVICE_SWITCH_SETTINGS,
+    settings: &SERVICE_SELECTOR_BLUE_GREEN_SETTINGS,
     sources: &["kubernetes docs/concepts/workloads/management.md, canary deployments and label selectors"],
 };
 
-static SERVICE_SWITCH_SETTINGS: [Setting; 14] = [
+static SERVICE_SELECTOR_BLUE_GREEN_SETTINGS: [Setting; 14] = [
     AUTO_PROMOTION_SETTING,
-    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..AUTO_PROMOTION_DELAY_SETTING },
-    Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..POST_PROMOTION_ANALYSIS_SETTING },
-    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..ANALYSIS_INTERVAL_SETTING },
-    Setting { default: "5", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..ANALYSIS_MEASUREMENTS_SETTING },
+    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..AUTO_PROMOTION_DELAY_SETTING },
+    Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..POST_PROMOTION_ANALYSIS_SETTING },
+    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ANALYSIS_INTERVAL_SETTING },
+    Setting { default: "5", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ANALYSIS_MEASUREMENTS_SETTING },
     ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    Setting { default: "\"1h\"", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..ARGO_SCALE_DOWN_DELAY_SETTING },
-    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..ABORT_SCALE_DOWN_DELAY_SETTING },
+    Setting { default: "\"1h\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ARGO_SCALE_DOWN_DELAY_SETTING },
+    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ABORT_SCALE_DOWN_DELAY_SETTING },
     PROGRESS_DEADLINE_SETTING,
-    Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_SOURCE, ..PROGRESS_DEADLINE_ABORT_SETTING },
+    Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..PROGRESS_DEADLINE_ABORT_SETTING },
 ];

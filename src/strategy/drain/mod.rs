@@ -23,9 +23,9 @@ pub use settings::{
     PdbBypass, PdbBypass as Bypass, SkipWait,
 };
 
-use super::checks::annotations::HonoredDisruptionAnnotations;
+use super::checks::annotations::DoNotDisruptAnnotationPolicy;
 use super::turn::ActorTurn;
-use super::wait::{Poll, SubtaskWakeups, WaitReason, WakeupSet};
+use super::wait::{Poll, SubtaskWakeups, TaskWakeupConditions, WaitReason};
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
@@ -62,7 +62,7 @@ pub enum DrainError {
 
 impl DrainError {
     /// For an error from a drain filter, returns kubectl's description of the rejected kind of pod, and the pod.
-    pub(super) fn filter_rejection_text_and_pod(&self) -> Option<(&'static str, PodId)> {
+    pub(super) fn kubectl_cannot_delete_reason_and_pod(&self) -> Option<(&'static str, PodId)> {
         match self {
             DrainError::DaemonSet(pod) => Some(("DaemonSet-managed Pods (use --ignore-daemonsets to ignore)", *pod)),
             DrainError::Unmanaged(pod) => Some(("Pods that declare no controller (use --force to override)", *pod)),
@@ -80,7 +80,7 @@ impl DrainError {
 
     /// Whether a drain filter rejected a pod, in which case a retry would fail the same way.
     pub(super) fn is_filter_rejection(&self) -> bool {
-        self.filter_rejection_text_and_pod().is_some()
+        self.kubectl_cannot_delete_reason_and_pod().is_some()
     }
 
     /// Formats the error as kubectl does.
@@ -89,7 +89,7 @@ impl DrainError {
         match self {
             DrainError::Cordon(error) => format!("error cordoning node: {}", error.name()),
             DrainError::DaemonSet(pod) | DrainError::Unmanaged(pod) | DrainError::LocalData(pod) => {
-                let why = self.filter_rejection_text_and_pod().map_or("", |(why, _)| why);
+                let why = self.kubectl_cannot_delete_reason_and_pod().map_or("", |(why, _)| why);
                 format!("cannot delete {why}: {}", name(pod))
             }
             DrainError::List(error) => format!("error listing pods: {}", error.name()),
@@ -133,7 +133,7 @@ impl DrainResult {
         let mut text = String::new();
         let mut last = None;
         for error in &self.errors {
-            let refusal = error.filter_rejection_text_and_pod();
+            let refusal = error.kubectl_cannot_delete_reason_and_pod();
             text.push_str(if text.is_empty() { "" } else { ", " });
             match refusal {
                 Some((why, pod)) if last == Some(why) => {
@@ -152,23 +152,23 @@ impl DrainResult {
 pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
-    honored_annotations: HonoredDisruptionAnnotations,
+    honored_annotations: DoNotDisruptAnnotationPolicy,
     stage: DrainState,
-    cached_wakeups: Option<Box<CachedWakeupConditions>>,
+    cached_wakeups: Option<Box<CachedDrainWakeupConditions>>,
 }
 
 /// A drain's cached wake-up conditions, with enough state to detect that none has fired. This lets a tool that drains
 /// many nodes at once recheck only the nodes where something changed.
 #[derive(Clone, Debug)]
-struct CachedWakeupConditions {
+struct CachedDrainWakeupConditions {
     wakeups: SubtaskWakeups,
     /// Time at which the drain rechecks its pods even if nothing changed.
     recheck_at: Time,
     /// The lowest and highest ID of the drain's eviction requests that have no response yet.
-    pending_command_ids: Option<(u32, u32)>,
+    pending_eviction_id_range: Option<(u32, u32)>,
     /// When evictions that a PodDisruptionBudget blocked are retried. A retry can succeed only if an API object has
     /// changed since the store revision `seen_revision`.
-    retry_schedules: Vec<Poll>,
+    eviction_retry_schedules: Vec<Poll>,
     seen_revision: Revision,
     /// Number of pods on the node, and the most recently bound one. New pods are appended, so the pair detects any
     /// change.
@@ -200,14 +200,14 @@ impl Drain {
         Drain {
             node,
             settings: Box::new(settings),
-            honored_annotations: HonoredDisruptionAnnotations::Nothing,
+            honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
             stage: DrainState::ListingPods,
             cached_wakeups: None,
         }
     }
 
     /// Makes the drain postpone the eviction of pods that one of these annotations protects.
-    pub(super) fn honoring_annotations(self, annotations: HonoredDisruptionAnnotations) -> Drain {
+    pub(super) fn honoring_annotations(self, annotations: DoNotDisruptAnnotationPolicy) -> Drain {
         Drain { honored_annotations: annotations, ..self }
     }
 
@@ -228,21 +228,21 @@ impl Drain {
         let Some(cache) = self.cached_wakeups.as_ref().filter(|cache| self.is_wakeup_cache_valid(cache, turn)) else {
             return self.advance_drain(turn);
         };
-        let answered = cache.pending_command_ids.is_some_and(|(from, to)| turn.answers_any(from, to));
-        if !answered || self.try_blocked_eviction_fast_path(turn) { None } else { self.advance_drain(turn) }
+        let answered = cache.pending_eviction_id_range.is_some_and(|(from, to)| turn.answers_any(from, to));
+        if !answered || self.try_handle_pdb_denial_without_rescan(turn) { None } else { self.advance_drain(turn) }
     }
 
     /// Fast path for a response that says a PodDisruptionBudget blocked an eviction: updates only that pod's task.
     /// Returns false if the drain must recheck all its pods instead. That is the case for the first blocked eviction,
     /// which sets the retry time, and for the last, which updates the list of blocked pods.
-    fn try_blocked_eviction_fast_path(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
+    fn try_handle_pdb_denial_without_rescan(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (DrainState::RemovingPods { deadline, tasks, .. }, Some(cache)) = (&mut self.stage, &self.cached_wakeups)
         else {
             return false;
         };
         let Some(order) = turn
-            .sole_pdb_denied_request_id()
-            .filter(|order| cache.pending_command_ids.is_some_and(|(_, last)| *order < last))
+            .request_id_if_only_response_is_429()
+            .filter(|order| cache.pending_eviction_id_range.is_some_and(|(_, last)| *order < last))
         else {
             return false;
         };
@@ -251,10 +251,10 @@ impl Drain {
             |it: &&mut EvictionTask| matches!(it.state, RequestInFlight { command_id: id, .. } if id == order);
         let Some(task) = tasks.iter_mut().find(was_rejected) else { return false };
         let poll = task.retry_schedule(&self.settings);
-        let is_awaited =
-            cache.retry_schedules.contains(&poll) && cache.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
+        let is_awaited = cache.eviction_retry_schedules.contains(&poll)
+            && cache.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
         if is_awaited {
-            task.advance_and_cache_poll_times(self.node, &self.settings, *deadline, turn);
+            task.advance_eviction_and_update_poll_times(self.node, &self.settings, *deadline, turn);
         }
         is_awaited
     }
@@ -265,7 +265,7 @@ impl Drain {
         let pods_changed = self
             .cached_wakeups
             .as_ref()
-            .is_some_and(|cache| cache.pod_count_and_last_pod != self.bound_pod_count_and_last_pod(turn.seen));
+            .is_some_and(|cache| cache.pod_count_and_last_pod != self.node_pod_count_and_newest_pod(turn.seen));
         let drained = match &mut self.stage {
             DrainState::Cordoning(_) | DrainState::ListingPods => None,
             DrainState::Failed(errors) => Some(DrainResult { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
@@ -280,7 +280,7 @@ impl Drain {
                 }
                 for task in tasks.iter_mut() {
                     if task.has_work_due(turn) {
-                        task.advance_and_cache_poll_times(self.node, &self.settings, *deadline, turn);
+                        task.advance_eviction_and_update_poll_times(self.node, &self.settings, *deadline, turn);
                     }
                 }
                 evict_critical_pods_after_others(tasks, &self.settings, turn);
@@ -299,7 +299,7 @@ impl Drain {
         if let Some(cache) = &self.cached_wakeups {
             turn.part(&cache.wakeups);
             if turn.seen.store().revision() != cache.seen_revision {
-                cache.retry_schedules.iter().for_each(|poll| turn.until(poll.after(turn.now())));
+                cache.eviction_retry_schedules.iter().for_each(|poll| turn.until(poll.after(turn.now())));
             }
         }
     }
@@ -307,19 +307,20 @@ impl Drain {
     /// Whether the drain can skip checking its pods: the API server is up, no timer or eviction retry is due, and the
     /// node's pods are unchanged. The caller must check for new API responses.
     #[inline]
-    fn is_wakeup_cache_valid(&self, cache: &CachedWakeupConditions, turn: &ActorTurn<'_, '_>) -> bool {
+    fn is_wakeup_cache_valid(&self, cache: &CachedDrainWakeupConditions, turn: &ActorTurn<'_, '_>) -> bool {
         let now = turn.now();
         now < cache.recheck_at
             && turn.seen.api.is_ok()
-            && cache.pod_count_and_last_pod == self.bound_pod_count_and_last_pod(turn.seen)
-            && !cache.retry_schedules.iter().any(|poll| poll.ticks_at(now))
+            && cache.pod_count_and_last_pod == self.node_pod_count_and_newest_pod(turn.seen)
+            && !cache.eviction_retry_schedules.iter().any(|poll| poll.ticks_at(now))
     }
 
-    fn build_wakeup_cache(&self, cluster_view: &ReportedState<'_>) -> Option<CachedWakeupConditions> {
+    fn build_wakeup_cache(&self, cluster_view: &ReportedState<'_>) -> Option<CachedDrainWakeupConditions> {
         let DrainState::RemovingPods { deadline, slow_drain_alert_at, earliest_finish, tasks } = &self.stage else {
             return None;
         };
-        let (mut wakeups, mut pending_ids, mut retries) = (WakeupSet::with_capacity(tasks.len()), None, Vec::new());
+        let (mut wakeups, mut pending_ids, mut retries) =
+            (TaskWakeupConditions::with_capacity(tasks.len()), None, Vec::new());
         wakeups.wake_no_later_than(*slow_drain_alert_at);
         if cluster_view.now < *earliest_finish && drain_result_if_finished(tasks).is_some() {
             wakeups.wake_no_later_than(*earliest_finish);
@@ -348,17 +349,17 @@ impl Drain {
         let part = wakeups.into_shared_wakeups();
         let depends_on_time = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
         let until = if depends_on_time { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
-        Some(CachedWakeupConditions {
+        Some(CachedDrainWakeupConditions {
             wakeups: part,
             recheck_at: until,
-            pending_command_ids: pending_ids,
-            retry_schedules: retries,
+            pending_eviction_id_range: pending_ids,
+            eviction_retry_schedules: retries,
             seen_revision: cluster_view.store().revision(),
-            pod_count_and_last_pod: self.bound_pod_count_and_last_pod(cluster_view),
+            pod_count_and_last_pod: self.node_pod_count_and_newest_pod(cluster_view),
         })
     }
 
-    fn bound_pod_count_and_last_pod(&self, cluster_view: &ReportedState<'_>) -> (usize, Option<PodId>) {
+    fn node_pod_count_and_newest_pod(&self, cluster_view: &ReportedState<'_>) -> (usize, Option<PodId>) {
         let pods = cluster_view.pods_on(self.node);
         (pods.len(), pods.last().copied())
     }
@@ -402,7 +403,7 @@ impl Drain {
                 }
                 Some(PdbBypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
-            let state = match self.honored_annotations.protection_blocking_eviction(*pod, turn.seen) {
+            let state = match self.honored_annotations.annotation_blocking_eviction(*pod, turn.seen) {
                 Some(protection) => EvictionState::ProtectedByAnnotation(protection),
                 None if self.settings.critical_last && app.critical => EvictionState::AwaitingNonCriticalPods,
                 None => EvictionState::StartingCommand { send_at: first },

@@ -3,9 +3,9 @@
 use super::DrainError;
 use super::settings::DrainSettings;
 use crate::base::{Span, Time};
-use crate::strategy::checks::annotations::DisruptionProtection;
+use crate::strategy::checks::annotations::ActiveDoNotDisruptAnnotation;
 use crate::strategy::turn::ActorTurn;
-use crate::strategy::wait::{Poll, WaitReason, WakeupSet};
+use crate::strategy::wait::{Poll, TaskWakeupConditions, WaitReason};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{ReportedState, WatchedState};
@@ -31,9 +31,9 @@ pub(super) struct EvictionTask {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CachedEvictionPollTimes {
     /// Time of the eviction task's next poll, computed when the task last ran.
-    next_poll: Time,
+    next_poll_at: Time,
     /// Time of the eviction task's first poll at or after the drain's deadline.
-    deadline_poll: Time,
+    first_poll_from_deadline: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ pub(super) enum EvictionState {
     /// A critical pod that waits until the other pods are gone.
     AwaitingNonCriticalPods,
     /// An annotation delays the pod's eviction until the annotation expires or the pod is deleted directly.
-    ProtectedByAnnotation(DisruptionProtection),
+    ProtectedByAnnotation(ActiveDoNotDisruptAnnotation),
     /// A script is starting the kubectl command that evicts the pod. The eviction request is sent at `send_at`.
     StartingCommand {
         send_at: Time,
@@ -70,13 +70,13 @@ impl EvictionTask {
     }
 
     /// Whether `now` falls within a drain attempt rather than a pause between attempts.
-    fn is_within_drain_attempt(&self, settings: &DrainSettings, now: Time) -> bool {
+    fn is_drain_attempt_active_at(&self, settings: &DrainSettings, now: Time) -> bool {
         settings.attempts.is_none_or(|attempts| attempts.open_from(self.first_attempt_at, now) == now)
     }
 
-    /// Returns the first poll time at or after `from` that falls within a drain attempt. Attempts start at poll times.
-    fn next_poll_in_drain_attempt(&self, settings: &DrainSettings, from: Time) -> Time {
-        settings.attempts.map_or(from, |attempts| attempts.open_from(self.first_attempt_at, from))
+    /// Returns the first poll time at or after `poll_time` that falls within a drain attempt. Attempts start at poll times.
+    fn skip_pause_between_drain_attempts(&self, settings: &DrainSettings, poll_time: Time) -> Time {
+        settings.attempts.map_or(poll_time, |attempts| attempts.open_from(self.first_attempt_at, poll_time))
     }
 
     #[inline]
@@ -84,16 +84,16 @@ impl EvictionTask {
         match self.state {
             EvictionState::AwaitingNonCriticalPods | EvictionState::Finished(_) => false,
             EvictionState::ProtectedByAnnotation(protection) => {
-                self.is_pod_gone || protection.until.min(self.bypass_pdb_at) <= turn.now()
+                self.is_pod_gone || protection.expires_at.min(self.bypass_pdb_at) <= turn.now()
             }
             EvictionState::StartingCommand { send_at: at } => at <= turn.now(),
             EvictionState::RequestInFlight { command_id: order, .. } => turn.answers_any(order, order),
-            EvictionState::BlockedByPdb { .. } => self.poll_times.next_poll.min(self.bypass_pdb_at) <= turn.now(),
-            EvictionState::Terminating { .. } => self.poll_times.next_poll <= turn.now(),
+            EvictionState::BlockedByPdb { .. } => self.poll_times.next_poll_at.min(self.bypass_pdb_at) <= turn.now(),
+            EvictionState::Terminating { .. } => self.poll_times.next_poll_at <= turn.now(),
         }
     }
 
-    pub(super) fn advance_and_cache_poll_times(
+    pub(super) fn advance_eviction_and_update_poll_times(
         &mut self,
         node: NodeId,
         settings: &DrainSettings,
@@ -110,8 +110,10 @@ impl EvictionTask {
             | EvictionState::RequestInFlight { .. }
             | EvictionState::Finished(_) => return,
         };
-        self.poll_times =
-            CachedEvictionPollTimes { next_poll: poll.from(turn.now()), deadline_poll: poll.from(deadline) };
+        self.poll_times = CachedEvictionPollTimes {
+            next_poll_at: poll.from(turn.now()),
+            first_poll_from_deadline: poll.from(deadline),
+        };
     }
 
     fn advance_eviction(
@@ -129,7 +131,9 @@ impl EvictionTask {
         }
         match self.state {
             EvictionState::ProtectedByAnnotation(_) if self.is_pod_gone => self.state = EvictionState::Finished(None),
-            EvictionState::ProtectedByAnnotation(protection) if now >= protection.until.min(self.bypass_pdb_at) => {
+            EvictionState::ProtectedByAnnotation(protection)
+                if now >= protection.expires_at.min(self.bypass_pdb_at) =>
+            {
                 self.first_attempt_at = now;
                 self.state = evict_or_delete_pod(self.pod, now >= self.bypass_pdb_at, settings, turn);
             }
@@ -146,7 +150,7 @@ impl EvictionTask {
             }
             EvictionState::BlockedByPdb { sent_at, seen_revision } => {
                 let poll = self.retry_schedule(settings);
-                if now > sent_at && poll.ticks_at(now) && self.is_within_drain_attempt(settings, now) {
+                if now > sent_at && poll.ticks_at(now) && self.is_drain_attempt_active_at(settings, now) {
                     self.retries = poll.passed(now);
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
@@ -162,10 +166,10 @@ impl EvictionTask {
             }
             EvictionState::Terminating { since }
                 if deletion_poll_schedule(since, settings).ticks_at(now)
-                    && self.is_within_drain_attempt(settings, now) =>
+                    && self.is_drain_attempt_active_at(settings, now) =>
             {
-                let skipped = self.stop_waiting_for_pod_at(node, settings, turn.seen) <= now;
-                self.state = match self.final_state_if_polled_now(turn.seen) {
+                let skipped = self.pod_deletion_wait_deadline(node, settings, turn.seen) <= now;
+                self.state = match self.finished_state_if_pod_gone_or_api_down(turn.seen) {
                     Some(state) => state,
                     None if skipped => EvictionState::Finished(None),
                     None if now >= deadline => EvictionState::Finished(Some(DrainError::Terminating(self.pod))),
@@ -202,7 +206,7 @@ impl EvictionTask {
     }
 
     /// Returns the time from which the drain stops waiting for the pod, even if its object still exists.
-    fn stop_waiting_for_pod_at(
+    fn pod_deletion_wait_deadline(
         &self,
         node: NodeId,
         settings: &DrainSettings,
@@ -219,7 +223,7 @@ impl EvictionTask {
 
     /// Returns how the pod's eviction would end if the pod were checked now: success if it is gone, an error if the API
     /// server is down. `None` if the drain must keep waiting.
-    fn final_state_if_polled_now(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
+    fn finished_state_if_pod_gone_or_api_down(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
         match cluster_view.api {
             Err(error) => Some(EvictionState::Finished(Some(DrainError::Poll(self.pod, error)))),
             Ok(()) => self.is_pod_gone.then_some(EvictionState::Finished(None)),
@@ -236,7 +240,7 @@ impl EvictionTask {
         settings: &DrainSettings,
         deadline: Time,
         cluster_view: &ReportedState<'_>,
-        wakeups: &mut WakeupSet,
+        wakeups: &mut TaskWakeupConditions,
     ) {
         let (poll, has_changed) = match self.state {
             EvictionState::StartingCommand { send_at: at } => return wakeups.wake_no_later_than(at),
@@ -246,7 +250,7 @@ impl EvictionTask {
                     deletion_poll_schedule(self.first_attempt_at, settings),
                     WatchedState::End(self.pod),
                 );
-                return wakeups.wake_no_later_than(protection.until.min(self.bypass_pdb_at));
+                return wakeups.wake_no_later_than(protection.expires_at.min(self.bypass_pdb_at));
             }
             EvictionState::Finished(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
                 return wakeups.add_wait_reason(WaitReason::SeveralBudgets { pod });
@@ -265,20 +269,24 @@ impl EvictionTask {
                 wakeups.add_wait_reason(WaitReason::Terminating { pod: self.pod });
                 wakeups.wake_on_change(poll, WatchedState::End(self.pod));
                 if let Some(skip) = settings.skip_wait {
-                    let gives_up_at = self.stop_waiting_for_pod_at(node, settings, cluster_view);
+                    let gives_up_at = self.pod_deletion_wait_deadline(node, settings, cluster_view);
                     wakeups.wake_no_later_than(poll.from(gives_up_at).max(poll.after(cluster_view.now)));
                     if skip.unreachable {
                         wakeups.wake_on_change(poll, WatchedState::Machines);
                     }
                 }
-                (poll, self.final_state_if_polled_now(cluster_view).is_some())
+                (poll, self.finished_state_if_pod_gone_or_api_down(cluster_view).is_some())
             }
         };
-        let cached_poll = self.poll_times.next_poll;
+        let cached_poll = self.poll_times.next_poll_at;
         let next = || if cached_poll > cluster_view.now { cached_poll } else { poll.after(cluster_view.now) };
-        wakeups.wake_no_later_than(if deadline > cluster_view.now { self.poll_times.deadline_poll } else { next() });
+        wakeups.wake_no_later_than(if deadline > cluster_view.now {
+            self.poll_times.first_poll_from_deadline
+        } else {
+            next()
+        });
         if has_changed {
-            wakeups.wake_no_later_than(self.next_poll_in_drain_attempt(settings, next()));
+            wakeups.wake_no_later_than(self.skip_pause_between_drain_attempts(settings, next()));
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::Span;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
-use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
+use crate::strategy::tests::harness::{StrategyHarness, cluster_spec, time_at_secs};
 use crate::strategy::turn::CommandIds;
 use crate::world::messages::command::CommandResponse;
 use crate::world::store::{Change, Phase};
@@ -30,14 +30,14 @@ impl Actor for SingleNodeDrainActor {
     }
 }
 
-fn drain_harness_for(spec: crate::world::spec::Spec, timeout: Option<Span>) -> Harness {
+fn drain_harness_for(spec: crate::world::spec::Spec, timeout: Option<Span>) -> StrategyHarness {
     let settings = DrainSettings { timeout, ..DrainSettings::new() };
     let drain = Drain::cordon_first(NodeId(1), settings);
-    Harness::new(spec, Box::new(SingleNodeDrainActor { drain, command_ids: CommandIds::default() }))
+    StrategyHarness::new(spec, Box::new(SingleNodeDrainActor { drain, command_ids: CommandIds::default() }))
 }
 
 /// Creates a cluster with one control-plane node and one worker, `workers-1`, that runs `pods` pods.
-fn harness_with_pods(pods: usize, timeout: Option<Span>) -> Harness {
+fn harness_with_pods(pods: usize, timeout: Option<Span>) -> StrategyHarness {
     let mut harness = drain_harness_for(cluster_spec(1, 1), timeout);
     harness.add_ready_pods(&vec!["workers-1"; pods]);
     harness
@@ -104,7 +104,7 @@ fn a_drain_handles_a_change_between_two_polls_at_the_next_poll() {
 
 #[test]
 fn a_pod_with_two_pdbs_fails_to_evict_while_other_evictions_continue() {
-    let mut spec = Harness::add_second_pdb(cluster_spec(1, 1));
+    let mut spec = StrategyHarness::add_second_pdb(cluster_spec(1, 1));
     // Start at Kubernetes 1.27, because before 1.19 the eviction of a Pending pod also had to respect its PDBs.
     spec.control_plane.from = crate::base::Version::new(1, 27, 0);
     let mut harness = drain_harness_for(spec, None);

@@ -104,7 +104,7 @@ impl NodeSlot {
     pub fn slot(self) -> u32 {
         self.slot
     }
-    fn is_position_held_by(self, instance: &Instance) -> bool {
+    fn is_occupied_by(self, instance: &Instance) -> bool {
         let same = instance.pool == self.pool && instance.slot == self.slot;
         same && (self.control_plane_id.is_none() || instance.master == self.control_plane_id)
     }
@@ -159,7 +159,7 @@ impl InstanceRef {
             InstanceRef::Coming(place, from) => {
                 let takes = |node: &NodeId| {
                     let machine = seen.instance(*node);
-                    machine.running && place.is_position_held_by(machine)
+                    machine.running && place.is_occupied_by(machine)
                 };
                 seen.instance_index
                     .instances_with_node_group_index(place.slot)

@@ -9,11 +9,11 @@ use crate::world::messages::reported::WatchedState;
 use crate::world::store::ApiError;
 
 /// Delay before a failed node command, such as a cordon, is retried, if the upgrade tool retries.
-const NODE_COMMAND_RETRY_DELAY: Span = Span::secs(1);
+const NODE_API_REQUEST_RETRY_DELAY: Span = Span::secs(1);
 
 /// Node commands, such as cordons, that are sent together and tracked until all succeed or the batch fails.
 #[derive(Clone, Debug)]
-pub(super) struct CommandBatch {
+pub(super) struct NodeApiRequestBatch {
     unsent: Vec<Command>,
     in_flight: Vec<(u32, Command)>,
     last_error: Option<ApiError>,
@@ -22,9 +22,9 @@ pub(super) struct CommandBatch {
     started: bool,
 }
 
-impl CommandBatch {
-    pub(super) fn new(commands: Vec<Command>, turn: &ActorTurn<'_, '_>) -> CommandBatch {
-        CommandBatch {
+impl NodeApiRequestBatch {
+    pub(super) fn new(commands: Vec<Command>, turn: &ActorTurn<'_, '_>) -> NodeApiRequestBatch {
+        NodeApiRequestBatch {
             unsent: commands,
             in_flight: Vec::new(),
             last_error: None,
@@ -36,8 +36,8 @@ impl CommandBatch {
         nodes: &[NodeId],
         make_command: impl Fn(NodeId) -> Command,
         turn: &ActorTurn<'_, '_>,
-    ) -> CommandBatch {
-        CommandBatch::new(nodes.iter().map(|node| make_command(*node)).collect_vec(), turn)
+    ) -> NodeApiRequestBatch {
+        NodeApiRequestBatch::new(nodes.iter().map(|node| make_command(*node)).collect_vec(), turn)
     }
 
     /// Advances the batch and returns its result once it has finished. If `retry_failures` is true, failed commands are
@@ -72,7 +72,7 @@ impl CommandBatch {
     }
 
     fn retry_schedule(&self) -> Poll {
-        Poll { phase: self.last_sent_at, period: NODE_COMMAND_RETRY_DELAY }
+        Poll { phase: self.last_sent_at, period: NODE_API_REQUEST_RETRY_DELAY }
     }
 
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {

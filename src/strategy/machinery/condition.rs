@@ -287,17 +287,18 @@ pub(super) fn count_unready_nodes(
 }
 
 /// Picks the zero-based position in the node group for a new instance. Positions map to zones round-robin. Returns the
-/// lowest one in the zone of `reference_slot` that no running instance holds and that is not in `claimed_slots`.
-pub(super) fn free_position_in_same_zone(
+/// lowest one in the zone of `same_zone_ordinal` that no running instance holds and that is not in `reserved_ordinals`.
+pub(super) fn lowest_free_node_ordinal_in_zone(
     group: UpgradeGroup,
-    reference_slot: u32,
-    claimed_slots: &[u32],
+    same_zone_ordinal: u32,
+    reserved_ordinals: &[u32],
     cluster_view: &ReportedState<'_>,
 ) -> u32 {
     let zones = group.zones(cluster_view);
     let taken = group.machines(cluster_view).map(|(_, machine)| machine.slot).collect_vec();
-    let free =
-        |slot: &u32| slot % zones == reference_slot % zones && !taken.contains(slot) && !claimed_slots.contains(slot);
+    let free = |slot: &u32| {
+        slot % zones == same_zone_ordinal % zones && !taken.contains(slot) && !reserved_ordinals.contains(slot)
+    };
     (0..u32::MAX).find(free).unwrap_or(u32::MAX)
 }
 

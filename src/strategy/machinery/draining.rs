@@ -2,7 +2,7 @@
 
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::{self, DrainError, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
@@ -11,19 +11,21 @@ use crate::world::store::ApiError;
 
 /// Drain options that only built-in strategies use. They are kept out of `Plan`, which is public API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ExtraDrainOptions {
-    pub(super) honored_annotations: HonoredDisruptionAnnotations,
+pub(super) struct BuiltInStrategyDrainOptions {
+    pub(super) honored_annotations: DoNotDisruptAnnotationPolicy,
     /// Whether one timeout covers the drains of all the group's nodes, rather than each.
-    pub(super) has_group_wide_timeout: bool,
+    pub(super) timeout_spans_node_group: bool,
 }
 
-impl ExtraDrainOptions {
-    pub(super) const DEFAULT: ExtraDrainOptions =
-        ExtraDrainOptions { honored_annotations: HonoredDisruptionAnnotations::Nothing, has_group_wide_timeout: false };
+impl BuiltInStrategyDrainOptions {
+    pub(super) const DEFAULT: BuiltInStrategyDrainOptions = BuiltInStrategyDrainOptions {
+        honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
+        timeout_spans_node_group: false,
+    };
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct DrainInProgress {
+pub(super) struct NodeDrainWithFailureHandling {
     drain: drain::Drain,
     /// Whether the drain has timed out and is now deleting the remaining pods, bypassing PodDisruptionBudgets.
     is_force_deleting: bool,
@@ -39,14 +41,14 @@ pub(super) struct DrainFailure {
     pub(super) retry_is_futile: bool,
 }
 
-impl DrainInProgress {
+impl NodeDrainWithFailureHandling {
     /// Starts to drain a node, without cordoning it.
     pub(super) fn begin(
         node: NodeId,
         drain_config: Drain,
-        annotations: HonoredDisruptionAnnotations,
-    ) -> DrainInProgress {
-        DrainInProgress {
+        annotations: DoNotDisruptAnnotationPolicy,
+    ) -> NodeDrainWithFailureHandling {
+        NodeDrainWithFailureHandling {
             drain: drain::Drain::of_cordoned(node, drain_config.how).honoring_annotations(annotations),
             is_force_deleting: false,
             uncordon_after_failure: None,

@@ -9,11 +9,11 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use super::arrival::{InstanceRef, UpgradeGroup};
-use super::command_batch::CommandBatch;
+use super::command_batch::NodeApiRequestBatch;
 use super::condition::HealthCheckScope;
-use super::draining::ExtraDrainOptions;
+use super::draining::BuiltInStrategyDrainOptions;
 use super::health_check::RunningHealthCheck;
-use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
+use super::node_upgrade::{NodeGroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
 use super::plan::*;
 use super::rollback_steps;
 use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
@@ -31,17 +31,17 @@ pub(super) struct GroupUpgradeAbortReason {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct GroupUpgrade {
+pub(super) struct NodeGroupUpgrade {
     group: UpgradeGroup,
-    drain_options: ExtraDrainOptions,
-    selected: Vec<NodeId>,
+    drain_options: BuiltInStrategyDrainOptions,
+    nodes_to_upgrade: Vec<NodeId>,
     initial_size: usize,
-    pending: VecDeque<NodeId>,
+    pending_nodes: VecDeque<NodeId>,
     /// Why the node group is rolling back. Empty if it is not.
     rollback_reason: String,
     /// Nodes that the tool upgraded or removed from etcd before it was interrupted, each with the step to resume at.
     partly_upgraded: Vec<(NodeId, usize)>,
-    running: Vec<NodeUpgrade>,
+    running_node_upgrades: Vec<NodeUpgrade>,
     /// When the upgrade of this group's first node started.
     start_time: Option<Time>,
     /// When the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's start.
@@ -58,15 +58,15 @@ pub(super) struct GroupUpgrade {
     quarantined_nodes: usize,
     /// Whether the old nodes have been deleted, which makes a rollback impossible.
     old_nodes_deleted: bool,
-    state: GroupState,
+    state: NodeGroupState,
 }
 
 #[derive(Clone, Debug)]
-enum GroupState {
+enum NodeGroupState {
     Begin,
     PreUpgradeCheck(RunningHealthCheck),
     AwaitingSurgeNodes(RunningHealthCheck),
-    MarkingOldNodes(CommandBatch),
+    MarkingOldNodes(NodeApiRequestBatch),
     Rolling,
     /// Waiting between two batches of node upgrades until this time.
     BatchSoak(Time),
@@ -83,35 +83,35 @@ enum GroupState {
     /// Aborting: node upgrades in progress finish, but no new ones start.
     Abort(GroupUpgradeAbortReason),
     /// Rolling back: returning the old nodes to service.
-    RollbackUncordon(CommandBatch),
+    RollbackUncordon(NodeApiRequestBatch),
     /// Rolling back: draining and removing the new nodes.
     RollbackRemoveNewNodes,
     Finished(Result<(), GroupUpgradeAbortReason>),
 }
 
-impl GroupState {
+impl NodeGroupState {
     /// Whether the node group is upgrading its nodes or running its final steps, such as a soak period.
     fn is_upgrading(&self) -> bool {
         match self {
-            GroupState::Rolling
-            | GroupState::BatchSoak(_)
-            | GroupState::StartFinishStep(_)
-            | GroupState::FinishSoak { .. }
-            | GroupState::PostUpgradeCheck(..)
-            | GroupState::RemovingSurgeNodes(_) => true,
-            GroupState::Begin
-            | GroupState::PreUpgradeCheck(_)
-            | GroupState::AwaitingSurgeNodes(_)
-            | GroupState::MarkingOldNodes(_) => false,
-            GroupState::Abort(_)
-            | GroupState::RollbackUncordon(_)
-            | GroupState::RollbackRemoveNewNodes
-            | GroupState::Finished(_) => false,
+            NodeGroupState::Rolling
+            | NodeGroupState::BatchSoak(_)
+            | NodeGroupState::StartFinishStep(_)
+            | NodeGroupState::FinishSoak { .. }
+            | NodeGroupState::PostUpgradeCheck(..)
+            | NodeGroupState::RemovingSurgeNodes(_) => true,
+            NodeGroupState::Begin
+            | NodeGroupState::PreUpgradeCheck(_)
+            | NodeGroupState::AwaitingSurgeNodes(_)
+            | NodeGroupState::MarkingOldNodes(_) => false,
+            NodeGroupState::Abort(_)
+            | NodeGroupState::RollbackUncordon(_)
+            | NodeGroupState::RollbackRemoveNewNodes
+            | NodeGroupState::Finished(_) => false,
         }
     }
 }
 
-impl GroupUpgrade {
+impl NodeGroupUpgrade {
     /// Creates a node group's upgrade, or returns `None` if there is nothing to do. `plan_start` is when the cluster
     /// upgrade first started. `leftover_surge_nodes` lists the surge nodes launched before the upgrade tool was
     /// interrupted; those of this group are removed from the list and reused.
@@ -121,7 +121,7 @@ impl GroupUpgrade {
         plan_start: Time,
         leftover_surge_nodes: &mut Vec<NodeId>,
         turn: &ActorTurn<'_, '_>,
-    ) -> Option<GroupUpgrade> {
+    ) -> Option<NodeGroupUpgrade> {
         let seen = turn.seen;
         let NodesToUpgrade { nodes, partly_upgraded, group_size } =
             select_nodes_to_upgrade(group, stage, plan_start, turn);
@@ -135,16 +135,16 @@ impl GroupUpgrade {
         let removes_surge_nodes =
             |step: &FinalStep| matches!(step, FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_));
         let has_surge_to_remove = !own.is_empty() && stage.finish.iter().any(removes_surge_nodes);
-        (!nodes.is_empty() || has_surge_to_remove).then(|| GroupUpgrade {
+        (!nodes.is_empty() || has_surge_to_remove).then(|| NodeGroupUpgrade {
             group,
-            drain_options: ExtraDrainOptions::DEFAULT,
+            drain_options: BuiltInStrategyDrainOptions::DEFAULT,
             surplus_instances,
             initial_size: group_size.saturating_sub(own.len()),
-            pending: nodes.iter().copied().collect(),
+            pending_nodes: nodes.iter().copied().collect(),
             rollback_reason: String::new(),
-            selected: nodes,
+            nodes_to_upgrade: nodes,
             partly_upgraded,
-            running: Vec::new(),
+            running_node_upgrades: Vec::new(),
             start_time: None,
             waiting_since: plan_start,
             surge_nodes: Vec::new(),
@@ -153,18 +153,18 @@ impl GroupUpgrade {
             claimed_slots: Vec::new(),
             quarantined_nodes: 0,
             old_nodes_deleted: false,
-            state: GroupState::Begin,
+            state: NodeGroupState::Begin,
         })
     }
 
     /// Sets when the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's
     /// start.
-    pub(super) fn with_cluster_upgrade_start_time(self, since: Time) -> GroupUpgrade {
-        GroupUpgrade { waiting_since: since, ..self }
+    pub(super) fn with_cluster_upgrade_start_time(self, since: Time) -> NodeGroupUpgrade {
+        NodeGroupUpgrade { waiting_since: since, ..self }
     }
 
-    pub(super) fn with_drain_options(self, options: ExtraDrainOptions) -> GroupUpgrade {
-        GroupUpgrade { drain_options: options, ..self }
+    pub(super) fn with_drain_options(self, options: BuiltInStrategyDrainOptions) -> NodeGroupUpgrade {
+        NodeGroupUpgrade { drain_options: options, ..self }
     }
 
     pub(super) fn group(&self) -> UpgradeGroup {
@@ -172,7 +172,7 @@ impl GroupUpgrade {
     }
 
     pub(super) fn result(&self) -> Option<&Result<(), GroupUpgradeAbortReason>> {
-        if let GroupState::Finished(result) = &self.state { Some(result) } else { None }
+        if let NodeGroupState::Finished(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances the group's upgrade as far as possible. `window_open` is whether the maintenance window lets a node
@@ -186,8 +186,8 @@ impl GroupUpgrade {
     }
 
     fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        let on_error = if let GroupState::RollbackRemoveNewNodes = self.state {
-            rollback_steps::rollback_error_policy(self.group)
+        let on_error = if let NodeGroupState::RollbackRemoveNewNodes = self.state {
+            rollback_steps::error_policy_during_rollback(self.group)
         } else {
             stage.on_error
         };
@@ -196,7 +196,7 @@ impl GroupUpgrade {
             unfinished.map(NodeUpgrade::step_index).min().filter(|_| stage.in_step)
         };
         let steps = self.current_node_steps(stage);
-        let (running, mut context) = self.node_upgrades_and_context(stage, &on_error);
+        let (running, mut context) = self.split_borrow_node_upgrades_and_context(stage, &on_error);
         context.surge_replacement_count = running.iter().filter(|upgrade| upgrade.has_surge_node()).count();
         context.is_quorum_guard_held =
             running.iter().any(|upgrade| upgrade.passed_etcd_quorum_check() && upgrade.result().is_none());
@@ -218,16 +218,16 @@ impl GroupUpgrade {
     }
 
     /// Borrows the node upgrades in progress together with the state that they share.
-    fn node_upgrades_and_context<'a>(
+    fn split_borrow_node_upgrades_and_context<'a>(
         &'a mut self,
         stage: &'a Stage,
         on_error: &'a OnError,
-    ) -> (&'a mut [NodeUpgrade], GroupUpgradeContext<'a>) {
-        let context = GroupUpgradeContext {
+    ) -> (&'a mut [NodeUpgrade], NodeGroupUpgradeContext<'a>) {
+        let context = NodeGroupUpgradeContext {
             group: self.group,
             stage,
             honored_annotations: self.drain_options.honored_annotations,
-            shared_timeout_since: self.start_time.filter(|_| self.drain_options.has_group_wide_timeout),
+            group_drain_timeout_start: self.start_time.filter(|_| self.drain_options.timeout_spans_node_group),
             on_error,
             claimed_slots: &mut self.claimed_slots,
             surge_nodes: &self.surge_nodes,
@@ -237,61 +237,63 @@ impl GroupUpgrade {
             leftover_surge_nodes: &mut self.leftover_surge_nodes,
             lockstep_step_index: None,
         };
-        (&mut self.running, context)
+        (&mut self.running_node_upgrades, context)
     }
 
     /// Returns the steps that each node runs now: those of its upgrade, of a surge node's removal or of a rollback.
     fn current_node_steps<'s>(&self, stage: &'s Stage) -> Cow<'s, [Step]> {
-        if let GroupState::RollbackRemoveNewNodes = self.state {
-            return rollback_steps::new_node_removal_steps(self.group, stage).into();
+        if let NodeGroupState::RollbackRemoveNewNodes = self.state {
+            return rollback_steps::rollback_steps_to_remove_new_node(self.group, stage).into();
         }
-        let GroupState::RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
+        let NodeGroupState::RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
         Cow::Borrowed(match stage.finish.get(step_index) {
             Some(FinalStep::RemoveExtras(steps) | FinalStep::ShrinkGroup(steps)) => steps.as_slice(),
             Some(FinalStep::Soak { .. } | FinalStep::Gate(_) | FinalStep::RetireOld) | None => &[],
         })
     }
 
-    fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
+    fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
         if self.scheduled_manual_rollback_time(stage).is_some_and(|at| turn.now() >= at) {
             return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
         }
         match &mut self.state {
-            GroupState::Begin => Some(self.begin_group_upgrade(stage, turn)),
-            &mut GroupState::PreUpgradeCheck(check) => self.run_pre_upgrade_check(check, stage, turn),
-            &mut GroupState::AwaitingSurgeNodes(check) => self.await_surge_nodes(check, stage, turn),
-            GroupState::MarkingOldNodes(batch) => {
+            NodeGroupState::Begin => Some(self.begin_group_upgrade(stage, turn)),
+            &mut NodeGroupState::PreUpgradeCheck(check) => self.run_pre_upgrade_check(check, stage, turn),
+            &mut NodeGroupState::AwaitingSurgeNodes(check) => self.await_surge_nodes(check, stage, turn),
+            NodeGroupState::MarkingOldNodes(batch) => {
                 let result = batch.advance_to_result(matches!(stage.on_error.api, ErrorAction::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
                 let why = result.err().map(|error| {
                     format!("failed to taint or cordon the old nodes before replacing them: {}", error.name())
                 });
                 let failed = why.map(|why| self.fail_group(ErrorClass::Api, why, stage, turn));
-                Some(failed.unwrap_or_else(|| self.state_after_taint_or_cordon(stage, turn)))
+                Some(failed.unwrap_or_else(|| self.next_state_after_tainting_or_cordoning(stage, turn)))
             }
-            GroupState::Rolling => self.upgrade_nodes(stage, window_open, turn),
-            GroupState::BatchSoak(until) => (turn.now() >= *until).then_some(GroupState::Rolling),
-            &mut GroupState::StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
-            &mut GroupState::FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
+            NodeGroupState::Rolling => self.reap_and_start_node_upgrades(stage, window_open, turn),
+            NodeGroupState::BatchSoak(until) => (turn.now() >= *until).then_some(NodeGroupState::Rolling),
+            &mut NodeGroupState::StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
+            &mut NodeGroupState::FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
                 turn.end(self.group.unit(), StepPhase::Soak);
                 if rolls_back {
                     self.start_rollback("the operator found a problem during the soak period", turn)
                 } else {
-                    GroupState::StartFinishStep(step_index + 1)
+                    NodeGroupState::StartFinishStep(step_index + 1)
                 }
             }),
-            &mut GroupState::PostUpgradeCheck(index, check) => self.run_post_upgrade_check(index, check, stage, turn),
-            &mut GroupState::RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),
-            GroupState::Abort(reason) => {
-                self.running.retain(|upgrade| upgrade.result().is_none());
-                self.running.is_empty().then(|| GroupState::Finished(Err(reason.clone())))
+            &mut NodeGroupState::PostUpgradeCheck(index, check) => {
+                self.run_post_upgrade_check(index, check, stage, turn)
+            }
+            &mut NodeGroupState::RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),
+            NodeGroupState::Abort(reason) => {
+                self.running_node_upgrades.retain(|upgrade| upgrade.result().is_none());
+                self.running_node_upgrades.is_empty().then(|| NodeGroupState::Finished(Err(reason.clone())))
             }
             // A rollback retries its uncordon and cordon requests until they all succeed.
-            GroupState::RollbackUncordon(batch) => {
-                batch.advance_to_result(true, turn).map(|_| GroupState::RollbackRemoveNewNodes)
+            NodeGroupState::RollbackUncordon(batch) => {
+                batch.advance_to_result(true, turn).map(|_| NodeGroupState::RollbackRemoveNewNodes)
             }
-            GroupState::RollbackRemoveNewNodes => self.roll_back_next_node(turn),
-            GroupState::Finished(_) => None,
+            NodeGroupState::RollbackRemoveNewNodes => self.roll_back_next_node(turn),
+            NodeGroupState::Finished(_) => None,
         }
     }
 
@@ -306,12 +308,12 @@ impl GroupUpgrade {
         mut check: RunningHealthCheck,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<GroupState> {
+    ) -> Option<NodeGroupState> {
         let gate = stage.before.as_ref()?;
         let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = GroupState::PreUpgradeCheck(check);
+        self.state = NodeGroupState::PreUpgradeCheck(check);
         let failed = self.state_after_health_check(result?, gate.class, stage, turn);
-        failed.or_else(|| Some(self.start_group_preparation(stage, turn)))
+        failed.or_else(|| Some(self.start_surge_or_taint_or_cordon(stage, turn)))
     }
 
     fn run_post_upgrade_check(
@@ -320,14 +322,14 @@ impl GroupUpgrade {
         mut check: RunningHealthCheck,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<GroupState> {
+    ) -> Option<NodeGroupState> {
         let Some(FinalStep::Gate(gate)) = stage.finish.get(step_index) else {
-            return Some(GroupState::StartFinishStep(step_index + 1));
+            return Some(NodeGroupState::StartFinishStep(step_index + 1));
         };
         let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = GroupState::PostUpgradeCheck(step_index, check);
+        self.state = NodeGroupState::PostUpgradeCheck(step_index, check);
         let failed = self.state_after_health_check(result?, gate.class, stage, turn);
-        failed.or(Some(GroupState::StartFinishStep(step_index + 1)))
+        failed.or(Some(NodeGroupState::StartFinishStep(step_index + 1)))
     }
 
     fn health_check_scope(&self) -> HealthCheckScope<'_> {
@@ -341,7 +343,7 @@ impl GroupUpgrade {
         class: ErrorClass,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<GroupState> {
+    ) -> Option<NodeGroupState> {
         let why = result.err()?;
         if let ErrorAction::Ignore = stage.on_error.of(class) {
             turn.remark(format!("ignoring error: {why}"));
@@ -350,7 +352,7 @@ impl GroupUpgrade {
         Some(self.fail_group(class, why, stage, turn))
     }
 
-    fn begin_group_upgrade(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
+    fn begin_group_upgrade(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         if stage.template {
             for pool in self.group.templates(turn.seen) {
                 turn.give(Command::SetTemplate { pool, version: turn.seen.target(pool) });
@@ -360,56 +362,67 @@ impl GroupUpgrade {
         // blue-green upgrade puts them in a second group, and Karpenter launches them without one.
         if let UpgradeGroup::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
-            && (stage.finish.contains(&FinalStep::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
+            && (stage.finish.contains(&FinalStep::RetireOld)
+                || self.drain_options.honored_annotations.honors_karpenter_do_not_disrupt())
         {
             turn.give(Command::SeparateGroup(pool));
         }
         match &stage.before {
-            Some(gate) => GroupState::PreUpgradeCheck(RunningHealthCheck::begin(gate, turn.now())),
-            None => self.start_group_preparation(stage, turn),
+            Some(gate) => NodeGroupState::PreUpgradeCheck(RunningHealthCheck::begin(gate, turn.now())),
+            None => self.start_surge_or_taint_or_cordon(stage, turn),
         }
     }
 
-    fn upgrade_nodes(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
-        let before = self.running.len();
+    fn reap_and_start_node_upgrades(
+        &mut self,
+        stage: &Stage,
+        is_maintenance_window_open: bool,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<NodeGroupState> {
+        let before = self.running_node_upgrades.len();
         if let Some(next_state) = self.collect_finished_node_upgrades(stage, turn) {
             return Some(next_state);
         }
-        let finished_count = before - self.running.len();
-        if self.pending.is_empty() {
-            return self.running.is_empty().then_some(GroupState::StartFinishStep(0));
+        let finished_count = before - self.running_node_upgrades.len();
+        if self.pending_nodes.is_empty() {
+            return self.running_node_upgrades.is_empty().then_some(NodeGroupState::StartFinishStep(0));
         }
         if let Concurrency::Batches { soak, .. } = stage.pace
             && finished_count > 0
-            && self.running.is_empty()
+            && self.running_node_upgrades.is_empty()
             && !soak.is_zero()
         {
-            return Some(GroupState::BatchSoak(turn.now() + soak));
+            return Some(NodeGroupState::BatchSoak(turn.now() + soak));
         }
-        let startable_count = if window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
+        let startable_count =
+            if is_maintenance_window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
         let since = if waited { self.waiting_since } else { turn.now() };
-        let running_count = self.running.len();
+        let running_count = self.running_node_upgrades.len();
         for _ in 0..startable_count {
-            let next = self.next_pending_node_index(stage, turn).and_then(|next| self.pending.remove(next));
+            let next = self.next_pending_node_index(stage, turn).and_then(|next| self.pending_nodes.remove(next));
             let Some(node) = next else { break };
             let step_index = self.partly_upgraded.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
-            self.running.push(NodeUpgrade::resume_at_step(node, step_index, since));
+            self.running_node_upgrades.push(NodeUpgrade::resume_at_step(node, step_index, since));
             self.start_time.get_or_insert(turn.now());
         }
-        (self.running.len() > running_count).then_some(GroupState::Rolling)
+        (self.running_node_upgrades.len() > running_count).then_some(NodeGroupState::Rolling)
     }
 
     /// Removes finished node upgrades from `running` and handles their failures. Returns the next state if a failure
     /// ends the group's upgrade.
-    fn collect_finished_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
+    fn collect_finished_node_upgrades(
+        &mut self,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<NodeGroupState> {
         let mut failed: Vec<(NodeId, NodeUpgradeFailure)> = Vec::new();
-        for upgrade in &self.running {
+        for upgrade in &self.running_node_upgrades {
             if let Some(Err(failure)) = upgrade.result() {
                 failed.push((upgrade.original_node(), failure.clone()));
             }
         }
-        self.running.retain(|upgrade| upgrade.result().is_none());
+        self.running_node_upgrades.retain(|upgrade| upgrade.result().is_none());
         for (node, failure) in failed {
             match stage.on_error.of(failure.error_class) {
                 ErrorAction::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
@@ -420,7 +433,7 @@ impl GroupUpgrade {
                 ErrorAction::PutBack => {
                     turn.remark(format!("uncordoning the node to retry it later: {}", failure.message));
                     turn.give(Command::Uncordon(node));
-                    self.pending.push_back(node);
+                    self.pending_nodes.push_back(node);
                 }
                 ErrorAction::StopRun
                 | ErrorAction::StopGroup
@@ -436,42 +449,47 @@ impl GroupUpgrade {
         None
     }
 
-    fn run_post_upgrade_step(&mut self, step_index: usize, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
+    fn run_post_upgrade_step(
+        &mut self,
+        step_index: usize,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> NodeGroupState {
         match stage.finish.get(step_index) {
-            None => GroupState::Finished(Ok(())),
+            None => NodeGroupState::Finished(Ok(())),
             Some(FinalStep::Soak { span, rollback_after }) => {
                 turn.begin(self.group.unit(), StepPhase::Soak);
                 let (until, rolls_back) = match rollback_after {
                     Some(after) if after < span => (turn.now() + *after, true),
                     Some(_) | None => (turn.now() + *span, false),
                 };
-                GroupState::FinishSoak { step_index, until, rolls_back }
+                NodeGroupState::FinishSoak { step_index, until, rolls_back }
             }
             // Start the final health check one interval from now, so that it sees the effect of the preceding steps.
             Some(FinalStep::Gate(gate)) => {
-                GroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
+                NodeGroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
             }
             Some(FinalStep::RemoveExtras(_)) => {
                 let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
                 // Keep one surge node to make up for each node that was skipped (quarantined) after a failure.
                 let kept_count = self.quarantined_nodes.min(nodes.len());
-                self.pending = nodes[..nodes.len() - kept_count].iter().copied().collect();
-                GroupState::RemovingSurgeNodes(step_index)
+                self.pending_nodes = nodes[..nodes.len() - kept_count].iter().copied().collect();
+                NodeGroupState::RemovingSurgeNodes(step_index)
             }
             Some(FinalStep::ShrinkGroup(_)) => {
                 let launched = self.surge_nodes.iter().filter(|machine| machine.node(turn.seen).is_some()).count();
                 let count = launched.saturating_sub(self.quarantined_nodes);
                 if let UpgradeGroup::Workers(pool) = self.group {
-                    self.pending = turn.seen.scale_in(pool, count).into();
+                    self.pending_nodes = turn.seen.scale_in(pool, count).into();
                 }
-                GroupState::RemovingSurgeNodes(step_index)
+                NodeGroupState::RemovingSurgeNodes(step_index)
             }
             Some(FinalStep::RetireOld) => {
                 self.old_nodes_deleted = true;
-                for node in &self.selected {
+                for node in &self.nodes_to_upgrade {
                     turn.give(Command::Retire(*node));
                 }
-                GroupState::StartFinishStep(step_index + 1)
+                NodeGroupState::StartFinishStep(step_index + 1)
             }
         }
     }
@@ -481,19 +499,19 @@ impl GroupUpgrade {
         step_index: usize,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<GroupState> {
+    ) -> Option<NodeGroupState> {
         if let Some(next_state) = self.collect_finished_node_upgrades(stage, turn) {
             return Some(next_state);
         }
-        if !self.running.is_empty() {
+        if !self.running_node_upgrades.is_empty() {
             return None;
         }
-        match self.pending.pop_front() {
+        match self.pending_nodes.pop_front() {
             Some(node) => {
-                self.running.push(NodeUpgrade::new(node, turn.now()));
-                Some(GroupState::RemovingSurgeNodes(step_index))
+                self.running_node_upgrades.push(NodeUpgrade::new(node, turn.now()));
+                Some(NodeGroupState::RemovingSurgeNodes(step_index))
             }
-            None => Some(GroupState::StartFinishStep(step_index + 1)),
+            None => Some(NodeGroupState::StartFinishStep(step_index + 1)),
         }
     }
 
@@ -504,14 +522,14 @@ impl GroupUpgrade {
         text: String,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> GroupState {
+    ) -> NodeGroupState {
         let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
         match stage.on_error.of(class) {
             ErrorAction::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
             action => {
-                self.pending.clear();
-                GroupState::Abort(GroupUpgradeAbortReason {
+                self.pending_nodes.clear();
+                NodeGroupState::Abort(GroupUpgradeAbortReason {
                     message: text,
                     stops_plan: action != ErrorAction::StopGroup,
                 })
@@ -524,33 +542,35 @@ impl GroupUpgrade {
             turn.until(at);
         }
         let steps = self.current_node_steps(stage);
-        let (running, context) = self.node_upgrades_and_context(stage, &stage.on_error);
+        let (running, context) = self.split_borrow_node_upgrades_and_context(stage, &stage.on_error);
         for upgrade in running {
             upgrade.register_wakeups(&steps, &context, turn);
         }
         match &self.state {
-            GroupState::PreUpgradeCheck(check) => {
+            NodeGroupState::PreUpgradeCheck(check) => {
                 stage.before.iter().for_each(|gate| check.register_wakeups(gate, self.health_check_scope(), turn))
             }
-            GroupState::AwaitingSurgeNodes(check) => stage
+            NodeGroupState::AwaitingSurgeNodes(check) => stage
                 .surge
                 .iter()
                 .for_each(|surge| check.register_wakeups(&surge.until, self.health_check_scope(), turn)),
-            GroupState::MarkingOldNodes(batch) | GroupState::RollbackUncordon(batch) => batch.register_wakeups(turn),
-            GroupState::Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
-            GroupState::BatchSoak(until) | GroupState::FinishSoak { until, .. } => turn.pause_until(*until),
-            GroupState::PostUpgradeCheck(at, check) => {
+            NodeGroupState::MarkingOldNodes(batch) | NodeGroupState::RollbackUncordon(batch) => {
+                batch.register_wakeups(turn)
+            }
+            NodeGroupState::Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
+            NodeGroupState::BatchSoak(until) | NodeGroupState::FinishSoak { until, .. } => turn.pause_until(*until),
+            NodeGroupState::PostUpgradeCheck(at, check) => {
                 if let Some(FinalStep::Gate(gate)) = stage.finish.get(*at) {
                     check.register_wakeups(gate, self.health_check_scope(), turn);
                 }
             }
-            GroupState::Rolling
-            | GroupState::Begin
-            | GroupState::StartFinishStep(_)
-            | GroupState::RemovingSurgeNodes(_)
-            | GroupState::Abort(_)
-            | GroupState::RollbackRemoveNewNodes
-            | GroupState::Finished(_) => {}
+            NodeGroupState::Rolling
+            | NodeGroupState::Begin
+            | NodeGroupState::StartFinishStep(_)
+            | NodeGroupState::RemovingSurgeNodes(_)
+            | NodeGroupState::Abort(_)
+            | NodeGroupState::RollbackRemoveNewNodes
+            | NodeGroupState::Finished(_) => {}
         }
     }
 }

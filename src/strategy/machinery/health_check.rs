@@ -39,7 +39,7 @@ impl RunningHealthCheck {
         let due = match self.next_poll {
             NextHealthPoll::At(at) => now >= at,
             NextHealthPoll::RetryAfterFailureAt(since) => {
-                now > since && health_poll_schedule(check, since).ticks_at(now)
+                now > since && health_check_poll_schedule(check, since).ticks_at(now)
             }
         };
         if !due {
@@ -62,7 +62,7 @@ impl RunningHealthCheck {
         match self.next_poll {
             NextHealthPoll::At(at) => turn.pause_until(at),
             NextHealthPoll::RetryAfterFailureAt(since) => {
-                let tick = health_poll_schedule(check, since);
+                let tick = health_check_poll_schedule(check, since);
                 for condition in &check.conditions {
                     turn.poll(tick, condition.cluster_state_to_watch());
                 }
@@ -78,8 +78,8 @@ impl RunningHealthCheck {
     }
 }
 
-fn health_poll_schedule(check: &Gate, since: Time) -> Poll {
-    Poll { phase: since, period: check.every }
+fn health_check_poll_schedule(health_check: &Gate, first_poll_at: Time) -> Poll {
+    Poll { phase: first_poll_at, period: health_check.every }
 }
 
 fn first_unmet_condition(check: &Gate, scope: HealthCheckScope<'_>, turn: &ActorTurn<'_, '_>) -> Option<String> {

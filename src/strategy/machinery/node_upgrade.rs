@@ -3,14 +3,14 @@
 mod wakeups;
 
 use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
-use super::condition::{HealthCheckScope, free_position_in_same_zone, launched_instance_count};
-use super::draining::DrainInProgress;
+use super::condition::{HealthCheckScope, launched_instance_count, lowest_free_node_ordinal_in_zone};
+use super::draining::NodeDrainWithFailureHandling;
 use super::health_check::RunningHealthCheck;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
 use crate::base::{Collect, Name, Span, Time};
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
@@ -37,12 +37,12 @@ impl NodeUpgradeFailure {
 }
 
 /// State shared by the concurrent node upgrades of one group.
-pub(super) struct GroupUpgradeContext<'a> {
+pub(super) struct NodeGroupUpgradeContext<'a> {
     pub(super) group: UpgradeGroup,
     pub(super) stage: &'a Stage,
-    pub(super) honored_annotations: HonoredDisruptionAnnotations,
+    pub(super) honored_annotations: DoNotDisruptAnnotationPolicy,
     /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
-    pub(super) shared_timeout_since: Option<Time>,
+    pub(super) group_drain_timeout_start: Option<Time>,
     pub(super) on_error: &'a OnError,
     /// The zero-based positions in the node group for which new instances have already been requested.
     pub(super) claimed_slots: &'a mut Vec<u32>,
@@ -80,7 +80,7 @@ pub(super) struct NodeUpgrade {
 enum NodeStepState {
     Begin,
     AwaitingResponse(u32),
-    Drain(DrainInProgress),
+    Drain(NodeDrainWithFailureHandling),
     UpgradingStaticPods(StaticPodUpgrade),
     HealthCheck(RunningHealthCheck),
     WaitingUntil(Time),
@@ -146,7 +146,7 @@ impl NodeUpgrade {
     pub(super) fn run_steps_until_blocked(
         &mut self,
         steps: &[Step],
-        ctx: &mut GroupUpgradeContext<'_>,
+        ctx: &mut NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) {
         while self.result.is_none() {
@@ -170,7 +170,7 @@ impl NodeUpgrade {
     fn advance_current_step(
         &mut self,
         step: &Step,
-        ctx: &mut GroupUpgradeContext<'_>,
+        ctx: &mut NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), NodeUpgradeFailure>> {
         let now = turn.now();
@@ -238,7 +238,7 @@ impl NodeUpgrade {
     fn begin_step(
         &mut self,
         step: &Step,
-        ctx: &mut GroupUpgradeContext<'_>,
+        ctx: &mut NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<NodeStepState> {
         let now = turn.now();
@@ -252,13 +252,19 @@ impl NodeUpgrade {
                 self.launch_replacement(ctx, turn);
                 Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(until, now)))
             }
-            Step::Taint => Some(self.command_in_phase(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
-            Step::Untaint => Some(NodeStepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
-            Step::Cordon => Some(self.command_in_phase(StepPhase::Cordoned, Command::Cordon(current), turn)),
-            Step::Uncordon => Some(NodeStepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
-            Step::Exclude => {
-                Some(self.command_in_phase(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
+            Step::Taint => {
+                Some(self.enter_phase_and_send_command(StepPhase::Premarked, Command::TaintForUpdate(current), turn))
             }
+            Step::Untaint => Some(NodeStepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
+            Step::Cordon => {
+                Some(self.enter_phase_and_send_command(StepPhase::Cordoned, Command::Cordon(current), turn))
+            }
+            Step::Uncordon => Some(NodeStepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
+            Step::Exclude => Some(self.enter_phase_and_send_command(
+                StepPhase::Detaching,
+                Command::ExcludeFromBalancers(current),
+                turn,
+            )),
             Step::Include => Some(NodeStepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
             Step::Deregister => {
                 self.deregister_from_load_balancer(current, turn);
@@ -272,13 +278,17 @@ impl NodeUpgrade {
             }
             Step::QuorumGuard => turn.seen.instance(current).master.map(|_| NodeStepState::WaitingAtQuorumGuard),
             Step::RemoveMember => self.remove_etcd_member(current, turn),
-            Step::Snapshot => Some(self.command_in_phase(StepPhase::Premarked, Command::Snapshot, turn)),
-            Step::Restore => Some(self.command_in_phase(StepPhase::Transition, Command::Restore, turn)),
+            Step::Snapshot => Some(self.enter_phase_and_send_command(StepPhase::Premarked, Command::Snapshot, turn)),
+            Step::Restore => Some(self.enter_phase_and_send_command(StepPhase::Transition, Command::Restore, turn)),
             Step::Drain(config) => {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
                 let config = self.cap_drain_timeout(*config, ctx, now);
-                Some(NodeStepState::Drain(DrainInProgress::begin(current, config, ctx.honored_annotations)))
+                Some(NodeStepState::Drain(NodeDrainWithFailureHandling::begin(
+                    current,
+                    config,
+                    ctx.honored_annotations,
+                )))
             }
             Step::Wait(phase, span) => {
                 self.enter_phase(Some(*phase), turn);
@@ -323,8 +333,8 @@ impl NodeUpgrade {
     }
 
     /// Caps the drain's timeout at the time left in the time limit of the node's whole upgrade.
-    fn cap_drain_timeout(&self, drain_config: Drain, ctx: &GroupUpgradeContext<'_>, now: Time) -> Drain {
-        let used = ctx.shared_timeout_since.map_or(Span::ZERO, |since| now.since(since));
+    fn cap_drain_timeout(&self, drain_config: Drain, ctx: &NodeGroupUpgradeContext<'_>, now: Time) -> Drain {
+        let used = ctx.group_drain_timeout_start.map_or(Span::ZERO, |since| now.since(since));
         let drain_time_left = drain_config.how.timeout.map(|timeout| timeout.saturating_sub(used));
         let timeout = drain_time_left.into_iter().chain(self.remaining_node_upgrade_time(ctx, now)).min();
         Drain { how: DrainSettings { timeout, ..drain_config.how }, ..drain_config }
@@ -337,22 +347,27 @@ impl NodeUpgrade {
         min + draw.span_below(max.saturating_sub(min))
     }
 
-    fn command_in_phase(&mut self, phase: StepPhase, command: Command, turn: &mut ActorTurn<'_, '_>) -> NodeStepState {
+    fn enter_phase_and_send_command(
+        &mut self,
+        phase: StepPhase,
+        command: Command,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> NodeStepState {
         self.enter_phase(Some(phase), turn);
         NodeStepState::AwaitingResponse(turn.give(command))
     }
 
     /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
     /// replacement.
-    fn launch_replacement(&mut self, ctx: &mut GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
+    fn launch_replacement(&mut self, ctx: &mut NodeGroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         if let (None, Some(node)) = (self.replacement, ctx.leftover_surge_nodes.pop()) {
             self.replacement = Some(InstanceRef::Here(node));
         }
         if self.replacement.is_some() {
             return;
         }
-        let slot_in_zone = turn.seen.node_group_slot_in_same_zone(self.node);
-        let slot = free_position_in_same_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
+        let slot_in_zone = turn.seen.node_group_index_in_same_zone_as(self.node);
+        let slot = lowest_free_node_ordinal_in_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
         let (place, order) = match ctx.group {
             UpgradeGroup::Workers(pool) => {
                 ctx.claimed_slots.push(slot);
@@ -382,7 +397,7 @@ impl NodeUpgrade {
         &mut self,
         transition: Transition,
         node: NodeId,
-        ctx: &mut GroupUpgradeContext<'_>,
+        ctx: &mut NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) {
         if transition == Transition::Replace && self.replacement.is_none() && has_left_etcd(node, turn.seen) {
@@ -430,7 +445,7 @@ impl NodeUpgrade {
         }
     }
 
-    fn health_check_scope<'c>(&self, step: &Step, ctx: &'c GroupUpgradeContext<'_>) -> HealthCheckScope<'c> {
+    fn health_check_scope<'c>(&self, step: &Step, ctx: &'c NodeGroupUpgradeContext<'_>) -> HealthCheckScope<'c> {
         let machine = if let Step::Surge { .. } = step { self.replacement } else { Some(self.instance) };
         HealthCheckScope { group: ctx.group, instance: machine, surge_nodes: ctx.surge_nodes }
     }
@@ -449,7 +464,7 @@ impl NodeUpgrade {
     fn handle_step_failure(
         &mut self,
         failure: NodeUpgradeFailure,
-        ctx: &GroupUpgradeContext<'_>,
+        ctx: &NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) {
         match ctx.on_error.of(failure.error_class) {
@@ -513,7 +528,7 @@ impl NodeUpgrade {
     }
 
     /// Returns how much of the time limit for the node's whole upgrade is left, if the upgrade plan sets one.
-    fn remaining_node_upgrade_time(&self, ctx: &GroupUpgradeContext<'_>, now: Time) -> Option<Span> {
+    fn remaining_node_upgrade_time(&self, ctx: &NodeGroupUpgradeContext<'_>, now: Time) -> Option<Span> {
         ctx.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.start_time)))
     }
 
@@ -526,7 +541,7 @@ impl NodeUpgrade {
         !self.is_instance_deleted && own.is_some_and(|node| !turn.seen.instance(node).running)
     }
 
-    fn on_instance_deleted_externally(&mut self, ctx: &GroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
+    fn on_instance_deleted_externally(&mut self, ctx: &NodeGroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         self.is_instance_deleted = true;
         let label = &turn.seen.instance(self.node).label;
         let message = format!("instance {label} was deleted by something other than the upgrade tool");

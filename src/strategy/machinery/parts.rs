@@ -134,7 +134,7 @@ pub fn single_binary_swap() -> StaticPodSwap {
 pub fn managed_control_plane() -> Stage {
     let steps = vec![
         Step::Deregister,
-        Step::Wait(StepPhase::Detaching, MANAGED_LB_DEREGISTRATION_DELAY),
+        Step::Wait(StepPhase::Detaching, MANAGED_API_SERVER_LB_DEREGISTER_DELAY),
         Step::Transition(Transition::Terminate),
         Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_CONTROL_PLANE_POLL_INTERVAL)),
     ];
@@ -161,7 +161,7 @@ pub fn launch_then_remove_steps(deadline: Option<Span>) -> Vec<Step> {
         Step::Surge { most: Amount::count(1), until: Gate { deadline, ..serves } },
         Step::MoveLeader,
         Step::Deregister,
-        Step::Wait(StepPhase::Detaching, MANAGED_LB_DEREGISTRATION_DELAY),
+        Step::Wait(StepPhase::Detaching, MANAGED_API_SERVER_LB_DEREGISTER_DELAY),
         Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_CONTROL_PLANE_POLL_INTERVAL)),
         Step::RemoveMember,
         Step::Transition(Transition::Replace),
@@ -169,7 +169,7 @@ pub fn launch_then_remove_steps(deadline: Option<Span>) -> Vec<Step> {
 }
 
 /// Time for a provider's load balancer to deregister an API server. Estimate: longer than a typical deregistration.
-const MANAGED_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
+const MANAGED_API_SERVER_LB_DEREGISTER_DELAY: Span = Span::secs(30);
 /// Polling interval of health checks on a managed control plane. Estimate.
 const MANAGED_CONTROL_PLANE_POLL_INTERVAL: Span = Span::secs(10);
 

@@ -16,7 +16,7 @@ use crate::world::messages::fact::StepPhase;
 const API_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 
 /// Returns the error policy during a rollback: errors are ignored for workers and retried for control-plane nodes.
-pub(super) fn rollback_error_policy(group: UpgradeGroup) -> OnError {
+pub(super) fn error_policy_during_rollback(group: UpgradeGroup) -> OnError {
     match group {
         UpgradeGroup::Masters => OnError::retries(WATCH_POLL),
         UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {
@@ -51,7 +51,7 @@ pub(super) fn revert_control_plane_template(turn: &mut ActorTurn<'_, '_>) -> Vec
 
 /// Returns the steps that remove a new node during a rollback. A worker is drained and terminated. A control-plane node
 /// is replaced, with the replacement launched first only if the upgrade did that too.
-pub(super) fn new_node_removal_steps(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
+pub(super) fn rollback_steps_to_remove_new_node(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
     let surges = stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     match group {
         UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {

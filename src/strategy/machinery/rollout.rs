@@ -18,9 +18,9 @@ use crate::world::spec::{PodController, RolloutKind};
 pub(in crate::strategy) const ROLLOUT_RESTART_RETRY_DELAY: Span = Span::secs(5);
 
 #[derive(Clone, Debug)]
-pub(super) struct RolloutInProgress {
-    app: AppId,
-    deadline: Option<Span>,
+pub(super) struct RunningWorkloadRolloutRestart {
+    workload: AppId,
+    timeout: Option<Span>,
     state: RolloutState,
 }
 
@@ -31,16 +31,23 @@ enum RolloutState {
     AwaitingCompletion { since: Time },
 }
 
-impl RolloutInProgress {
+impl RunningWorkloadRolloutRestart {
     /// Prepares the rollout. Fails if the workload does not exist or has no controller that can roll it out.
-    pub(super) fn new(rollout: &Rollout, cluster_view: &ReportedState<'_>) -> Result<RolloutInProgress, String> {
+    pub(super) fn new(
+        rollout: &Rollout,
+        cluster_view: &ReportedState<'_>,
+    ) -> Result<RunningWorkloadRolloutRestart, String> {
         let found = cluster_view.spec.apps.entries().find(|(_, app)| app.name == rollout.app);
         let (app, known) =
             found.ok_or_else(|| format!("cannot roll out `{}`: the scenario has no such workload", rollout.app))?;
         if known.keeper != PodController::Controller {
             return Err(format!("cannot roll out `{}`: its pods have no controller or belong to a Job", rollout.app));
         }
-        Ok(RolloutInProgress { app, deadline: rollout.deadline, state: RolloutState::SendRestartAt(cluster_view.now) })
+        Ok(RunningWorkloadRolloutRestart {
+            workload: app,
+            timeout: rollout.deadline,
+            state: RolloutState::SendRestartAt(cluster_view.now),
+        })
     }
 
     /// Advances the rollout as far as possible. Returns the result once it has finished.
@@ -49,7 +56,7 @@ impl RolloutInProgress {
         match self.state {
             RolloutState::SendRestartAt(at) if now < at => None,
             RolloutState::SendRestartAt(_) => {
-                self.state = RolloutState::AwaitingResponse(turn.give(Command::RestartRollout(self.app)));
+                self.state = RolloutState::AwaitingResponse(turn.give(Command::RestartRollout(self.workload)));
                 None
             }
             RolloutState::AwaitingResponse(order) => {
@@ -60,14 +67,14 @@ impl RolloutInProgress {
                 None
             }
             RolloutState::AwaitingCompletion { since } => {
-                let name = &turn.seen.spec.apps[self.app].name;
-                let why = rollout_status(self.app, turn.seen)?;
+                let name = &turn.seen.spec.apps[self.workload].name;
+                let why = rollout_status(self.workload, turn.seen)?;
                 match why {
                     RolloutStatus::Complete => Some(Ok(())),
                     RolloutStatus::ProgressDeadlineExceeded => {
                         Some(Err(format!("the rollout of {name} exceeded its progress deadline")))
                     }
-                    RolloutStatus::InProgress(why) if self.deadline.is_some_and(|deadline| now >= since + deadline) => {
+                    RolloutStatus::InProgress(why) if self.timeout.is_some_and(|deadline| now >= since + deadline) => {
                         Some(Err(format!("the rollout of {name} timed out: {}", why.describe(name))))
                     }
                     RolloutStatus::InProgress(_) => None,
@@ -83,9 +90,9 @@ impl RolloutInProgress {
             RolloutState::AwaitingCompletion { since } => {
                 let poll = Poll { phase: since, period: WATCH_POLL };
                 turn.poll(poll, WatchedState::Anything);
-                turn.until(self.deadline.map_or(Time::NEVER, |deadline| poll.from(since + deadline)));
-                if let Some(RolloutStatus::InProgress(why)) = rollout_status(self.app, turn.seen) {
-                    turn.blocked(WaitReason::Gate(why.describe(&turn.seen.spec.apps[self.app].name)));
+                turn.until(self.timeout.map_or(Time::NEVER, |deadline| poll.from(since + deadline)));
+                if let Some(RolloutStatus::InProgress(why)) = rollout_status(self.workload, turn.seen) {
+                    turn.blocked(WaitReason::Gate(why.describe(&turn.seen.spec.apps[self.workload].name)));
                 }
             }
         }
@@ -96,24 +103,24 @@ pub(in crate::strategy) enum RolloutStatus {
     Complete,
     /// The Deployment's Progressing condition is False.
     ProgressDeadlineExceeded,
-    InProgress(IncompleteRolloutReason),
+    InProgress(RolloutWaitingReason),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::strategy) enum IncompleteRolloutReason {
+pub(in crate::strategy) enum RolloutWaitingReason {
     Updating { updated: u32, desired: u32 },
     OldPods(u32),
     Starting { available: u32, desired: u32 },
 }
 
-impl IncompleteRolloutReason {
+impl RolloutWaitingReason {
     pub(in crate::strategy) fn describe(self, name: &str) -> String {
         match self {
-            IncompleteRolloutReason::Updating { updated, desired } => {
+            RolloutWaitingReason::Updating { updated, desired } => {
                 format!("rollout of {name}: {updated} of {desired} pods are updated")
             }
-            IncompleteRolloutReason::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
-            IncompleteRolloutReason::Starting { available, desired } => {
+            RolloutWaitingReason::OldPods(old) => format!("rollout of {name}: {old} old pod(s) still running"),
+            RolloutWaitingReason::Starting { available, desired } => {
                 format!("rollout of {name}: {available} of {desired} updated pods are available")
             }
         }
@@ -122,7 +129,7 @@ impl IncompleteRolloutReason {
 
 /// Counts of a workload's non-terminating pods, as in the status of its Deployment, StatefulSet or DaemonSet.
 #[derive(Default)]
-pub(in crate::strategy) struct RolloutCounts {
+pub(in crate::strategy) struct WorkloadRolloutPodCounts {
     /// Number of pods created from the workload's newest pod template.
     pub(in crate::strategy) updated: u32,
     old: u32,
@@ -134,10 +141,11 @@ pub(in crate::strategy) struct RolloutCounts {
     pub(in crate::strategy) next_available_at: Time,
 }
 
-impl RolloutCounts {
-    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> RolloutCounts {
+impl WorkloadRolloutPodCounts {
+    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> WorkloadRolloutPodCounts {
         let store = cluster_view.store();
-        let mut counts = RolloutCounts { next_available_at: Time::NEVER, ..RolloutCounts::default() };
+        let mut counts =
+            WorkloadRolloutPodCounts { next_available_at: Time::NEVER, ..WorkloadRolloutPodCounts::default() };
         for pod in store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_live()) {
             let is_newest = store.sets().now(pod.set).template == store.deployments().now(app).template;
             let since = pod.ready_since + cluster_view.spec.apps[app].rollout.min_ready;
@@ -162,18 +170,16 @@ pub(in crate::strategy) fn rollout_status(app: AppId, cluster_view: &ReportedSta
     if workload.rollout.kind == RolloutKind::OnDelete {
         return Some(RolloutStatus::Complete);
     }
-    let RolloutCounts { updated, old, updated_available: available, .. } =
-        RolloutCounts::count_pods_of(app, cluster_view);
+    let WorkloadRolloutPodCounts { updated, old, updated_available: available, .. } =
+        WorkloadRolloutPodCounts::count_pods_of(app, cluster_view);
     // A StatefulSet's rollout leaves the pods with an ordinal below its partition at the old pod template.
     let below_partition = if workload.is_stateful() { workload.rollout.partition.min(object.replicas) } else { 0 };
     let desired = cluster_view.pods_wanted(app) - below_partition;
     Some(match () {
         () if object.stalls => RolloutStatus::ProgressDeadlineExceeded,
-        () if updated < desired => RolloutStatus::InProgress(IncompleteRolloutReason::Updating { updated, desired }),
-        () if old > below_partition => RolloutStatus::InProgress(IncompleteRolloutReason::OldPods(old)),
-        () if available < desired => {
-            RolloutStatus::InProgress(IncompleteRolloutReason::Starting { available, desired })
-        }
+        () if updated < desired => RolloutStatus::InProgress(RolloutWaitingReason::Updating { updated, desired }),
+        () if old > below_partition => RolloutStatus::InProgress(RolloutWaitingReason::OldPods(old)),
+        () if available < desired => RolloutStatus::InProgress(RolloutWaitingReason::Starting { available, desired }),
         () => RolloutStatus::Complete,
     })
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::arrival::UpgradeGroup;
-use super::draining::ExtraDrainOptions;
-use super::group::GroupUpgrade;
+use super::draining::BuiltInStrategyDrainOptions;
+use super::group::NodeGroupUpgrade;
 use super::plan::{Groups, Plan, Stage};
-use super::rollout::RolloutInProgress;
+use super::rollout::RunningWorkloadRolloutRestart;
 use super::select::leftover_surge_nodes;
 use crate::base::{Collect, DynSort, Time};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups, Window};
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::start::waits_for_start;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
@@ -28,13 +28,13 @@ pub struct PlanExecutor {
     first_group_start_at: Time,
     /// The node groups in the upgrade plan's current stage that have not started yet, in order.
     pending_groups: Vec<UpgradeGroup>,
-    running_groups: Vec<GroupUpgrade>,
+    running_groups: Vec<NodeGroupUpgrade>,
     /// Surge nodes that the upgrade tool launched before it was interrupted and that no node group has reused yet.
     leftover_surge_nodes: Vec<NodeId>,
     /// When the first node group's upgrade started.
     started_at: Option<Time>,
     /// The workload rollout that the current stage is waiting for.
-    rollout: Option<RolloutInProgress>,
+    rollout: Option<RunningWorkloadRolloutRestart>,
     errors: Vec<String>,
     state: PlanState,
 }
@@ -44,21 +44,21 @@ pub struct PlanExecutor {
 #[derive(Clone, Debug)]
 struct PlanRunConfig {
     plan: Plan,
-    drain_options: ExtraDrainOptions,
+    drain_options: BuiltInStrategyDrainOptions,
     /// For each node pool with its own upgrade settings, the stage and drain options that replace the plan's last
     /// stage.
-    pool_overrides: BTreeMap<PoolId, (Stage, ExtraDrainOptions)>,
+    pool_overrides: BTreeMap<PoolId, (Stage, BuiltInStrategyDrainOptions)>,
 }
 
 impl PlanRunConfig {
     /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must be a
     /// reference to one of this plan's own stages, because it is compared by address.
-    fn stage_and_drain_rules_for<'p>(
+    fn effective_stage_and_drain_options<'p>(
         &'p self,
         stage: &'p Stage,
-        group: UpgradeGroup,
-    ) -> (&'p Stage, ExtraDrainOptions) {
-        let UpgradeGroup::Workers(pool) = group else { return (stage, ExtraDrainOptions::DEFAULT) };
+        node_group: UpgradeGroup,
+    ) -> (&'p Stage, BuiltInStrategyDrainOptions) {
+        let UpgradeGroup::Workers(pool) = node_group else { return (stage, BuiltInStrategyDrainOptions::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
         self.pool_overrides
             .get(&pool)
@@ -98,7 +98,11 @@ impl Actor for PlanExecutor {
 impl PlanExecutor {
     /// Creates an upgrade tool that will execute the upgrade plan `plan` from its first stage.
     pub fn new(plan: Plan) -> PlanExecutor {
-        let config = PlanRunConfig { plan, drain_options: ExtraDrainOptions::DEFAULT, pool_overrides: BTreeMap::new() };
+        let config = PlanRunConfig {
+            plan,
+            drain_options: BuiltInStrategyDrainOptions::DEFAULT,
+            pool_overrides: BTreeMap::new(),
+        };
         PlanExecutor {
             config: Arc::new(config),
             command_ids: CommandIds::default(),
@@ -118,7 +122,7 @@ impl PlanExecutor {
     /// or GKE Autopilot's `safe-to-evict`.
     pub(in crate::strategy) fn honoring_annotations(
         mut self,
-        annotations: HonoredDisruptionAnnotations,
+        annotations: DoNotDisruptAnnotationPolicy,
     ) -> PlanExecutor {
         Arc::make_mut(&mut self.config).drain_options.honored_annotations = annotations;
         self
@@ -126,14 +130,22 @@ impl PlanExecutor {
 
     /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
     pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> PlanExecutor {
-        Arc::make_mut(&mut self.config).drain_options.has_group_wide_timeout = true;
+        Arc::make_mut(&mut self.config).drain_options.timeout_spans_node_group = true;
         self
     }
 
-    /// Makes `pool` use the node upgrade steps and drain options of another upgrade tool, `pool_run`.
-    pub(in crate::strategy) fn with_pool_override(mut self, pool: PoolId, pool_run: &PlanExecutor) -> PlanExecutor {
-        let group_stage =
-            pool_run.config.plan.stages.last().map(|stage| (pool, (stage.clone(), pool_run.config.drain_options)));
+    /// Makes `pool` use the node upgrade steps and drain options of another upgrade tool, `pool_executor`.
+    pub(in crate::strategy) fn with_executor_for_node_pool(
+        mut self,
+        pool: PoolId,
+        pool_executor: &PlanExecutor,
+    ) -> PlanExecutor {
+        let group_stage = pool_executor
+            .config
+            .plan
+            .stages
+            .last()
+            .map(|stage| (pool, (stage.clone(), pool_executor.config.drain_options)));
         Arc::make_mut(&mut self.config).pool_overrides.extend(group_stage);
         self
     }
@@ -166,7 +178,7 @@ impl PlanExecutor {
                 rollout.register_wakeups(turn);
             }
             for group in &mut self.running_groups {
-                let (group_stage, _) = config.stage_and_drain_rules_for(stage, group.group());
+                let (group_stage, _) = config.effective_stage_and_drain_options(stage, group.group());
                 group.register_wakeups(group_stage, finishes || stage.any_time || closed_until.is_none(), turn);
             }
             if let Some(opens) = closed_until.filter(|_| !stage.any_time) {
@@ -193,7 +205,7 @@ impl PlanExecutor {
         let finishes = plan.window.is_some_and(|window| window.finishes);
         let window_open = window_open || stage.any_time;
         for group in &mut self.running_groups {
-            let (group_stage, _) = config.stage_and_drain_rules_for(stage, group.group());
+            let (group_stage, _) = config.effective_stage_and_drain_options(stage, group.group());
             group.advance_upgrade(group_stage, window_open || finishes, turn);
         }
         let (mut stops, mut rolled_back) = (false, false);
@@ -207,7 +219,7 @@ impl PlanExecutor {
             false
         });
         if stops {
-            return self.fail_upgrade_after_rollbacks(rolled_back, turn);
+            return self.finish_rollbacks_then_fail_upgrade(rolled_back, turn);
         }
         if turn.now() < self.first_group_start_at {
             return false;
@@ -226,8 +238,8 @@ impl PlanExecutor {
         while window_open && let Some(next) = self.next_startable_group_index(config, stage) {
             let (group, start) = (self.pending_groups.remove(next), Time::ZERO + plan.start);
             let since = *self.started_at.get_or_insert(turn.now());
-            let (group_stage, drain_options) = config.stage_and_drain_rules_for(stage, group);
-            let group = GroupUpgrade::new(group, group_stage, start, &mut self.leftover_surge_nodes, turn);
+            let (group_stage, drain_options) = config.effective_stage_and_drain_options(stage, group);
+            let group = NodeGroupUpgrade::new(group, group_stage, start, &mut self.leftover_surge_nodes, turn);
             self.running_groups.extend(
                 group.map(|group| group.with_cluster_upgrade_start_time(since).with_drain_options(drain_options)),
             );
@@ -245,14 +257,18 @@ impl PlanExecutor {
     }
 
     /// Fails the upgrade after a node group has failed, once no group is rolling back any more. Returns true while a
-    /// rollback is still in progress. If the failed group rolled back (`rolled_back`), the other running groups are
+    /// rollback is still in progress. If the failed group rolled back (`failed_group_rolled_back`), the other running groups are
     /// rolled back too where possible.
-    fn fail_upgrade_after_rollbacks(&mut self, rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
+    fn finish_rollbacks_then_fail_upgrade(
+        &mut self,
+        failed_group_rolled_back: bool,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> bool {
         self.pending_groups.clear();
-        if rolled_back {
-            self.running_groups.iter_mut().for_each(|group| group.join_rollback_of_other_groups(turn));
+        if failed_group_rolled_back {
+            self.running_groups.iter_mut().for_each(|group| group.roll_back_after_other_group_rolled_back(turn));
         }
-        self.running_groups.retain(GroupUpgrade::is_rolling_back);
+        self.running_groups.retain(NodeGroupUpgrade::is_rolling_back);
         if self.running_groups.is_empty() {
             self.finish(Err(self.errors.join("; ")), turn);
         }
@@ -262,7 +278,7 @@ impl PlanExecutor {
     /// Returns the index in `pending_groups` of the first node group whose upgrade may start now. Node groups are
     /// upgraded one at a time, unless their upgrade stage sets `together`.
     fn next_startable_group_index(&self, config: &PlanRunConfig, stage: &Stage) -> Option<usize> {
-        let takes_turns = |group: UpgradeGroup| !config.stage_and_drain_rules_for(stage, group).0.together;
+        let takes_turns = |group: UpgradeGroup| !config.effective_stage_and_drain_options(stage, group).0.together;
         let is_busy = self.running_groups.iter().any(|running| takes_turns(running.group()));
         self.pending_groups.iter().position(|group| !is_busy || !takes_turns(*group))
     }
@@ -270,7 +286,8 @@ impl PlanExecutor {
     fn begin_stage(&mut self, plan: &Plan, turn: &ActorTurn<'_, '_>) -> Result<(), String> {
         let Some(stage) = plan.stages.get(self.stage) else { return Ok(()) };
         self.first_group_start_at = turn.now() + stage.delay;
-        self.rollout = stage.rollout.as_ref().map(|rollout| RolloutInProgress::new(rollout, turn.seen)).transpose()?;
+        self.rollout =
+            stage.rollout.as_ref().map(|rollout| RunningWorkloadRolloutRestart::new(rollout, turn.seen)).transpose()?;
         self.pending_groups = groups_of_stage(stage, turn.seen)?;
         Ok(())
     }

@@ -45,7 +45,7 @@ pub(super) fn select_nodes_to_upgrade(
     if let NodeSelection::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }
-    let next = step_index_after_install(&stage.steps);
+    let next = resume_step_index_for_cordoned_node(&stage.steps);
     let mut partly_upgraded: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect_vec()
     });
@@ -80,7 +80,7 @@ fn is_at_target_minor_version(instance: &Instance, cluster_view: &ReportedState<
 
 /// Returns the step at which to resume a node that was upgraded in place but is still cordoned: the one after the last
 /// install or reboot (`Step::Transition`). `None` if there is no install or reboot, or no uncordon follows it.
-fn step_index_after_install(steps: &[Step]) -> Option<usize> {
+fn resume_step_index_for_cordoned_node(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::arrival::UpgradeGroup;
-use super::node_upgrade::{GroupUpgradeContext, NodeUpgrade};
+use super::node_upgrade::{NodeGroupUpgradeContext, NodeUpgrade};
 use super::plan::{Groups, Stage, Step};
 use crate::base::Time;
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 
@@ -31,15 +31,15 @@ impl SingleNodeStepRunner {
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
         let stage = &*self.stage;
-        let mut context = GroupUpgradeContext {
+        let mut context = NodeGroupUpgradeContext {
             group: turn
                 .seen
                 .instance(self.upgrade.original_node())
                 .pool
                 .map_or(UpgradeGroup::Masters, UpgradeGroup::Workers),
             stage,
-            honored_annotations: HonoredDisruptionAnnotations::Nothing,
-            shared_timeout_since: None,
+            honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
+            group_drain_timeout_start: None,
             on_error: &stage.on_error,
             claimed_slots: &mut Vec::new(),
             surge_nodes: &[],

@@ -18,7 +18,7 @@ impl StaticPodSwap {
     /// etcd".
     ///
     /// This is not a variant of [`Step`](super::plan::Step), because adding one would break callers that match on it.
-    pub(in crate::strategy) const fn api_server_restart() -> StaticPodSwap {
+    pub(in crate::strategy) const fn for_api_server_restart_only() -> StaticPodSwap {
         StaticPodSwap {
             processes: Vec::new(),
             together: false,
@@ -62,7 +62,7 @@ impl StaticPodUpgrade {
         config: &StaticPodSwap,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
-        if *config == StaticPodSwap::api_server_restart() {
+        if *config == StaticPodSwap::for_api_server_restart_only() {
             let (master, process) = (self.control_plane_id, ControlPlaneProcess::ApiServer);
             let version = turn.seen.static_pod(master, process).version;
             turn.give(Command::SwapStaticPod { master, process, version });
@@ -71,7 +71,7 @@ impl StaticPodUpgrade {
         let now = turn.now();
         loop {
             let waits = !self.replaced_components.is_empty();
-            if waits && !(now > self.manifest_written_at && self.poll_schedule(config).ticks_at(now)) {
+            if waits && !(now > self.manifest_written_at && self.readiness_poll_schedule(config).ticks_at(now)) {
                 return None;
             }
             if waits && let Some(process) = self.first_unready_static_pod(turn) {
@@ -93,7 +93,7 @@ impl StaticPodUpgrade {
         }
     }
 
-    fn poll_schedule(&self, config: &StaticPodSwap) -> Poll {
+    fn readiness_poll_schedule(&self, config: &StaticPodSwap) -> Poll {
         Poll { phase: self.manifest_written_at, period: config.every }
     }
 
@@ -127,7 +127,7 @@ impl StaticPodUpgrade {
     }
 
     pub(super) fn register_wakeups(&self, config: &StaticPodSwap, turn: &mut ActorTurn<'_, '_>) {
-        let (now, tick) = (turn.now(), self.poll_schedule(config));
+        let (now, tick) = (turn.now(), self.readiness_poll_schedule(config));
         turn.poll(tick, WatchedState::ControlPlane);
         if let Some(deadline) = config.deadline {
             turn.until(tick.from(self.manifest_written_at + deadline).max(tick.after(now)));

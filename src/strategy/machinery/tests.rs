@@ -5,22 +5,36 @@ use proptest::prelude::*;
 
 use super::{Groups, Plan, Stage, Step, Transition, Window};
 use crate::base::{Span, Time};
-use crate::strategy::tests::external_events::{ExternalEvent, any_external_event};
-use crate::strategy::tests::harness::{Harness, build_strategy, cluster_spec, time_at_hours, time_at_secs};
+use crate::strategy::tests::external_events::{InjectedClusterEvent, any_external_event};
+use crate::strategy::tests::harness::{
+    StrategyHarness, build_upgrade_strategy_from_toml, cluster_spec, time_at_hours, time_at_secs,
+};
 use crate::world::store::NodeReady;
 
 /// Sets up the named strategy with default settings on one control-plane node and two workers.
-fn harness_for_strategy(name: &str) -> Harness {
+fn harness_for_strategy(name: &str) -> StrategyHarness {
     harness_with_settings(name, "", 1, 2)
 }
 
-fn harness_with_settings(strategy_name: &str, settings: &str, control_plane_nodes: u32, workers: u32) -> Harness {
-    Harness::new(cluster_spec(control_plane_nodes, workers), build_strategy(strategy_name, settings))
+fn harness_with_settings(
+    strategy_name: &str,
+    settings: &str,
+    control_plane_nodes: u32,
+    workers: u32,
+) -> StrategyHarness {
+    StrategyHarness::new(
+        cluster_spec(control_plane_nodes, workers),
+        build_upgrade_strategy_from_toml(strategy_name, settings),
+    )
 }
 
-/// Returns the hours since the start of the simulation, rounded down, of the log lines that start with `prefix`.
-fn hours_of_log_lines(harness: &Harness, prefix: &str) -> Vec<u64> {
-    harness.times_logged(prefix).iter().map(|at| at.since(Time::ZERO).as_nanos() / Span::mins(60).as_nanos()).collect()
+/// Returns the hours since the start of the simulation, rounded down, of the log lines that start with `line_prefix`.
+fn elapsed_hours_at_matching_log_lines(harness: &StrategyHarness, line_prefix: &str) -> Vec<u64> {
+    harness
+        .times_logged(line_prefix)
+        .iter()
+        .map(|at| at.since(Time::ZERO).as_nanos() / Span::mins(60).as_nanos())
+        .collect()
 }
 
 #[test]
@@ -84,7 +98,7 @@ fn node_upgrades_start_only_within_the_daily_maintenance_window() {
     let steps = vec![Step::Transition(Transition::Reboot), Step::Gate(super::parts::node_ready(Span::mins(10)))];
     let mut plan = Plan::of(Span::ZERO, vec![Stage::of("workers", Groups::Workers, steps)]);
     plan.window = Some(window);
-    let mut harness = Harness::new(cluster_spec(1, 2), Box::new(super::PlanExecutor::new(plan)));
+    let mut harness = StrategyHarness::new(cluster_spec(1, 2), Box::new(super::PlanExecutor::new(plan)));
     harness.run_until(time_at_hours(100));
     assert_eq!(harness.logged_at("order reboot workers-1"), Some(Time::ZERO + opens));
     assert_eq!(harness.logged_at("order reboot workers-2"), Some(time_at_hours(25)));
@@ -108,10 +122,14 @@ fn a_closed_maintenance_window_launches_nothing_but_started_blue_green_continues
     let window = "maintenance_window_start = \"2h\"\nmaintenance_window_duration = \"4m\"";
     let mut surge = harness_with_settings("gke-surge", window, 1, 2);
     surge.run_until(time_at_hours(80));
-    assert_eq!(hours_of_log_lines(&surge, "order grow"), [2, 26], "one node is upgraded per day");
+    assert_eq!(elapsed_hours_at_matching_log_lines(&surge, "order grow"), [2, 26], "one node is upgraded per day");
     let mut blue = harness_with_settings("gke-blue-green", window, 1, 2);
     blue.run_until(time_at_hours(80));
-    assert_eq!(hours_of_log_lines(&blue, "order retire"), [3, 3], "the upgrade and soak fit in one window");
+    assert_eq!(
+        elapsed_hours_at_matching_log_lines(&blue, "order retire"),
+        [3, 3],
+        "the upgrade and soak fit in one window"
+    );
 }
 
 #[test]
@@ -129,7 +147,8 @@ fn an_expired_kured_lock_lets_the_next_node_reboot_while_the_first_is_down() {
 fn kured_reboots_nodes_only_within_the_daily_window() {
     let mut harness = harness_with_settings("kured", "start_time = \"22h\"\nend_time = \"2h\"", 1, 2);
     harness.run_until(time_at_hours(72));
-    let at: Vec<u64> = hours_of_log_lines(&harness, "order cordon").iter().map(|hours| hours % 24).collect();
+    let at: Vec<u64> =
+        elapsed_hours_at_matching_log_lines(&harness, "order cordon").iter().map(|hours| hours % 24).collect();
     assert_eq!(at.len(), 3);
     assert!(at.iter().all(|hour| *hour >= 22 || *hour < 2), "{at:?}");
 }
@@ -285,7 +304,7 @@ fn a_tool_restarted_after_a_crash_at_any_time_ends_with_the_same_node_count() {
             let mut harness = harness_with_settings(name, "", 3, 2);
             harness.run_until(time_at_secs(died));
             let finished = harness.outcome.is_some();
-            harness.restart_tool(build_strategy(name, ""), time_at_secs(died + 60));
+            harness.restart_tool(build_upgrade_strategy_from_toml(name, ""), time_at_secs(died + 60));
             harness.run_until(time_at_hours(40));
             assert_eq!(harness.upgrade_result(), Ok(()), "{name} at {died}");
             harness.run_remaining_events();
@@ -305,7 +324,10 @@ fn with_two_pdbs_on_a_pod_every_tool_ends_or_reports_why_it_waits() {
     for name in
         ["kubeadm", "cluster-api", "gke-surge", "eks-managed", "aks-rolling", "karpenter-drift", "openshift-mco"]
     {
-        let mut harness = Harness::new(Harness::add_second_pdb(cluster_spec(1, 2)), build_strategy(name, ""));
+        let mut harness = StrategyHarness::new(
+            StrategyHarness::add_second_pdb(cluster_spec(1, 2)),
+            build_upgrade_strategy_from_toml(name, ""),
+        );
         harness.add_ready_pods(&["workers-1", "workers-2"]);
         harness.run_until(time_at_hours(9));
         assert!(harness.outcome.is_some() || !harness.actor_output.blocked.is_empty(), "{name}");
@@ -328,15 +350,23 @@ fn a_maintenance_window_opened_before_midnight_stays_open_until_its_end() {
     assert_eq!(evening.next_opening_if_closed(time_at_hours(0)), Some(time_at_hours(22)));
 }
 
-fn transcript_with_events(events: &[ExternalEvent], strategy_name: &str, poll_every_tick: bool) -> String {
-    harness_for_strategy(strategy_name).transcript_with_events(events, poll_every_tick, time_at_secs(40 * 60))
+fn run_with_injected_events_and_get_log(
+    events: &[InjectedClusterEvent],
+    strategy_name: &str,
+    poll_every_tick: bool,
+) -> String {
+    harness_for_strategy(strategy_name).run_with_injected_events_and_get_log(
+        events,
+        poll_every_tick,
+        time_at_secs(40 * 60),
+    )
 }
 
 #[test]
 fn a_tool_polls_again_after_an_api_outage_during_a_drain() {
     for (at, lasting, name) in [(320_771, 14_250, "gke-surge"), (295_021, 1_010, "canary-pool")] {
-        let silence = [ExternalEvent::ApiOutage(at, lasting)];
-        let transcript = |poll_every_tick| transcript_with_events(&silence, name, poll_every_tick);
+        let silence = [InjectedClusterEvent::ApiOutage(at, lasting)];
+        let transcript = |poll_every_tick| run_with_injected_events_and_get_log(&silence, name, poll_every_tick);
         assert_eq!(transcript(false), transcript(true), "{name}");
     }
 }
@@ -352,7 +382,7 @@ proptest! {
             "openshift-mco", "gardener-mcm", "canary-pool",
         ]),
     ) {
-        let transcript = |poll_every_tick| transcript_with_events(&events, name, poll_every_tick);
+        let transcript = |poll_every_tick| run_with_injected_events_and_get_log(&events, name, poll_every_tick);
         prop_assert_eq!(transcript(false), transcript(true), "{}", name);
     }
 }

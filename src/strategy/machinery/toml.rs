@@ -11,9 +11,9 @@ use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
-const MAX_COUNT_IN_UPGRADE_PLAN: u32 = 1_000_000;
+const MAX_INTEGER_VALUE_IN_CUSTOM_PLAN: u32 = 1_000_000;
 /// Retry interval of a custom upgrade plan whose `on_error` setting is "retry".
-const PLAN_ERROR_RETRY_DELAY: Span = Span::secs(10);
+const CUSTOM_PLAN_ON_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
 /// Builds a custom upgrade plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the
 /// names of the scenario's node pools.
@@ -47,7 +47,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
     }
     let groups = parse_target_node_groups(&reader.required("groups"), pools);
     let steps_item = reader.required("steps");
-    let steps = parse_list(&steps_item, |item| parse_step_for_node_groups(item, &groups));
+    let steps = parse_list(&steps_item, |item| parse_upgrade_step_and_check_node_role(item, &groups));
     let mut stage = Stage { template: needs_new_instance_template(&steps), ..Stage::of(&name, groups, steps) };
     let orders = [
         ("list", Order::List),
@@ -70,14 +70,14 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
     stage.select = parse_node_selection(&mut reader);
     stage.pace = parse_concurrency(&mut reader);
     let before = reader.optional("before");
-    stage.before = before.table().map(|reader| parse_health_check(reader, &before));
+    stage.before = before.table().map(|reader| parse_health_check_table(reader, &before));
     let surge = reader.optional("surge");
     if surge.is_given() && !stage.groups.are_workers() {
-        surge.error(code::VALUE, WORKERS_ONLY_UPGRADE_STEP_ERROR);
+        surge.error(code::VALUE, WORKER_STEP_ON_CONTROL_PLANE_ERROR);
     }
     stage.surge = parse_surge_setting(&surge);
     let finish_item = reader.optional("finish");
-    stage.finish = parse_list(&finish_item, parse_group_finishing_step);
+    stage.finish = parse_list(&finish_item, parse_node_group_post_upgrade_step);
     let errors = reader.optional("on_error");
     if let Some(reader) = errors.table() {
         stage.on_error = parse_error_policy(reader);
@@ -104,7 +104,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
 }
 
 /// Error message for a workers-only upgrade step or setting that a custom plan applies to control-plane nodes.
-const WORKERS_ONLY_UPGRADE_STEP_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
+const WORKER_STEP_ON_CONTROL_PLANE_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
                              control-plane node, use the `terminate` step, preceded by `remove-member` to also remove \
                              its etcd member";
 
@@ -124,25 +124,27 @@ fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
     }
     let mut reader = item.table()?;
-    let each = reader.required("per_zone").u32(0..=MAX_COUNT_IN_UPGRADE_PLAN);
+    let each = reader.required("per_zone").u32(0..=MAX_INTEGER_VALUE_IN_CUSTOM_PLAN);
     let least = reader.optional("least").int_or_percent().unwrap_or(IntOrPercent::Int(0));
     reader.finish();
     let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCH_POLL).provisions();
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
-/// Parses a node upgrade step. Reports an error for a workers-only step if `groups` has control-plane nodes, and for a
-/// control-plane-only step if `groups` has only workers.
-fn parse_step_for_node_groups(item: &Item<'_>, groups: &Groups) -> Option<Step> {
+/// Parses a node upgrade step. Reports an error for a workers-only step if `target_node_groups` has control-plane nodes, and for a
+/// control-plane-only step if `target_node_groups` has only workers.
+fn parse_upgrade_step_and_check_node_role(item: &Item<'_>, target_node_groups: &Groups) -> Option<Step> {
     let step = parse_upgrade_step(item)?;
     let wrong = match &step {
         Step::Surge { .. } | Step::Transition(Transition::Replace | Transition::Retire | Transition::Reimage) => {
-            (!groups.are_workers()).then_some(WORKERS_ONLY_UPGRADE_STEP_ERROR)
+            (!target_node_groups.are_workers()).then_some(WORKER_STEP_ON_CONTROL_PLANE_ERROR)
         }
-        Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => groups.are_workers().then_some(
-            "this upgrade step applies only to control-plane nodes: workers have no control-plane static pods or \
+        Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => {
+            target_node_groups.are_workers().then_some(
+                "this upgrade step applies only to control-plane nodes: workers have no control-plane static pods or \
              etcd member",
-        ),
+            )
+        }
         _ => None,
     };
     wrong.into_iter().for_each(|why| item.error(code::VALUE, why));
@@ -234,7 +236,7 @@ fn parse_upgrade_step(item: &Item<'_>) -> Option<Step> {
             ("move-leader", Step::MoveLeader),
             ("quorum-guard", Step::QuorumGuard),
             ("drain", Step::Drain(untimed_drain())),
-            ("restart-api-server", Step::Swap(StaticPodSwap::api_server_restart())),
+            ("restart-api-server", Step::Swap(StaticPodSwap::for_api_server_restart_only())),
             ("remove-member", Step::RemoveMember),
             ("etcd-snapshot", Step::Snapshot),
             ("etcd-restore", Step::Restore),
@@ -258,7 +260,7 @@ fn parse_upgrade_step(item: &Item<'_>) -> Option<Step> {
             let deadline = reader.optional("deadline").span().unwrap_or(Span::ZERO);
             Step::Surge { most: Amount::up(most), until: until.within(deadline) }
         }),
-        Some((_, _)) => return Some(Step::Gate(parse_health_check(reader, item))),
+        Some((_, _)) => return Some(Step::Gate(parse_health_check_table(reader, item))),
         None => None,
     };
     reader.finish();
@@ -309,7 +311,7 @@ fn parse_static_pod_upgrade(processes: &Item<'_>, reader: &mut Reader<'_>) -> St
 }
 
 /// Parses a health check table: `gate = ["node-ready"]` and its polling settings.
-fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
+fn parse_health_check_table(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let known = Condition::ALL.map(|condition| (condition.name(), condition));
     let conditions = parse_list(&reader.required("gate"), |name| name.choice(&known));
     if conditions.is_empty() {
@@ -319,7 +321,7 @@ fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let gate = Gate {
         conditions,
         every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_POLL),
-        times: reader.optional("times").u32(1..=MAX_COUNT_IN_UPGRADE_PLAN).unwrap_or(1),
+        times: reader.optional("times").u32(1..=MAX_INTEGER_VALUE_IN_CUSTOM_PLAN).unwrap_or(1),
         again: reader.optional("again").span().unwrap_or(SCRIPT_POLL),
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
         class: ErrorClass::Gate,
@@ -328,7 +330,7 @@ fn parse_health_check(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     gate
 }
 
-fn parse_group_finishing_step(item: &Item<'_>) -> Option<FinalStep> {
+fn parse_node_group_post_upgrade_step(item: &Item<'_>) -> Option<FinalStep> {
     if item.is_string() {
         let leaves = vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Transition(Transition::Retire)];
         return item
@@ -342,7 +344,7 @@ fn parse_group_finishing_step(item: &Item<'_>) -> Option<FinalStep> {
             reader.finish();
             span.map(|span| FinalStep::Soak { span, rollback_after })
         }
-        Some((_, _)) => Some(FinalStep::Gate(parse_health_check(reader, item))),
+        Some((_, _)) => Some(FinalStep::Gate(parse_health_check_table(reader, item))),
         None => {
             reader.finish();
             None
@@ -355,7 +357,7 @@ fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
         ("stop-run", ErrorAction::StopRun),
         ("stop-group", ErrorAction::StopGroup),
         ("quarantine", ErrorAction::Quarantine(Amount::count(u32::MAX))),
-        ("retry", ErrorAction::Retry(PLAN_ERROR_RETRY_DELAY)),
+        ("retry", ErrorAction::Retry(CUSTOM_PLAN_ON_ERROR_RETRY_DELAY)),
         ("put-back", ErrorAction::PutBack),
         ("hold", ErrorAction::Hold),
         ("ignore", ErrorAction::Ignore),

@@ -36,9 +36,9 @@ const fn anti_pattern_strategy_entry(
     StrategyEntry { entry, build, target: TargetVersionUse::Needed, hides_etcd: false }
 }
 
-const UNSAFE_DEFAULTS_SOURCE: &str =
+const UNSAFE_EXAMPLE_DEFAULTS_CITATION: &str =
     "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
-const SKEW_POLICY_SOURCE: &str =
+const SKEW_POLICY_CITATION: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
 static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -51,7 +51,7 @@ static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               installed and the kubelet restarts, as do the static pods on a control-plane node. Other pods keep \
               running.",
     settings: &IN_PLACE_NO_DRAIN_SETTINGS,
-    sources: &[SKEW_POLICY_SOURCE],
+    sources: &[SKEW_POLICY_CITATION],
 };
 
 static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
@@ -61,9 +61,16 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
         SettingKind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
-        UNSAFE_DEFAULTS_SOURCE,
+        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
-    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", UNSAFE_DEFAULTS_SOURCE),
+    count(
+        "at_once",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Number of worker nodes upgraded at a time.",
+        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
+    ),
 ];
 
 static ALL_NODES_AT_ONCE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -83,7 +90,7 @@ static ALL_NODES_AT_ONCE_SETTINGS: [Setting; 2] = [
         SettingKind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
-        UNSAFE_DEFAULTS_SOURCE,
+        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
 ];
 
@@ -105,7 +112,7 @@ static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
         "2",
         "nodes",
         "Number of control-plane nodes replaced at a time.",
-        UNSAFE_DEFAULTS_SOURCE,
+        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
 ];
 
@@ -128,7 +135,7 @@ static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
-        UNSAFE_DEFAULTS_SOURCE,
+        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
 ];
 

@@ -11,7 +11,7 @@ use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
     CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, operator_drain_settings,
+    EXTRA_EVICTION_RETRY_DELAY_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -29,7 +29,7 @@ pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
 };
 
 /// Keyword in the `kubectl-drain` strategy's `nodes` setting that selects the worker with the most pods.
-const BUSIEST_NODE_KEYWORD: &str = "busiest";
+const NODE_WITH_MOST_PODS_KEYWORD: &str = "busiest";
 
 static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubectl-drain",
@@ -42,7 +42,7 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         START,
         SHELL_COMMAND_STARTUP_TIME_SETTING,
         DRAIN_METHOD_SETTING,
-        EVICTION_RETRY_OVERHEAD_SETTING,
+        EXTRA_EVICTION_RETRY_DELAY_SETTING,
         Setting {
             key: "nodes",
             about: "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker \
@@ -132,7 +132,7 @@ impl KubectlDrainActor {
             start_delay: values.span("start"),
             command_startup_delay: values.dist("command_time"),
             nodes: labels.map(str::to_owned).collect_vec(),
-            drain_settings: DrainSettings { ignore_daemonsets, ..operator_drain_settings(values) },
+            drain_settings: DrainSettings { ignore_daemonsets, ..manual_drain_settings(values) },
             command_ids: CommandIds::default(),
             state: DrainCommandState::Starting(CommandStartupDelay::default()),
         }
@@ -247,7 +247,7 @@ impl KubectlDrainActor {
 fn resolve_node_name(label: &str, cluster_view: &ReportedState<'_>) -> Option<NodeId> {
     let mut nodes =
         cluster_view.instances().filter(|(node, machine)| machine.running && cluster_view.node(*node).is_some());
-    if label != BUSIEST_NODE_KEYWORD {
+    if label != NODE_WITH_MOST_PODS_KEYWORD {
         return nodes.find(|(_, machine)| machine.label == label).map(|(node, _)| node);
     }
     let workers = nodes.filter(|(_, machine)| machine.pool.is_some());

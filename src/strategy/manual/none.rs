@@ -55,13 +55,13 @@ impl Actor for IdleActor {
 mod tests {
     use super::*;
     use crate::base::Span;
-    use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
+    use crate::strategy::tests::harness::{StrategyHarness, cluster_spec, time_at_secs};
 
     #[test]
     fn no_upgrade_strategy_issues_no_commands_and_ends_before_the_time_limit() {
         let mut spec = cluster_spec(1, 1);
         (spec.horizon, spec.tail) = (Span::secs(100), Span::secs(30));
-        let mut harness = Harness::new(spec, Box::new(IdleActor));
+        let mut harness = StrategyHarness::new(spec, Box::new(IdleActor));
         harness.run_until(time_at_secs(1_000));
         assert_eq!(harness.outcome, Some((time_at_secs(70), Ok(()))));
         assert_eq!(harness.transcript().lines().count(), 1);

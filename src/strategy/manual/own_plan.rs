@@ -126,21 +126,21 @@ static CUSTOM_PLAN_SETTINGS: [Setting; 5] = [
         SPAN,
         "\"0s\"",
         "Time from the start of the simulation until the maintenance window first opens.",
-        MAINTENANCE_WINDOW_PLACEHOLDER_SOURCE,
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
     ),
     setting(
         "window_duration",
         SPAN,
         "\"0s\"",
         "Length of the maintenance window. 0s allows upgrades at any time.",
-        MAINTENANCE_WINDOW_PLACEHOLDER_SOURCE,
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
     ),
     setting(
         "window_every",
         PERIOD,
         "\"24h\"",
         "Interval between the starts of consecutive maintenance windows.",
-        MAINTENANCE_WINDOW_PLACEHOLDER_SOURCE,
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
     ),
     setting(
         "window_finishes",
@@ -148,9 +148,9 @@ static CUSTOM_PLAN_SETTINGS: [Setting; 5] = [
         "false",
         "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
          remaining nodes wait for the next window.",
-        MAINTENANCE_WINDOW_PLACEHOLDER_SOURCE,
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
     ),
 ];
 
-const MAINTENANCE_WINDOW_PLACEHOLDER_SOURCE: &str = "rollproof's choice: this maintenance window default is only a \
+const DEFAULT_MAINTENANCE_WINDOW_CITATION: &str = "rollproof's choice: this maintenance window default is only a \
                     placeholder, so set the value that your cluster uses";

@@ -54,9 +54,9 @@ static CANARY_POOL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
 };
 
-const MANUAL_STEP_DEFAULTS_SOURCE: &str =
+const MANUAL_POOL_MIGRATION_DEFAULTS_CITATION: &str =
     "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
-const KUBECTL_DRAIN_SOURCE: &str = "kubectl pkg/cmd/drain/drain.go";
+const KUBECTL_DRAIN_CITATION: &str = "kubectl pkg/cmd/drain/drain.go";
 
 static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
     START,
@@ -65,7 +65,7 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        KUBECTL_DRAIN_SOURCE,
+        KUBECTL_DRAIN_CITATION,
     ),
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,
@@ -74,7 +74,7 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
         SPAN,
         "\"1h\"",
         "Time for which the drained old (blue) nodes are kept before they are deleted.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "apps_timeout",
@@ -82,14 +82,14 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
         "\"10m\"",
         "Maximum time for all workloads to become Ready after the last drain. The upgrade rolls back if this is \
          exceeded.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "cancel_after",
@@ -97,7 +97,7 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the first drain starts. 0s disables the \
          rollback.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
 ];
 
@@ -108,14 +108,14 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
         SettingKind::IntOrPercent,
         "1",
         "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "soak",
         SPAN,
         "\"30m\"",
         "Time for which the canary nodes run before the upgrade continues.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "apps_timeout",
@@ -123,21 +123,21 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
         "\"10m\"",
         "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
          back if this is exceeded.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"15m\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        MANUAL_STEP_DEFAULTS_SOURCE,
+        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,

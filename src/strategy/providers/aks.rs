@@ -39,7 +39,7 @@ static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
          deletes during the upgrade are skipped.",
     settings: &AKS_ROLLING_SETTINGS,
-    sources: AKS_ROLLING_UPGRADE_SOURCES,
+    sources: AKS_ROLLING_UPGRADE_CITATIONS,
 };
 
 static AKS_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -55,26 +55,26 @@ static AKS_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
               rollproof simulates green nodes as new members of the same node pool.",
     settings: &AKS_BLUE_GREEN_SETTINGS,
-    sources: &[AKS_BLUE_GREEN_DOC_SOURCE, AKS_PDB_PRECHECK_SOURCE],
+    sources: &[AKS_BLUE_GREEN_CITATION, AKS_PDB_PRECHECK_CITATION],
 };
 
-const AKS_ROLLING_UPGRADE_SOURCES: &[&str] = &[
-    AKS_ROLLING_UPGRADE_DOC_SOURCE,
+const AKS_ROLLING_UPGRADE_CITATIONS: &[&str] = &[
+    AKS_ROLLING_UPGRADE_CITATION,
     "AKS documentation, upgrade-conceptual, upgrade-options",
     "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
-    AKS_PDB_PRECHECK_SOURCE,
+    AKS_PDB_PRECHECK_CITATION,
 ];
 /// Citation for the PodDisruptionBudget check that rejects an upgrade before it starts.
-const AKS_PDB_PRECHECK_SOURCE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
+const AKS_PDB_PRECHECK_CITATION: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
 /// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
 /// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
-const AKS_SURGE_FALLBACK_MIN_VERSION: Version = Version::new(1, 35, 0);
-const AKS_ROLLING_UPGRADE_DOC_SOURCE: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
-const AKS_BLUE_GREEN_DOC_SOURCE: &str = "AKS documentation, blue-green-node-pool-upgrade";
+const AKS_SINGLE_SURGE_NODE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
+const AKS_ROLLING_UPGRADE_CITATION: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
+const AKS_BLUE_GREEN_CITATION: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
-static AKS_ROLLING_SETTINGS: [Setting; 9] = AKS_SHARED_ROLLING_SETTINGS;
+static AKS_ROLLING_SETTINGS: [Setting; 9] = AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS;
 /// Settings of an AKS rolling upgrade, shared with `aks-auto-upgrade`.
-pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
+pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 9] = [
     START,
     setting(
         "max_surge",
@@ -82,7 +82,7 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
         "1",
         "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
          together with `max_unavailable`. Newer AKS API versions show \"10%\".",
-        AKS_ROLLING_UPGRADE_DOC_SOURCE,
+        AKS_ROLLING_UPGRADE_CITATION,
     ),
     setting(
         "max_unavailable",
@@ -90,21 +90,21 @@ pub(in crate::strategy) const AKS_SHARED_ROLLING_SETTINGS: [Setting; 9] = [
         "0",
         "Number of nodes drained and reimaged at a time when `max_surge` is 0 (--max-unavailable). Percentages round \
          up.",
-        AKS_ROLLING_UPGRADE_DOC_SOURCE,
+        AKS_ROLLING_UPGRADE_CITATION,
     ),
     setting(
         "drain_timeout",
         SettingKind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
         "\"30m\"",
         "Maximum time to drain one node (--drain-timeout).",
-        AKS_ROLLING_UPGRADE_DOC_SOURCE,
+        AKS_ROLLING_UPGRADE_CITATION,
     ),
     setting(
         "node_soak_duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(30) },
         "\"0s\"",
         "Time to wait after draining a node before reimaging it (--node-soak-duration).",
-        AKS_ROLLING_UPGRADE_DOC_SOURCE,
+        AKS_ROLLING_UPGRADE_CITATION,
     ),
     setting(
         "undrainable_node_behavior",
@@ -145,28 +145,28 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
         SettingKind::IntOrPercent,
         "\"10%\"",
         "Number of old (blue) nodes drained in each batch (--drain-batch-size). Percentages round up.",
-        AKS_BLUE_GREEN_DOC_SOURCE,
+        AKS_BLUE_GREEN_CITATION,
     ),
     setting(
         "drain_timeout",
         SettingKind::Duration { min: Span::mins(1), max: Span::mins(1440) },
         "\"30m\"",
         "Maximum time to drain one node before the upgrade fails.",
-        AKS_BLUE_GREEN_DOC_SOURCE,
+        AKS_BLUE_GREEN_CITATION,
     ),
     setting(
         "batch_soak_duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(1440) },
         "\"15m\"",
         "Time to wait after draining each batch of nodes (--batch-soak-duration).",
-        AKS_BLUE_GREEN_DOC_SOURCE,
+        AKS_BLUE_GREEN_CITATION,
     ),
     setting(
         "final_soak_duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
-        AKS_BLUE_GREEN_DOC_SOURCE,
+        AKS_BLUE_GREEN_CITATION,
     ),
     setting(
         "rollback_after",
@@ -213,7 +213,7 @@ pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &SettingValues) -> P
     let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
     let pools = Stage {
         surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
-        scarce: OnSurgeShortage::OneFrom(AKS_SURGE_FALLBACK_MIN_VERSION),
+        scarce: OnSurgeShortage::OneFrom(AKS_SINGLE_SURGE_NODE_FALLBACK_SINCE),
         together: true,
         skips_gone: true,
         finish: if buffers { vec![FinalStep::RemoveExtras(leaves)] } else { Vec::new() },

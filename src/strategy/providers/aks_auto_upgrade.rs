@@ -1,6 +1,6 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{AKS_SHARED_ROLLING_SETTINGS, aks_rolling_upgrade_plan};
+use super::aks::{AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS, aks_rolling_upgrade_plan};
 use crate::base::{Collect, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -24,20 +24,21 @@ static AKS_AUTO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               while a node pool is being upgraded, that pool is finished.",
     settings: &AKS_AUTO_UPGRADE_SETTINGS,
     sources: &[
-        AKS_UPGRADE_CHANNELS_DOC_SOURCE,
-        AKS_PLANNED_MAINTENANCE_DOC_SOURCE,
+        AKS_UPGRADE_CHANNELS_CITATION,
+        AKS_PLANNED_MAINTENANCE_CITATION,
         "AKS documentation, upgrade-aks-node-pools-rolling",
     ],
 };
 
-const AKS_UPGRADE_CHANNELS_DOC_SOURCE: &str = "AKS documentation, auto-upgrade-cluster";
-const AKS_PLANNED_MAINTENANCE_DOC_SOURCE: &str =
+const AKS_UPGRADE_CHANNELS_CITATION: &str = "AKS documentation, auto-upgrade-cluster";
+const AKS_PLANNED_MAINTENANCE_CITATION: &str =
     "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
 static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 12] = aks_auto_upgrade_settings();
 
 const fn aks_auto_upgrade_settings() -> [Setting; 12] {
-    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] = AKS_SHARED_ROLLING_SETTINGS;
+    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node] =
+        AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS;
     const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     [
         start,
@@ -47,21 +48,21 @@ const fn aks_auto_upgrade_settings() -> [Setting; 12] {
             "\"stable\"",
             "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
              the node images.",
-            AKS_UPGRADE_CHANNELS_DOC_SOURCE,
+            AKS_UPGRADE_CHANNELS_CITATION,
         ),
         setting(
             "window_opens",
             TIME_OF_DAY_SETTING_KIND,
             "\"0s\"",
             "Time of day at which the maintenance window opens. The simulation starts at midnight.",
-            AKS_PLANNED_MAINTENANCE_DOC_SOURCE,
+            AKS_PLANNED_MAINTENANCE_CITATION,
         ),
         setting(
             "window_lasts",
             TIME_OF_DAY_SETTING_KIND,
             "\"4h\"",
             "Length of the daily maintenance window. 0s allows upgrades at any time.",
-            AKS_PLANNED_MAINTENANCE_DOC_SOURCE,
+            AKS_PLANNED_MAINTENANCE_CITATION,
         ),
         surge,
         unavailable,

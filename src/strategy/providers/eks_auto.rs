@@ -1,6 +1,6 @@
 //! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
-use super::eks_managed::{CONTROL_PLANE_TIMEOUT_SETTING, EKS_NODE_UPDATE_START_DELAY};
+use super::eks_managed::{EKS_NODE_UPDATE_START_DELAY, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
 use super::karpenter_drift::{
     KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, NODE_REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
 };
@@ -32,12 +32,12 @@ static EKS_AUTO_MODE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     settings: &EKS_AUTO_MODE_SETTINGS,
     sources: &[
         "EKS user guide, \"Update existing cluster to new Kubernetes version\", considerations for Auto Mode",
-        EKS_NODE_POOL_DOC_SOURCE,
+        EKS_NODE_POOL_CITATION,
         "karpenter pkg/controllers/disruption/types.go: NewCandidate",
     ],
 };
 
-const EKS_NODE_POOL_DOC_SOURCE: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
+const EKS_NODE_POOL_CITATION: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
 
 static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
     START,
@@ -48,10 +48,10 @@ static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
         "\"24h\"",
         "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
          terminationGracePeriod). 0s means unset; Auto Mode's built-in NodePools always set it.",
-        EKS_NODE_POOL_DOC_SOURCE,
+        EKS_NODE_POOL_CITATION,
     ),
     NODE_REPLACEMENT_TIMEOUT_SETTING,
-    CONTROL_PLANE_TIMEOUT_SETTING,
+    NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
 ];
 
 pub(in crate::strategy) fn eks_auto_mode_upgrade_tool(values: &SettingValues) -> PlanExecutor {

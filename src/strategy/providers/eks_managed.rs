@@ -52,7 +52,7 @@ static EKS_MANAGED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               later even if PodDisruptionBudgets still block evictions. Zone rebalancing may also remove a node, \
               after draining it. Nodes are not rolled back after a failed update.",
     settings: &EKS_MANAGED_SETTINGS,
-    sources: EKS_MANAGED_UPDATE_SOURCES,
+    sources: EKS_MANAGED_UPDATE_CITATIONS,
 };
 
 static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -64,27 +64,27 @@ static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               their replacements. rollproof does not wait for a replacement to become Ready before draining the next \
               node, because the EKS API reference does not guarantee that EKS does.",
     settings: &EKS_MANAGED_SETTINGS,
-    sources: EKS_MANAGED_UPDATE_SOURCES,
+    sources: EKS_MANAGED_UPDATE_CITATIONS,
 };
 
-const EKS_MANAGED_UPDATE_SOURCES: &[&str] = &[
+const EKS_MANAGED_UPDATE_CITATIONS: &[&str] = &[
     "EKS user guide, \"Understand each phase of node updates\"",
     "EKS user guide, \"Simplify node lifecycle with managed node groups\"",
     "EKS API reference, NodegroupUpdateConfig",
     "EKS user guide, \"Update existing cluster to new Kubernetes version\"",
     "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
      terminates it",
-    EKS_OBSERVED_UPDATE_ORDER_SOURCE,
-    EKS_OBSERVED_UPDATE_DURATION_SOURCE,
+    EKS_OBSERVED_UPDATE_ORDER_CITATION,
+    EKS_OBSERVED_UPDATE_DURATION_CITATION,
 ];
-const EKS_OBSERVED_UPDATE_ORDER_SOURCE: &str =
+const EKS_OBSERVED_UPDATE_ORDER_CITATION: &str =
     "aws/containers-roadmap issue 2748 (order of operations observed in an update to 1.32)";
-const EKS_OBSERVED_UPDATE_DURATION_SOURCE: &str =
+const EKS_OBSERVED_UPDATE_DURATION_CITATION: &str =
     "aws/containers-roadmap issues 1560 and 1619 (duration of an update and of its scale-in)";
-const EKS_API_REFERENCE_SOURCE: &str = "EKS API reference, NodegroupUpdateConfig";
-const EKS_USER_GUIDE_SOURCE: &str = "EKS user guide, \"Understand each phase of node updates\"";
+const EKS_API_REFERENCE_CITATION: &str = "EKS API reference, NodegroupUpdateConfig";
+const EKS_USER_GUIDE_CITATION: &str = "EKS user guide, \"Understand each phase of node updates\"";
 
-pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT_SETTING: Setting = setting(
+pub(in crate::strategy) const NEW_API_SERVER_HEALTH_TIMEOUT_SETTING: Setting = setting(
     "control_plane_timeout",
     SPAN,
     "\"20m\"",
@@ -101,7 +101,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
         "1",
         "Number of nodes in a node group drained at a time (maxUnavailable or maxUnavailablePercentage). EKS allows \
          from 1 to 100.",
-        EKS_API_REFERENCE_SOURCE,
+        EKS_API_REFERENCE_CITATION,
     ),
     setting(
         "force",
@@ -109,22 +109,22 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
         "false",
         "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
          update (--force).",
-        EKS_USER_GUIDE_SOURCE,
+        EKS_USER_GUIDE_CITATION,
     ),
-    CONTROL_PLANE_TIMEOUT_SETTING,
+    NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
     setting(
         "eviction_limit",
         SPAN,
         "\"15m\"",
         "Maximum time to evict all pods from one node. Not configurable in EKS.",
-        EKS_USER_GUIDE_SOURCE,
+        EKS_USER_GUIDE_CITATION,
     ),
     setting(
         "post_drain_wait",
         SPAN,
         "\"60s\"",
         "Time to wait after a drain for load balancers to deregister the node. Not configurable in EKS.",
-        EKS_USER_GUIDE_SOURCE,
+        EKS_USER_GUIDE_CITATION,
     ),
     setting(
         "exclude_from_load_balancers",
@@ -132,7 +132,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
         "\"after-drain\"",
         "When an old node gets the label that excludes it from load balancers: after its own drain, as observed, or \
          when it is cordoned, as the user guide says. Not configurable in EKS.",
-        EKS_OBSERVED_UPDATE_ORDER_SOURCE,
+        EKS_OBSERVED_UPDATE_ORDER_CITATION,
     ),
     setting(
         "scale_in_delay",

@@ -1,6 +1,6 @@
 //! eksctl upgrades: create a new node group for each old one, then drain and delete the old one.
 
-use super::eks_managed::CONTROL_PLANE_TIMEOUT_SETTING;
+use super::eks_managed::NEW_API_SERVER_HEALTH_TIMEOUT_SETTING;
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
@@ -27,39 +27,39 @@ static EKSCTL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               The new nodes belong to the same node pool, but zone rebalancing does not weigh the two groups against \
               each other. For managed node groups, which EKS upgrades itself, see eks-managed.",
     settings: &EKSCTL_SETTINGS,
-    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", EKSCTL_DRAIN_SOURCE, EKSCTL_FLAGS_SOURCE],
+    sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", EKSCTL_DRAIN_CITATION, EKSCTL_FLAGS_CITATION],
 };
 
-const EKSCTL_DRAIN_SOURCE: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
-const EKSCTL_FLAGS_SOURCE: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
+const EKSCTL_DRAIN_CITATION: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
+const EKSCTL_FLAGS_CITATION: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
 /// Interval between retries of a blocked eviction. Source: eksctl-io/eksctl pkg/ctl/delete/nodegroup.go,
 /// --pod-eviction-wait-period.
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 
 static EKSCTL_SETTINGS: [Setting; 6] = [
     START,
-    CONTROL_PLANE_TIMEOUT_SETTING,
-    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", EKSCTL_FLAGS_SOURCE),
+    NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", EKSCTL_FLAGS_CITATION),
     setting(
         "drain_timeout",
         SPAN,
         "\"25m\"",
         "Maximum time to drain a whole node group before the command fails (--timeout).",
-        EKSCTL_DRAIN_SOURCE,
+        EKSCTL_DRAIN_CITATION,
     ),
     setting(
         "max_grace_period",
         SPAN,
         "\"10m\"",
         "Upper limit on the termination grace period of drained pods (--max-grace-period).",
-        EKSCTL_FLAGS_SOURCE,
+        EKSCTL_FLAGS_CITATION,
     ),
     setting(
         "disable_eviction",
         SettingKind::Bool,
         "false",
         "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
-        EKSCTL_FLAGS_SOURCE,
+        EKSCTL_FLAGS_CITATION,
     ),
 ];
 

@@ -49,13 +49,14 @@ static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
         "gardener/machine-controller-manager pkg/util/provider/app/options/options.go",
         "gardener/gardener pkg/component/nodemanagement/machinecontrollermanager/provider.go",
-        GARDENER_SHOOT_UPDATES_DOC_SOURCE,
+        GARDENER_SHOOT_UPDATES_CITATION,
     ],
 };
 
-const GARDENER_SHOOT_UPDATES_DOC_SOURCE: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
-const MCM_OPTIONS_SOURCE: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
-const GARDENER_WORKER_API_DOC_SOURCE: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
+const GARDENER_SHOOT_UPDATES_CITATION: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
+const GARDENER_MCM_CLI_OPTIONS_CITATION: &str =
+    "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
+const GARDENER_WORKER_API_CITATION: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
 static GARDENER_MCM_SETTINGS: [Setting; 6] = [
     START,
@@ -64,28 +65,28 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
-        GARDENER_WORKER_API_DOC_SOURCE,
+        GARDENER_WORKER_API_CITATION,
     ),
     setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "0",
         "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
-        GARDENER_WORKER_API_DOC_SOURCE,
+        GARDENER_WORKER_API_CITATION,
     ),
     setting(
         "machine_creation_timeout",
         SPAN,
         "\"20m\"",
         "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
-        MCM_OPTIONS_SOURCE,
+        GARDENER_MCM_CLI_OPTIONS_CITATION,
     ),
     setting(
         "machine_drain_timeout",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
-        MCM_OPTIONS_SOURCE,
+        GARDENER_MCM_CLI_OPTIONS_CITATION,
     ),
     count(
         "max_evict_retries",
@@ -94,7 +95,7 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
         "retries",
         "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
          (maxEvictRetries).",
-        MCM_OPTIONS_SOURCE,
+        GARDENER_MCM_CLI_OPTIONS_CITATION,
     ),
 ];
 

@@ -1,11 +1,11 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
 use super::gke_surge::{
-    DRAIN_TIME_LIMIT_SETTING, GKE_LB_EXCLUSION_LABEL_SOURCE, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, gke_error_policy,
+    GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION, gke_error_policy,
 };
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -33,10 +33,10 @@ static GKE_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
               many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
     settings: &GKE_AUTOPILOT_SETTINGS,
-    sources: &[AUTOPILOT_UPGRADES_DOC_SOURCE, GKE_LB_EXCLUSION_LABEL_SOURCE],
+    sources: &[AUTOPILOT_UPGRADES_CITATION, GKE_LB_EXCLUSION_LABEL_CITATION],
 };
 
-const AUTOPILOT_UPGRADES_DOC_SOURCE: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
+const AUTOPILOT_UPGRADES_CITATION: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
 /// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
 const AUTOPILOT_MAX_GRACE_PERIOD: Span = Span::mins(10);
 /// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
@@ -50,18 +50,18 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
         "20",
         "nodes",
         "Maximum number of nodes in a node group that GKE upgrades at a time.",
-        AUTOPILOT_UPGRADES_DOC_SOURCE,
+        AUTOPILOT_UPGRADES_CITATION,
     ),
     setting(
         "spot",
         SettingKind::Bool,
         "false",
         "Whether the nodes are Spot VMs, which caps each pod's termination grace period at 25 s.",
-        AUTOPILOT_UPGRADES_DOC_SOURCE,
+        AUTOPILOT_UPGRADES_CITATION,
     ),
-    DRAIN_TIME_LIMIT_SETTING,
-    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
-    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
+    GKE_DRAIN_TIMEOUT_SETTING,
+    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
+    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
 ];
 
 pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {
@@ -89,5 +89,5 @@ pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &SettingValues) ->
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
     let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
-    PlanExecutor::new(plan).honoring_annotations(HonoredDisruptionAnnotations::GkeAutopilot)
+    PlanExecutor::new(plan).honoring_annotations(DoNotDisruptAnnotationPolicy::GkeAutopilot)
 }

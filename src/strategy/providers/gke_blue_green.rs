@@ -1,7 +1,7 @@
 //! Google Kubernetes Engine: blue-green upgrades of node pools.
 
 use super::gke_surge::{
-    DRAIN_TIME_LIMIT_SETTING, GKE_LB_EXCLUSION_LABEL_SOURCE, GKE_MAINTENANCE_WINDOW_DOC_SOURCE, gke_error_policy,
+    GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION, gke_error_policy,
 };
 use crate::base::IntOrPercent;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
@@ -36,11 +36,11 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
         "GKE REST reference, BlueGreenSettings",
-        GKE_LB_EXCLUSION_LABEL_SOURCE,
+        GKE_LB_EXCLUSION_LABEL_CITATION,
     ],
 };
 
-const GKE_BLUE_GREEN_API_DOC_SOURCE: &str = "GKE REST reference, BlueGreenSettings";
+const GKE_BLUE_GREEN_API_CITATION: &str = "GKE REST reference, BlueGreenSettings";
 
 static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     START,
@@ -49,14 +49,14 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
         SettingKind::IntOrPercent,
         "1",
         "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
-        GKE_BLUE_GREEN_API_DOC_SOURCE,
+        GKE_BLUE_GREEN_API_CITATION,
     ),
     setting(
         "batch_soak_duration",
         SPAN,
         "\"0s\"",
         "Time to wait after draining each batch of nodes (batchSoakDuration).",
-        GKE_BLUE_GREEN_API_DOC_SOURCE,
+        GKE_BLUE_GREEN_API_CITATION,
     ),
     setting(
         "node_pool_soak_duration",
@@ -64,9 +64,9 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows \
          up to 7 days.",
-        GKE_BLUE_GREEN_API_DOC_SOURCE,
+        GKE_BLUE_GREEN_API_CITATION,
     ),
-    DRAIN_TIME_LIMIT_SETTING,
+    GKE_DRAIN_TIMEOUT_SETTING,
     setting(
         "node_timeout",
         SPAN,
@@ -97,8 +97,8 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
         "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
     ),
-    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
-    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
+    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
+    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
 ];
 
 pub(in crate::strategy) fn gke_blue_green_plan(values: &SettingValues) -> Plan {

@@ -33,25 +33,25 @@ static GKE_SURGE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         "GKE documentation, \"Node upgrade strategies\"",
         "GKE documentation, \"Standard cluster upgrades\"",
         "GKE REST reference, UpgradeSettings",
-        GKE_LB_EXCLUSION_LABEL_SOURCE,
+        GKE_LB_EXCLUSION_LABEL_CITATION,
     ],
 };
 
-const GKE_UPGRADE_SETTINGS_DOC_SOURCE: &str = "GKE REST reference, UpgradeSettings";
+const GKE_UPGRADE_SETTINGS_CITATION: &str = "GKE REST reference, UpgradeSettings";
 
 /// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
 /// load balancers, backed by instance groups, keep the node.
-pub(in crate::strategy) const GKE_LB_EXCLUSION_LABEL_SOURCE: &str =
+pub(in crate::strategy) const GKE_LB_EXCLUSION_LABEL_CITATION: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
-pub(in crate::strategy) const GKE_MAINTENANCE_WINDOW_DOC_SOURCE: &str =
+pub(in crate::strategy) const GKE_MAINTENANCE_WINDOW_CITATION: &str =
     "GKE documentation, \"Maintenance windows and exclusions\"";
 
 /// Delay before a failed drain or API request is retried. Estimate: GKE does not document it.
 const GKE_ERROR_RETRY_DELAY: Span = Span::secs(10);
 
 /// The `drain_limit` setting, shared by all GKE strategies.
-pub(in crate::strategy) const DRAIN_TIME_LIMIT_SETTING: Setting = setting(
+pub(in crate::strategy) const GKE_DRAIN_TIMEOUT_SETTING: Setting = setting(
     "drain_limit",
     SPAN,
     "\"1h\"",
@@ -67,7 +67,7 @@ static GKE_SURGE_SETTINGS: [Setting; 7] = [
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool during the upgrade (maxSurge).",
-        GKE_UPGRADE_SETTINGS_DOC_SOURCE,
+        GKE_UPGRADE_SETTINGS_CITATION,
     ),
     setting(
         "max_unavailable",
@@ -75,11 +75,11 @@ static GKE_SURGE_SETTINGS: [Setting; 7] = [
         "0",
         "Maximum number of nodes in a node pool that may be removed before their replacements are Ready \
          (maxUnavailable).",
-        GKE_UPGRADE_SETTINGS_DOC_SOURCE,
+        GKE_UPGRADE_SETTINGS_CITATION,
     ),
-    DRAIN_TIME_LIMIT_SETTING,
-    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
-    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_DOC_SOURCE),
+    GKE_DRAIN_TIMEOUT_SETTING,
+    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
+    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
     setting(
         "node_timeout",
         SPAN,

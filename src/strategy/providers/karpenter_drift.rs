@@ -2,7 +2,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::{DrainSettings, PdbBypass};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
@@ -51,7 +51,7 @@ static KARPENTER_DRIFT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const NODE_DISRUPTION_BUDGET_SOURCE: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
+const NODE_DISRUPTION_BUDGET_CITATION: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
 
 pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
     "budget",
@@ -59,7 +59,7 @@ pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
     "\"10%\"",
     "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
      Percentages round up. 0 blocks all node replacements.",
-    NODE_DISRUPTION_BUDGET_SOURCE,
+    NODE_DISRUPTION_BUDGET_CITATION,
 );
 pub(in crate::strategy) const NODE_REPLACEMENT_TIMEOUT_SETTING: Setting = setting(
     "command_timeout",
@@ -78,14 +78,14 @@ static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
         SettingKind::IntOrPercent,
         "0",
         "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
-        NODE_DISRUPTION_BUDGET_SOURCE,
+        NODE_DISRUPTION_BUDGET_CITATION,
     ),
     setting(
         "schedule",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
-        NODE_DISRUPTION_BUDGET_SOURCE,
+        NODE_DISRUPTION_BUDGET_CITATION,
     ),
     setting(
         "duration",
@@ -93,7 +93,7 @@ static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
         "\"0s\"",
         "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
          disables the scheduled budget.",
-        NODE_DISRUPTION_BUDGET_SOURCE,
+        NODE_DISRUPTION_BUDGET_CITATION,
     ),
     setting(
         "termination_grace_period",
@@ -116,23 +116,23 @@ pub(in crate::strategy) struct KarpenterDriftSettings {
 }
 
 impl KarpenterDriftSettings {
-    pub(in crate::strategy) fn honored_annotations(&self) -> HonoredDisruptionAnnotations {
+    pub(in crate::strategy) fn honored_annotations(&self) -> DoNotDisruptAnnotationPolicy {
         if self.termination_grace_period.is_some() {
-            HonoredDisruptionAnnotations::KarpenterDriftWithGrace
+            DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace
         } else {
-            HonoredDisruptionAnnotations::KarpenterDrift
+            DoNotDisruptAnnotationPolicy::KarpenterDrift
         }
     }
 }
 
-/// Returns the drain step of Karpenter's termination controller. `grace_period` is the NodePool's
+/// Returns the drain step of Karpenter's termination controller. `termination_grace_period` is the NodePool's
 /// `terminationGracePeriod`, which bounds the drain.
-pub(in crate::strategy) fn termination_drain_step(grace_period: Option<Span>) -> Step {
+pub(in crate::strategy) fn karpenter_drain_step(termination_grace_period: Option<Span>) -> Step {
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
-        timeout: grace_period,
+        timeout: termination_grace_period,
         look: WATCH_POLL,
-        bypass: grace_period.map(|_| PdbBypass::GraceBeforeDeadline),
+        bypass: termination_grace_period.map(|_| PdbBypass::GraceBeforeDeadline),
         critical_last: true,
         least: MIN_NODE_DRAIN_TIME,
         ..DrainSettings::new()
@@ -148,7 +148,7 @@ pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSetting
         Step::Surge { most: Amount::count(u32::MAX), until: ready },
         Step::Exclude,
         Step::Deregister,
-        termination_drain_step(drift.termination_grace_period),
+        karpenter_drain_step(drift.termination_grace_period),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCH_POLL)),
     ];

@@ -1,8 +1,8 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
-use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, termination_drain_step};
+use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, karpenter_drain_step};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
@@ -27,10 +27,10 @@ static KARPENTER_EXPIRATION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               terminationGracePeriod, a PDB that blocks an eviction keeps the node indefinitely.\n\nrollproof \
               launches one replacement per node.",
     settings: &KARPENTER_EXPIRATION_SETTINGS,
-    sources: &[NODE_EXPIRATION_SOURCE, "karpenter pkg/controllers/node/termination"],
+    sources: &[NODE_EXPIRATION_CITATION, "karpenter pkg/controllers/node/termination"],
 };
 
-const NODE_EXPIRATION_SOURCE: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
+const NODE_EXPIRATION_CITATION: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
 
 static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     START,
@@ -58,7 +58,7 @@ pub(in crate::strategy) fn karpenter_expiration_tool(values: &SettingValues) -> 
         Step::Surge { most: Amount::count(u32::MAX), until: launched },
         Step::Exclude,
         Step::Deregister,
-        termination_drain_step(unless_zero(values, "termination_grace_period")),
+        karpenter_drain_step(unless_zero(values, "termination_grace_period")),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCH_POLL)),
     ];
@@ -70,5 +70,5 @@ pub(in crate::strategy) fn karpenter_expiration_tool(values: &SettingValues) -> 
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
     PlanExecutor::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
-        .honoring_annotations(HonoredDisruptionAnnotations::KarpenterExpiration)
+        .honoring_annotations(DoNotDisruptAnnotationPolicy::KarpenterExpiration)
 }

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use super::cluster::{DEFAULT_NAMESPACE, WorkloadName, node_name};
-use super::side_effects::CommandSideEffects;
+use super::side_effects::RunbookCommandSideEffects;
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
 use crate::strategy::drain::DrainSettings;
@@ -70,7 +70,7 @@ impl CommandError {
         CommandError { is_unsimulated: true, ..CommandError::new(format!("rollproof: {reason}")) }
     }
 
-    pub(super) fn with_fix(self, fix: impl Into<String>) -> CommandError {
+    pub(super) fn with_suggested_fix(self, fix: impl Into<String>) -> CommandError {
         CommandError { fix: Some(fix.into()), ..self }
     }
 
@@ -102,7 +102,7 @@ pub(super) type CommandStartResult = Result<Option<Box<dyn RunningCommand>>, Com
 /// A runbook command that has started and needs more simulated time to finish, such as `kubectl drain`.
 pub(super) trait RunningCommand: BoxedCommandClone + Debug + Send + Sync {
     /// Continues the runbook command. Returns its exit result, or `None` after registering when to continue again.
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult>;
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult>;
 }
 
 /// Makes a boxed [`RunningCommand`] cloneable, so that a simulation can be forked in the middle of a command.
@@ -122,16 +122,16 @@ impl Clone for Box<dyn RunningCommand> {
     }
 }
 
-/// Wraps `task` as the return value of a runbook command that has started and needs more simulated time to finish.
-pub(super) fn command_still_running(task: impl RunningCommand + 'static) -> CommandStartResult {
-    Ok(Some(Box::new(task)))
+/// Wraps `running_command` as the return value of a runbook command that has started and needs more simulated time to finish.
+pub(super) fn running_command_as_start_result(running_command: impl RunningCommand + 'static) -> CommandStartResult {
+    Ok(Some(Box::new(running_command)))
 }
 
 /// The inputs and outputs of one call to a running runbook command.
 pub(super) struct CommandContext<'c, 'a, 'r> {
     pub(super) turn: &'c mut ActorTurn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
-    pub(super) state: &'c mut CommandSideEffects,
+    pub(super) state: &'c mut RunbookCommandSideEffects,
     pub(super) log_index: usize,
     pub(super) output: &'c mut Arc<String>,
 }
@@ -186,7 +186,11 @@ impl CommandContext<'_, '_, '_> {
 
     /// Makes a runbook command, such as `kubectl wait`, check again after the cluster changes, and reports `reason` as
     /// what it waits for. Returns false instead if the command has timed out.
-    pub(super) fn keep_waiting(&mut self, poll_schedule: PollSchedule, reason: WaitReason) -> bool {
+    pub(super) fn schedule_recheck_unless_timed_out(
+        &mut self,
+        poll_schedule: PollScheduleWithDeadline,
+        reason: WaitReason,
+    ) -> bool {
         let waits = self.turn.now() < poll_schedule.deadline;
         if waits {
             self.enter_phase(UpgradeUnit::Cluster, StepPhase::Gate);
@@ -233,15 +237,15 @@ impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
 
 /// How often, and until when, a runbook command such as `kubectl wait` checks the cluster for its condition.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PollSchedule {
+pub(super) struct PollScheduleWithDeadline {
     pub(super) poll: Poll,
     deadline: Time,
 }
 
-impl PollSchedule {
+impl PollScheduleWithDeadline {
     /// Creates a schedule that polls every `period`, starting at `now`. A `timeout` of `None` waits indefinitely.
-    pub(super) fn new(now: Time, period: Span, timeout: Option<Span>) -> PollSchedule {
-        PollSchedule {
+    pub(super) fn new(now: Time, period: Span, timeout: Option<Span>) -> PollScheduleWithDeadline {
+        PollScheduleWithDeadline {
             poll: Poll { phase: now, period },
             deadline: timeout.map_or(Time::NEVER, |timeout| now + timeout),
         }

@@ -60,7 +60,7 @@ static RUNBOOK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const KOPS_ROLLING_SPEC_SOURCE: &str =
+const KOPS_ROLLING_UPDATE_DEFAULTS_CITATION: &str =
     "kops pkg/instancegroups/settings.go; if it is not set, the kOps release's default applies";
 
 static RUNBOOK_SETTINGS: [Setting; 9] = [
@@ -95,13 +95,13 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
         SettingKind::IntOrPercent,
         "1",
         "rollingUpdate.maxSurge in the kOps cluster spec.",
-        KOPS_ROLLING_SPEC_SOURCE,
+        KOPS_ROLLING_UPDATE_DEFAULTS_CITATION,
     ),
     setting(
         KOPS_SPEC_SETTING_KEYS[1],
         SettingKind::IntOrPercent,
         "0",
         "rollingUpdate.maxUnavailable in the kOps cluster spec.",
-        KOPS_ROLLING_SPEC_SOURCE,
+        KOPS_ROLLING_UPDATE_DEFAULTS_CITATION,
     ),
 ];

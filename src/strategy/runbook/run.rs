@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::cluster::{control_plane_nodes, node_name};
 use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
-use super::side_effects::CommandSideEffects;
+use super::side_effects::RunbookCommandSideEffects;
 use super::syntax::{Runbook, RunbookStep};
 use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::SettingValues;
 use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::machinery::parts::{CLIENT_GO_RATE, NON_ETCD_STATIC_PODS};
-use crate::strategy::self_hosted::kops::KopsRelease;
+use crate::strategy::self_hosted::kops::KopsReleaseRange;
 use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
 use crate::strategy::shell::{CommandStartupDelay, SHELL_COMMAND_STARTUP_TIME_SETTING};
 use crate::strategy::start::{START, waits_for_start};
@@ -27,14 +27,14 @@ pub struct RunbookRun {
     config: Arc<RunbookConfig>,
     command_ids: CommandIds,
     step: usize,
-    step_progress: StepProgress,
-    state: CommandSideEffects,
-    log: Vec<CommandLogEntry>,
+    step_progress: RunbookStepState,
+    state: RunbookCommandSideEffects,
+    log: Vec<RunbookCommandLogEntry>,
     failure: Option<RunbookFailure>,
 }
 
 #[derive(Clone, Debug)]
-enum StepProgress {
+enum RunbookStepState {
     NotStarted,
     Starting(CommandStartupDelay),
     /// `ssh` is connecting to the node. Holds the node, and the ID of the pending request that tests if it is
@@ -44,10 +44,10 @@ enum StepProgress {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct CommandLogEntry {
+pub(crate) struct RunbookCommandLogEntry {
     /// The index of the command's step in the runbook.
-    pub(crate) step: usize,
-    pub(crate) start: Time,
+    pub(crate) runbook_step_index: usize,
+    pub(crate) started_at: Time,
     /// When the command returned, and its exit code.
     pub(crate) exit_time_and_code: Option<(Time, u8)>,
     pub(crate) output: Arc<String>,
@@ -72,7 +72,8 @@ impl Actor for RunbookRun {
     }
 
     fn api_rate(&self) -> (u32, u32) {
-        KopsRelease::from_strategy_name(self.config.kops_release).map_or(CLIENT_GO_RATE, KopsRelease::api_qps_and_burst)
+        KopsReleaseRange::from_strategy_name(self.config.kops_release)
+            .map_or(CLIENT_GO_RATE, KopsReleaseRange::api_qps_and_burst)
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {
@@ -81,8 +82,8 @@ impl Actor for RunbookRun {
 
     /// After a crash, the operator repeats only the interrupted command, not the whole runbook.
     fn resumed(&self) -> Option<Box<dyn Actor>> {
-        let state = CommandSideEffects { phase: None, ..self.state.clone() };
-        Some(Box::new(RunbookRun { step_progress: StepProgress::NotStarted, state, ..self.clone() }))
+        let state = RunbookCommandSideEffects { phase: None, ..self.state.clone() };
+        Some(Box::new(RunbookRun { step_progress: RunbookStepState::NotStarted, state, ..self.clone() }))
     }
 
     fn as_runbook(&self) -> Option<&RunbookRun> {
@@ -112,28 +113,28 @@ impl RunbookRun {
             config: Arc::new(config),
             command_ids: CommandIds::default(),
             step: 0,
-            step_progress: StepProgress::NotStarted,
-            state: CommandSideEffects::default(),
+            step_progress: RunbookStepState::NotStarted,
+            state: RunbookCommandSideEffects::default(),
             log: Vec::new(),
             failure: None,
         }
     }
 
-    pub(crate) fn command_log(&self) -> &[CommandLogEntry] {
+    pub(crate) fn command_log(&self) -> &[RunbookCommandLogEntry] {
         &self.log
     }
 
-    pub(crate) fn failure(&self) -> Option<&RunbookFailure> {
+    pub(crate) fn recorded_failure(&self) -> Option<&RunbookFailure> {
         self.failure.as_ref()
     }
 
-    pub(crate) fn step_of(&self, entry: &CommandLogEntry) -> &RunbookStep {
-        &self.runbook.steps[entry.step]
+    pub(crate) fn runbook_step_for_log_entry(&self, entry: &RunbookCommandLogEntry) -> &RunbookStep {
+        &self.runbook.steps[entry.runbook_step_index]
     }
 
     /// Returns where a logged command is in the runbook, as `FILE:LINE`.
-    pub(crate) fn command_location(&self, entry: &CommandLogEntry) -> String {
-        format!("{}:{}", self.config.file, self.step_of(entry).line)
+    pub(crate) fn command_location(&self, entry: &RunbookCommandLogEntry) -> String {
+        format!("{}:{}", self.config.file, self.runbook_step_for_log_entry(entry).line)
     }
 
     /// The location and text of the command that has not returned yet, if there is one.
@@ -141,8 +142,8 @@ impl RunbookRun {
         self.log.last().filter(|entry| entry.exit_time_and_code.is_none()).map(|entry| self.describe_command(entry))
     }
 
-    fn describe_command(&self, entry: &CommandLogEntry) -> String {
-        format!("{}: `{}`", self.command_location(entry), self.step_of(entry).text)
+    fn describe_command(&self, entry: &RunbookCommandLogEntry) -> String {
+        format!("{}: `{}`", self.command_location(entry), self.runbook_step_for_log_entry(entry).text)
     }
 
     /// Runs commands until one has to wait. Returns the upgrade's result once the runbook has ended.
@@ -153,7 +154,7 @@ impl RunbookRun {
         }
         while let Some(step) = runbook.steps.get(self.step) {
             let exit = self.run_step(step, turn)?;
-            self.step_progress = StepProgress::NotStarted;
+            self.step_progress = RunbookStepState::NotStarted;
             match (exit, step.next_step_on_failure) {
                 (Ok(()), _) => self.step += 1,
                 (Err(failure), Some(next)) if !failure.is_unsimulated => self.step = next,
@@ -165,7 +166,7 @@ impl RunbookRun {
                 }
             }
         }
-        let unfinished = self.find_unfinished_work(turn.seen);
+        let unfinished = self.find_problem_left_at_runbook_end(turn.seen);
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
     }
 
@@ -178,18 +179,18 @@ impl RunbookRun {
 
     /// Starts or continues the runbook command `step`. Once it exits, logs its exit code and returns its result.
     fn run_step(&mut self, step: &RunbookStep, turn: &mut ActorTurn<'_, '_>) -> Option<CommandExitResult> {
-        if let StepProgress::NotStarted = self.step_progress {
-            self.log.push(CommandLogEntry {
-                step: self.step,
-                start: turn.now(),
+        if let RunbookStepState::NotStarted = self.step_progress {
+            self.log.push(RunbookCommandLogEntry {
+                runbook_step_index: self.step,
+                started_at: turn.now(),
                 exit_time_and_code: None,
                 output: Arc::default(),
                 is_unsimulated: false,
             });
-            self.step_progress = StepProgress::Starting(CommandStartupDelay::default());
+            self.step_progress = RunbookStepState::Starting(CommandStartupDelay::default());
         }
-        if self.state.nodes.is_stale(turn.seen) {
-            Arc::make_mut(&mut self.state.nodes).update(turn.seen);
+        if self.state.node_name_index.is_stale(turn.seen) {
+            Arc::make_mut(&mut self.state.node_name_index).update(turn.seen);
         }
         let log_index = self.log.len() - 1;
         let entry = &mut self.log[log_index];
@@ -207,12 +208,12 @@ impl RunbookRun {
 
     /// Finds the first problem left when the runbook ends: a minor kubelet upgrade without a drain, a node that is
     /// still cordoned, a kubelet that was installed but not restarted, or an outdated control-plane component.
-    fn find_unfinished_work(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
+    fn find_problem_left_at_runbook_end(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
         let stop = |command: usize, what: String, fix: String| RunbookFailure {
             command_index: command,
-            failure: CommandError::new(what).with_fix(fix),
+            failure: CommandError::new(what).with_suggested_fix(fix),
         };
-        if let Some((command, node)) = self.state.undrained_upgrade {
+        if let Some((command, node)) = self.state.undrained_kubelet_upgrade {
             let name = node_name(node, cluster_view);
             let what = format!(
                 "upgraded the kubelet by a minor version while node {name} had pods, which Kubernetes does not support"
@@ -222,7 +223,7 @@ impl RunbookRun {
         let is_running = |node: NodeId| cluster_view.instance(node).running;
         let is_cordoned =
             |node: NodeId| is_running(node) && cluster_view.node(node).is_some_and(|node| node.unschedulable);
-        let cordoned = self.state.cordoned_by.iter().filter(|(node, _)| is_cordoned(**node));
+        let cordoned = self.state.cordon_log_index_by_node.iter().filter(|(node, _)| is_cordoned(**node));
         if let Some((node, command)) = cordoned.clone().min_by_key(|(_, command)| **command) {
             let name = node_name(*node, cluster_view);
             let others = match cordoned.count() - 1 {
@@ -246,34 +247,34 @@ impl RunbookRun {
     }
 }
 
-impl StepProgress {
+impl RunbookStepState {
     /// Starts or continues the command of `step`. Returns the exit result once the command has finished.
     fn advance(&mut self, step: &RunbookStep, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         loop {
             let started = match self {
-                StepProgress::NotStarted => return None,
-                StepProgress::Starting(startup) => {
+                RunbookStepState::NotStarted => return None,
+                RunbookStepState::Starting(startup) => {
                     if !startup.has_elapsed(context.config.command_startup_delay, context.turn) {
                         startup.register_wakeup(context.turn);
                         return None;
                     }
                     match step.host.as_deref().map(|host| tools::ssh::start_ssh_connection(host, context)) {
                         Some(Ok((node, order))) => {
-                            *self = StepProgress::Connecting(node, order);
+                            *self = RunbookStepState::Connecting(node, order);
                             return None;
                         }
                         Some(Err(failure)) => Err(failure),
                         None => step.action.start(None, context),
                     }
                 }
-                StepProgress::Connecting(node, order) => match context.turn.answer(*order)? {
+                RunbookStepState::Connecting(node, order) => match context.turn.answer(*order)? {
                     Ok(()) => step.action.start(Some(*node), context),
                     Err(_) => Err(tools::ssh::no_route_to_host_error(context.node_name(*node))),
                 },
-                StepProgress::Running(task) => return task.step(context),
+                RunbookStepState::Running(task) => return task.poll_for_exit(context),
             };
             match started {
-                Ok(Some(task)) => *self = StepProgress::Running(task),
+                Ok(Some(task)) => *self = RunbookStepState::Running(task),
                 Ok(None) => return Some(Ok(())),
                 Err(failure) => return Some(Err(failure)),
             }

@@ -11,18 +11,18 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 /// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
 /// snapshots. Commands are identified by their index in the runbook's log.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CommandSideEffects {
-    pub(super) nodes: Arc<NodeNameIndex>,
+pub(super) struct RunbookCommandSideEffects {
+    pub(super) node_name_index: Arc<NodeNameIndex>,
     /// For each node that the runbook has cordoned, the log index of the last command that did so.
-    pub(super) cordoned_by: BTreeMap<NodeId, usize>,
+    pub(super) cordon_log_index_by_node: BTreeMap<NodeId, usize>,
     /// Nodes with a newly installed kubelet that is not restarted yet, each with the install command's log index.
     pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
     /// The first command that changed a kubelet's minor version without draining the node, and that node.
-    pub(super) undrained_upgrade: Option<(usize, NodeId)>,
+    pub(super) undrained_kubelet_upgrade: Option<(usize, NodeId)>,
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,
-    pub(super) kops: Option<KopsState>,
+    pub(super) kops: Option<KopsSpecAndTemplateVersions>,
     /// The upgrade phase that the running command shows in the report's timeline, and for which node or group.
     pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
 }
@@ -44,7 +44,7 @@ pub(super) struct SavedEtcdSnapshot {
 
 /// The Kubernetes versions in the kOps cluster spec and launch templates.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct KopsState {
+pub(super) struct KopsSpecAndTemplateVersions {
     pub(super) cluster_spec_version: Version,
     pub(super) control_plane_template_version: Version,
     pub(super) worker_template_version: Version,

@@ -60,9 +60,9 @@ static CLUSTER_API_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const MACHINE_DEPLOYMENT_ROLLOUT_SOURCE: &str =
+const MACHINE_DEPLOYMENT_ROLLOUT_CITATION: &str =
     "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
-const CAPI_MACHINE_CONTROLLER_SOURCE: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
+const CAPI_MACHINE_CONTROLLER_CITATION: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
 
 static CLUSTER_API_SETTINGS: [Setting; 6] = [
     START,
@@ -80,7 +80,7 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
+        MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
     ),
     setting(
         "max_unavailable",
@@ -88,14 +88,14 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable). Percentages round down.",
-        MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
+        MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
     ),
     setting(
         "min_ready_seconds",
         SPAN,
         "\"0s\"",
         "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
-        MACHINE_DEPLOYMENT_ROLLOUT_SOURCE,
+        MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
     ),
     setting(
         "node_drain_timeout",
@@ -103,7 +103,7 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
         "\"0s\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
          waits indefinitely.",
-        CAPI_MACHINE_CONTROLLER_SOURCE,
+        CAPI_MACHINE_CONTROLLER_CITATION,
     ),
 ];
 
@@ -188,9 +188,9 @@ const MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE: u32 = 3;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::strategy::tests::harness::{Harness, cluster_spec, time_at_secs};
+    use crate::strategy::tests::harness::{StrategyHarness, cluster_spec, time_at_secs};
 
-    fn index_of_log_line(harness: &Harness, line_prefix: &str) -> usize {
+    fn index_of_log_line(harness: &StrategyHarness, line_prefix: &str) -> usize {
         let begins = |(_, line): &(crate::base::Time, String)| line.starts_with(line_prefix);
         harness.log.iter().position(begins).unwrap_or_else(|| panic!("no {line_prefix}"))
     }
@@ -199,7 +199,8 @@ mod tests {
     // controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
     #[test]
     fn new_control_plane_node_joins_before_the_old_member_and_instance_are_removed() {
-        let mut harness = Harness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&CLUSTER_API_CATALOG_ENTRY.defaults()));
+        let mut harness =
+            StrategyHarness::new(cluster_spec(3, 0), (CLUSTER_API.build)(&CLUSTER_API_CATALOG_ENTRY.defaults()));
         harness.run_until(time_at_secs(7_200));
         assert_eq!(harness.upgrade_result(), Ok(()));
         let order = [

@@ -34,13 +34,13 @@ static K0S_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          run workloads, which k0s drains like workers.",
     settings: &K0S_AUTOPILOT_SETTINGS,
     sources: &[
-        K0S_AUTOPILOT_DOC_SOURCE,
+        K0S_AUTOPILOT_CITATION,
         "k0sproject/k0s pkg/autopilot/controller/plans/cmdprovider/k0supdate/{schedulable,schedulablewait}.go",
         "k0sproject/k0s pkg/autopilot/controller/signal/k0s/{cordon,restart_unix,uncordon}.go",
     ],
 };
 
-const K0S_AUTOPILOT_DOC_SOURCE: &str = "k0sproject/k0s docs/autopilot.md";
+const K0S_AUTOPILOT_CITATION: &str = "k0sproject/k0s docs/autopilot.md";
 
 static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
     START,
@@ -50,7 +50,7 @@ static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
         "1",
         "nodes",
         "Number of worker nodes updated at a time (limits.concurrent).",
-        K0S_AUTOPILOT_DOC_SOURCE,
+        K0S_AUTOPILOT_CITATION,
     ),
     setting(
         "download",

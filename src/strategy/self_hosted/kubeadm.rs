@@ -47,8 +47,8 @@ static KUBEADM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const KUBEADM_TIMEOUTS_SOURCE: &str = "kubeadm API v1beta4, Timeouts";
-const KUBEADM_UPGRADE_DOCS_SOURCE: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
+const KUBEADM_TIMEOUTS_CITATION: &str = "kubeadm API v1beta4, Timeouts";
+const KUBEADM_UPGRADE_CITATION: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
 
 pub(in crate::strategy) const IMAGE_PULL_TIME_SETTING: Setting = setting(
     "pull_images",
@@ -73,7 +73,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
-        KUBEADM_TIMEOUTS_SOURCE,
+        KUBEADM_TIMEOUTS_CITATION,
     ),
     setting(
         "etcd_upgrade",
@@ -106,7 +106,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         SPAN,
         "\"4m\"",
         "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
-        KUBEADM_TIMEOUTS_SOURCE,
+        KUBEADM_TIMEOUTS_CITATION,
     ),
     count(
         "workers_at_once",
@@ -114,7 +114,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         "1",
         "nodes",
         "Number of worker nodes upgraded at a time. The Kubernetes documentation recommends at most a few.",
-        KUBEADM_UPGRADE_DOCS_SOURCE,
+        KUBEADM_UPGRADE_CITATION,
     ),
 ];
 
@@ -138,12 +138,15 @@ pub(in crate::strategy) fn control_plane_steps(
     ];
     if upgrades_etcd {
         if let Some(wait) = stop_api_server {
-            steps.extend([Step::Swap(StaticPodSwap::api_server_restart()), Step::Wait(StepPhase::Detaching, wait)]);
+            steps.extend([
+                Step::Swap(StaticPodSwap::for_api_server_restart_only()),
+                Step::Wait(StepPhase::Detaching, wait),
+            ]);
         }
         let etcd = Gate::of(vec![Condition::Etcd], ETCD_HEALTH_CHECK_INTERVAL).within(ETCD_HEALTH_CHECK_TIMEOUT);
-        steps.extend([static_pod_step_with_deadline(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
+        steps.extend([static_pod_manifest_upgrade_step(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
     }
-    steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_step_with_deadline(process, deadline)));
+    steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_manifest_upgrade_step(process, deadline)));
     steps
 }
 
@@ -168,13 +171,13 @@ pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan 
 /// default.
 pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
     ControlPlaneProcess::ALL
-        .map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_READY_TIMEOUT)))
+        .map(|process| static_pod_manifest_upgrade_step(process, Some(STATIC_POD_READY_TIMEOUT)))
         .to_vec()
 }
 
-pub(super) fn static_pod_step_with_deadline(process: ControlPlaneProcess, deadline: Option<Span>) -> Step {
+pub(super) fn static_pod_manifest_upgrade_step(component: ControlPlaneProcess, deadline: Option<Span>) -> Step {
     Step::Swap(StaticPodSwap {
-        processes: vec![process],
+        processes: vec![component],
         together: false,
         one_process: false,
         every: STATIC_POD_POLL_INTERVAL,

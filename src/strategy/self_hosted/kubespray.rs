@@ -1,6 +1,6 @@
 //! Simulates an upgrade by Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
-use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_step_with_deadline};
+use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_manifest_upgrade_step};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
@@ -42,7 +42,7 @@ static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const KUBESPRAY_PRE_UPGRADE_SOURCE: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
+const KUBESPRAY_PRE_UPGRADE_CITATION: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
 static KUBESPRAY_SETTINGS: [Setting; 13] = [
     START,
@@ -59,21 +59,21 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         SettingKind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"360s\"",
         "Maximum duration of one attempt to drain a node.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     count(
         "drain_retries",
@@ -81,28 +81,28 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "3",
         "attempts",
         "Number of times a failed drain is retried.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "drain_fallback_enabled",
         SettingKind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         SettingKind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
@@ -110,14 +110,14 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "true",
         "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
          still running.",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
-        KUBESPRAY_PRE_UPGRADE_SOURCE,
+        KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
     setting(
         "install",
@@ -140,7 +140,7 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
 fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master = node_upgrade_steps(values);
     master.extend(
-        NON_ETCD_STATIC_PODS.map(|process| static_pod_step_with_deadline(process, Some(STATIC_POD_READY_TIMEOUT))),
+        NON_ETCD_STATIC_PODS.map(|process| static_pod_manifest_upgrade_step(process, Some(STATIC_POD_READY_TIMEOUT))),
     );
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);

@@ -19,7 +19,7 @@ pub static KURED: StrategyEntry = StrategyEntry {
 
 /// Minimum and maximum delay before a restarted kured checks whether it holds the reboot lock: about a minute. Source:
 /// kured `cmd/kured/main.go`, the `delaytick` timer in `rebootAsRequired`.
-const REBOOT_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
+const KURED_STARTUP_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
 
 static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kured",
@@ -40,7 +40,7 @@ static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 /// Setting type for a time of day.
 const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-const KURED_CLI_FLAGS_SOURCE: &str = "kured cmd/kured/main.go";
+const KURED_CLI_FLAGS_CITATION: &str = "kured cmd/kured/main.go";
 
 static KURED_SETTINGS: [Setting; 13] = [
     START,
@@ -49,7 +49,7 @@ static KURED_SETTINGS: [Setting; 13] = [
         PERIOD,
         "\"1h\"",
         "Interval at which each kured agent checks whether its node needs a reboot (--period).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     count(
         "concurrency",
@@ -57,35 +57,35 @@ static KURED_SETTINGS: [Setting; 13] = [
         "1",
         "nodes",
         "Maximum number of nodes that hold the reboot lock at a time (--concurrency).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (--drain-timeout). 0s waits indefinitely.",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "drain_delay",
         SPAN,
         "\"0s\"",
         "Time to wait before draining a node (--drain-delay).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "reboot_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after draining a node before rebooting it (--reboot-delay).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "lock_release_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after a reboot before releasing the reboot lock (--lock-release-delay).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "lock_ttl",
@@ -93,14 +93,14 @@ static KURED_SETTINGS: [Setting; 13] = [
         "\"0s\"",
         "Time after which the reboot lock expires even if its node has not come back (--lock-ttl). 0s means it never \
          expires.",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "start_time",
         TIME_OF_DAY_SETTING_KIND,
         "\"0s\"",
         "Earliest time of day at which a reboot may start (--start-time). The simulation starts at midnight.",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "end_time",
@@ -108,7 +108,7 @@ static KURED_SETTINGS: [Setting; 13] = [
         "\"24h\"",
         "Latest time of day at which a reboot may start (--end-time). A value before `start_time` refers to the next \
          day.",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "skip_wait_for_delete_timeout",
@@ -116,7 +116,7 @@ static KURED_SETTINGS: [Setting; 13] = [
         "\"0s\"",
         "Time after a pod's deletion at which the drain stops waiting for it (--skip-wait-for-delete-timeout). 0s \
          waits for every pod.",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "prefer_no_schedule_taint",
@@ -124,14 +124,14 @@ static KURED_SETTINGS: [Setting; 13] = [
         "false",
         "Whether nodes that are waiting for the reboot lock get a PreferNoSchedule taint until they have rebooted \
          (--prefer-no-schedule-taint).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
     setting(
         "force_reboot",
         SettingKind::Bool,
         "false",
         "Whether a node is rebooted even if its drain fails (--force-reboot).",
-        KURED_CLI_FLAGS_SOURCE,
+        KURED_CLI_FLAGS_CITATION,
     ),
 ];
 
@@ -149,7 +149,7 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         // After the reboot, wait for the node to be Ready, and then for the restarted kured to see that it holds the
         // lock.
         Step::Gate(node_ready(WATCH_POLL)),
-        Step::Delay(StepPhase::Gate, REBOOT_LOCK_CHECK_DELAY_RANGE.0, REBOOT_LOCK_CHECK_DELAY_RANGE.1),
+        Step::Delay(StepPhase::Gate, KURED_STARTUP_LOCK_CHECK_DELAY_RANGE.0, KURED_STARTUP_LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,
         Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
     ];

@@ -25,10 +25,10 @@ static MICROK8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               datastore as etcd.\n\nNot simulated: automatic refreshes by snapd, which do not drain and can hit all \
               nodes at once.",
     settings: &MICROK8S_SETTINGS,
-    sources: &[MICROK8S_UPGRADE_DOCS_SOURCE, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
+    sources: &[MICROK8S_UPGRADE_CITATION, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
 };
 
-const MICROK8S_UPGRADE_DOCS_SOURCE: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
+const MICROK8S_UPGRADE_CITATION: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
 
 static MICROK8S_SETTINGS: [Setting; 5] = [
     START,

@@ -66,7 +66,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
         "false",
         "Whether the worker MachineConfigPools are paused (spec.paused). If true, only control-plane nodes are \
          upgraded.",
-        MACHINE_CONFIG_DOCS_SOURCE,
+        MACHINE_CONFIG_CITATION,
     ),
     setting(
         "reboot",
@@ -74,11 +74,11 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
         "true",
         "Whether the new configuration requires a node reboot. If false, only the kubelet restarts (node disruption \
          policy).",
-        MACHINE_CONFIG_DOCS_SOURCE,
+        MACHINE_CONFIG_CITATION,
     ),
 ];
 
-const MACHINE_CONFIG_DOCS_SOURCE: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
+const MACHINE_CONFIG_CITATION: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
 pub(in crate::strategy) fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
     let rolled = |process: ControlPlaneProcess| {

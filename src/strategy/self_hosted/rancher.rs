@@ -32,14 +32,15 @@ static RANCHER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &[
         "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
         "rancher/rancher pkg/capr/planner/drain.go: drain",
-        RANCHER_DRAIN_CODE_SOURCE,
+        RANCHER_DRAIN_CODE_CITATION,
     ],
 };
 
-const RANCHER_UPGRADE_STRATEGY_SOURCE: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
-const RANCHER_UI_DRAIN_OPTIONS_SOURCE: &str =
+const RANCHER_UPGRADE_STRATEGY_CITATION: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
+const RANCHER_UI_DRAIN_OPTIONS_CITATION: &str =
     "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
-const RANCHER_DRAIN_CODE_SOURCE: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
+const RANCHER_DRAIN_CODE_CITATION: &str =
+    "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
 
 static RANCHER_SETTINGS: [Setting; 9] = [
     START,
@@ -48,7 +49,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         SettingKind::Choice(&["rke2", "k3s"]),
         "\"rke2\"",
         "Kubernetes distribution that the nodes run.",
-        RANCHER_UPGRADE_STRATEGY_SOURCE,
+        RANCHER_UPGRADE_STRATEGY_CITATION,
     ),
     setting(
         "worker_concurrency",
@@ -56,21 +57,21 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         "1",
         "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
          at once.",
-        RANCHER_UPGRADE_STRATEGY_SOURCE,
+        RANCHER_UPGRADE_STRATEGY_CITATION,
     ),
     setting(
         "drain",
         SettingKind::Bool,
         "false",
         "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
-        RANCHER_UPGRADE_STRATEGY_SOURCE,
+        RANCHER_UPGRADE_STRATEGY_CITATION,
     ),
     setting(
         "drain_timeout",
         SPAN,
         "\"2m\"",
         "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
-        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
     setting(
         "own_grace",
@@ -79,7 +80,7 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
          is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
          Kubernetes 1.21 they do not run.",
-        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
     setting(
         "force",
@@ -87,14 +88,14 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         "false",
         "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
          pods cannot be drained.",
-        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
     setting(
         "delete_emptydir_data",
         SettingKind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
-        RANCHER_UI_DRAIN_OPTIONS_SOURCE,
+        RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
     setting(
         "install",

@@ -45,10 +45,10 @@ static UPGRADE_CONTROLLER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const K3S_EXAMPLE_PLAN_SOURCE: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
-const K3S_UPGRADE_WINDOW_SPEC_SOURCE: &str =
+const K3S_EXAMPLE_PLAN_CITATION: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
+const K3S_UPGRADE_WINDOW_SPEC_CITATION: &str =
     "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
-const UPGRADE_CONTROLLER_MANIFEST_SOURCE: &str =
+const UPGRADE_CONTROLLER_MANIFEST_CITATION: &str =
     "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
 
 static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
@@ -59,7 +59,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "1",
         "nodes",
         "Number of K3s server nodes upgraded at a time (concurrency of the server Plan).",
-        K3S_EXAMPLE_PLAN_SOURCE,
+        K3S_EXAMPLE_PLAN_CITATION,
     ),
     count(
         "agent_concurrency",
@@ -67,14 +67,14 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "2",
         "nodes",
         "Number of K3s agent nodes upgraded at a time (concurrency of the agent Plan).",
-        K3S_EXAMPLE_PLAN_SOURCE,
+        K3S_EXAMPLE_PLAN_CITATION,
     ),
     setting(
         "drain",
         SettingKind::Bool,
         "true",
         "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
-        K3S_EXAMPLE_PLAN_SOURCE,
+        K3S_EXAMPLE_PLAN_CITATION,
     ),
     setting(
         "drain_timeout",
@@ -97,7 +97,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "\"60s\"",
         "Time after a pod's deletion at which the drain stops waiting for it (drain.skipWaitForDeleteTimeout). 0s \
          waits for every pod.",
-        K3S_EXAMPLE_PLAN_SOURCE,
+        K3S_EXAMPLE_PLAN_CITATION,
     ),
     setting(
         "job_active_deadline",
@@ -105,10 +105,10 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "\"15m\"",
         "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
          no deadline.",
-        UPGRADE_CONTROLLER_MANIFEST_SOURCE,
+        UPGRADE_CONTROLLER_MANIFEST_CITATION,
     ),
-    window_opens("window_start", K3S_UPGRADE_WINDOW_SPEC_SOURCE),
-    window_lasts("window_duration", K3S_UPGRADE_WINDOW_SPEC_SOURCE),
+    window_opens("window_start", K3S_UPGRADE_WINDOW_SPEC_CITATION),
+    window_lasts("window_duration", K3S_UPGRADE_WINDOW_SPEC_CITATION),
     setting(
         "install",
         SPAN,
@@ -129,7 +129,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         SPAN,
         "\"15m\"",
         "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
-        UPGRADE_CONTROLLER_MANIFEST_SOURCE,
+        UPGRADE_CONTROLLER_MANIFEST_CITATION,
     ),
 ];
 

@@ -51,8 +51,8 @@ static TALOS_K8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const TALOSCTL_UPGRADE_K8S_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
-const TALOS_K8S_UPGRADE_CODE_SOURCE: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
+const TALOSCTL_UPGRADE_K8S_CITATION: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
+const TALOS_K8S_UPGRADE_CODE_CITATION: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
 
 static TALOS_K8S_SETTINGS: [Setting; 5] = [
     START,
@@ -61,21 +61,21 @@ static TALOS_K8S_SETTINGS: [Setting; 5] = [
         SettingKind::Bool,
         "true",
         "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
-        TALOSCTL_UPGRADE_K8S_SOURCE,
+        TALOSCTL_UPGRADE_K8S_CITATION,
     ),
     setting(
         "pre_pull",
         SPAN,
         "\"1m\"",
         "Time taken to pull all images before the upgrade starts. 0s skips the pre-pull.",
-        TALOSCTL_UPGRADE_K8S_SOURCE,
+        TALOSCTL_UPGRADE_K8S_CITATION,
     ),
     setting(
         "static_pod_wait",
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready.",
-        TALOS_K8S_UPGRADE_CODE_SOURCE,
+        TALOS_K8S_UPGRADE_CODE_CITATION,
     ),
     setting(
         "kubelet_wait",
@@ -96,7 +96,7 @@ static TALOS_OS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          another member is down, which can break quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the \
          command aborts unless every etcd member is healthy. etcd leadership is not moved before a reboot.",
     settings: &TALOS_OS_SETTINGS,
-    sources: TALOS_OS_UPGRADE_SOURCES,
+    sources: TALOS_OS_UPGRADE_CITATIONS,
 };
 
 static TALOS_OS_1_12_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -108,10 +108,10 @@ static TALOS_OS_1_12_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               check does not account for nodes that are upgraded in parallel. Each node drains itself for at most \
               five minutes, with a termination grace period of 60 s, and reboots even if the drain fails.",
     settings: &TALOS_OS_1_12_SETTINGS,
-    sources: TALOS_OS_UPGRADE_SOURCES,
+    sources: TALOS_OS_UPGRADE_CITATIONS,
 };
 
-const TALOS_OS_UPGRADE_SOURCES: &[&str] = &[
+const TALOS_OS_UPGRADE_CITATIONS: &[&str] = &[
     "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go: upgradeViaLifecycleService, upgradeLegacy",
     "siderolabs/talos internal/app/lifecycle/lifecycle.go: Upgrade",
     "siderolabs/talos internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go: Upgrade, Reboot",
@@ -119,7 +119,7 @@ const TALOS_OS_UPGRADE_SOURCES: &[&str] = &[
     "siderolabs/talos pkg/kubernetes/kubernetes.go",
 ];
 
-const TALOSCTL_UPGRADE_SOURCE: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
+const TALOSCTL_UPGRADE_CITATION: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
 
 static TALOS_OS_SETTINGS: [Setting; 6] = talos_os_upgrade_settings("false");
 static TALOS_OS_1_12_SETTINGS: [Setting; 6] = talos_os_upgrade_settings("true");
@@ -132,14 +132,14 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
             SettingKind::Bool,
             "true",
             "Whether each node is drained before it reboots (--drain).",
-            TALOSCTL_UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_CITATION,
         ),
         setting(
             "drain_timeout",
             SPAN,
             "\"5m\"",
             "Maximum time to drain one node (--drain-timeout).",
-            TALOSCTL_UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_CITATION,
         ),
         setting(
             "legacy",
@@ -147,7 +147,7 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
             legacy_default,
             "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
              healthy, and a node reboots even if its drain fails.",
-            TALOSCTL_UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_CITATION,
         ),
         setting(
             "install",
@@ -162,7 +162,7 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
             "1",
             "nodes",
             "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
-            TALOSCTL_UPGRADE_SOURCE,
+            TALOSCTL_UPGRADE_CITATION,
         ),
     ]
 }

@@ -14,22 +14,22 @@ use crate::world::messages::reported::{Instance, MemberList, ReportedState, Stat
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store};
-use crate::world::tables::instance_index::InstanceIndex;
+use crate::world::tables::instance_index::CloudInstancesByNodeGroup;
 use crate::world::testkit::small_spec;
 
 const API_LATENCY: Span = Span::millis(10);
 const REPLACEMENT_LAUNCH_DELAY: Span = Span::secs(40);
 /// Time from an instance's launch until its node registers.
 const INSTANCE_BOOT_TIME: Span = Span::secs(60);
-const REGISTER_TO_READY_DELAY: Span = Span::secs(10);
+const NODE_REGISTRATION_TO_READY_DELAY: Span = Span::secs(10);
 /// Time from a control-plane node becoming Ready until its static pods are Ready.
 const STATIC_POD_READY_DELAY: Span = Span::secs(5);
 /// Limit on calls to the tool under test, to catch infinite loops. No test needs this many.
 const MAX_CALLS_TO_TOOL_UNDER_TEST: u64 = 20_000;
 
-type ScheduledAction = Box<dyn FnOnce(&mut Harness)>;
+type ScheduledAction = Box<dyn FnOnce(&mut StrategyHarness)>;
 
-pub(crate) struct Harness {
+pub(crate) struct StrategyHarness {
     pub(crate) now: Time,
     pub(crate) spec: Spec,
     pub(crate) store: Store,
@@ -82,20 +82,20 @@ pub(crate) fn time_at_hours(hours: u64) -> Time {
 }
 
 /// Builds the named strategy, with `settings_toml` overriding its default settings.
-pub(crate) fn build_strategy(name: &str, settings_toml: &str) -> Box<dyn Actor> {
+pub(crate) fn build_upgrade_strategy_from_toml(strategy_name: &str, settings_toml: &str) -> Box<dyn Actor> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let source = sources.add("settings.toml", settings_toml);
     let table = parse(&sources, source, &problems);
     let mut reader = Reader::new(&table, &problems);
-    let strategy = find(name).expect("the strategy is in the catalog");
+    let strategy = find(strategy_name).expect("the strategy is in the catalog");
     let values = read(strategy.entry, &mut reader);
     reader.finish();
-    assert!(problems.is_empty(), "{name}: {:?}", problems.sorted());
+    assert!(problems.is_empty(), "{strategy_name}: {:?}", problems.sorted());
     (strategy.build)(&values)
 }
 
 /// Prints the log of the tool under test when an assertion fails.
-impl Drop for Harness {
+impl Drop for StrategyHarness {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("{}", self.transcript());
@@ -103,10 +103,10 @@ impl Drop for Harness {
     }
 }
 
-impl Harness {
+impl StrategyHarness {
     /// Creates a cluster in which all nodes are registered and Ready, with no pods.
-    pub(crate) fn new(spec: Spec, actor: Box<dyn Actor>) -> Harness {
-        let mut harness = Harness {
+    pub(crate) fn new(spec: Spec, actor: Box<dyn Actor>) -> StrategyHarness {
+        let mut harness = StrategyHarness {
             now: Time::ZERO,
             store: Store::new(&spec),
             instances: IdVec::new(),
@@ -216,7 +216,7 @@ impl Harness {
         }
         self.cluster_changed = true;
     }
-    pub(crate) fn schedule_action(&mut self, at: Time, action: impl FnOnce(&mut Harness) + 'static) {
+    pub(crate) fn schedule_action(&mut self, at: Time, action: impl FnOnce(&mut StrategyHarness) + 'static) {
         self.event_sequence += 1;
         self.events.push((at, self.event_sequence, Box::new(action)));
     }
@@ -279,7 +279,7 @@ impl Harness {
         assert!(self.actor_calls < MAX_CALLS_TO_TOOL_UNDER_TEST, "the actor exceeded the call limit");
         self.cluster_changed = false;
         let answers = std::mem::take(&mut self.command_results);
-        let mut instance_index = InstanceIndex::default();
+        let mut instance_index = CloudInstancesByNodeGroup::default();
         self.instances.iter().for_each(|it| instance_index.add(it.pool, it.slot, it.running && !it.detached));
         let seen = ReportedState {
             now: self.now,
@@ -463,7 +463,7 @@ impl Harness {
         let registers_at = self.now + INSTANCE_BOOT_TIME;
         self.schedule_action(registers_at, move |harness| harness.register_node(node));
         if !self.broken_image {
-            let ready_at = registers_at + REGISTER_TO_READY_DELAY;
+            let ready_at = registers_at + NODE_REGISTRATION_TO_READY_DELAY;
             self.schedule_action(ready_at, move |harness| harness.set_node_ready(node, NodeReady::True));
         }
     }
@@ -515,7 +515,7 @@ impl Harness {
         }
         self.schedule_join(node);
         if let Some(replica) = replica.filter(|_| !self.broken_image) {
-            let ready_at = self.now + INSTANCE_BOOT_TIME + REGISTER_TO_READY_DELAY + STATIC_POD_READY_DELAY;
+            let ready_at = self.now + INSTANCE_BOOT_TIME + NODE_REGISTRATION_TO_READY_DELAY + STATIC_POD_READY_DELAY;
             self.schedule_action(ready_at, move |harness| {
                 let pod = StaticPod { version: harness.template_version, ready: true, runs: true };
                 harness.static_pods[replica.index()] = [pod; 4];

@@ -78,11 +78,11 @@ impl World {
     /// # Errors
     /// Fails if a pod cannot be scheduled, because a cluster that starts unhealthy proves nothing about the upgrade.
     pub fn begin(spec: Arc<Spec>, seed: u64) -> Result<World, UnschedulableAtStart> {
-        World::with_layout(spec, Arc::default(), seed)
+        World::new_steady_state_cluster(spec, Arc::default(), seed)
     }
 
     /// Creates a cluster in steady state at time zero, with the nodes and pods that `layout` describes.
-    pub(crate) fn with_layout(
+    pub(crate) fn new_steady_state_cluster(
         spec: Arc<Spec>,
         layout: Arc<ClusterLayout>,
         seed: u64,
@@ -98,7 +98,7 @@ impl World {
         world.add_ingress_controllers();
         world.connect_clients();
         world.start_components();
-        world.start_app_operators();
+        world.start_kubernetes_operators();
         Ok(world)
     }
 
@@ -253,7 +253,7 @@ impl World {
         self.kubelet_clients.push(client);
         self.kubelets.add(node, name, client, pool, &mut ctx!(self));
         let proxy = self
-            .pool_carries_traffic(pool)
+            .node_pool_needs_kube_proxy(pool)
             .then(|| self.add_api_client(ClientKind::Proxy(node), name.part(2), route, version));
         self.proxies.add(name, proxy);
         self.balancers.add(node, name, pool);
@@ -266,7 +266,7 @@ impl World {
 
     /// Whether requests pass through the nodes of `pool` (`None` is the control plane). Only then is their kube-proxy
     /// simulated.
-    fn pool_carries_traffic(&self, pool: Option<PoolId>) -> bool {
+    fn node_pool_needs_kube_proxy(&self, pool: Option<PoolId>) -> bool {
         let balanced = |app: &AppSpec| app.service == ServiceKind::LoadBalancer;
         let outside = match pool {
             Some(pool) => self.spec.pools[pool].in_load_balancer && self.spec.apps.iter().any(balanced),
@@ -393,15 +393,15 @@ impl World {
             self.traffic.name_node(node, name, pool, &mut ctx!(self));
         }
         self.probes = Probes::begin(&mut ctx!(self));
-        self.effects.notices.retain(|notice| !is_redundant_startup_notice(notice));
-        self.flush_notices_and_requests();
+        self.effects.notices.retain(|notice| !notification_repeats_initial_state(notice));
+        self.flush_notifications_and_api_requests();
         // Free the notification buffer's spare capacity: only start-up emits one notification per pod.
         self.effects.notices.shrink_to_fit();
     }
 }
 
 /// Whether a notification sent while building the initial cluster only repeats its initial state and can be dropped.
-fn is_redundant_startup_notice(notice: &Notice) -> bool {
+fn notification_repeats_initial_state(notice: &Notice) -> bool {
     matches!(
         notice,
         Notice::Rules(..)

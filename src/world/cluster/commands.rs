@@ -16,7 +16,7 @@ use crate::world::store::{ApiError, Change, Component};
 use crate::world::tables::watch::ClientKind;
 
 /// Whether an upgrade tool's command became an API write, has finished or is still in progress.
-enum CommandOutcome {
+enum UpgradeCommandOutcome {
     /// The command is an API write, and the API will respond.
     Write(Change),
     /// The command succeeded or failed immediately.
@@ -75,7 +75,7 @@ impl World {
             fleet: Some(self.cloud.fleet()),
             store: &self.store,
             instances: self.cloud.instances(),
-            instance_index: self.cloud.instance_index(),
+            instance_index: self.cloud.instance_lookup_table(),
             static_pods,
             refused_launches: self.cloud.refused(),
             pool_size_deltas: self.cloud.grown_by(),
@@ -92,19 +92,19 @@ impl World {
     pub fn order(&mut self, actor: ActorId, client: ClientId, order: u32, command: Command) {
         let to = ReplyTo::Actor { actor, order };
         match self.dispatch_command(command, to) {
-            CommandOutcome::Write(change) => {
+            UpgradeCommandOutcome::Write(change) => {
                 self.effects.requests.push(Request { client, change, reply: ReplyPolicy::Always(to) })
             }
-            CommandOutcome::Finished(result) => {
+            UpgradeCommandOutcome::Finished(result) => {
                 self.effects.queue.push(self.now, Event::Answer { to, result });
             }
-            CommandOutcome::InProgress => {}
+            UpgradeCommandOutcome::InProgress => {}
         }
-        self.flush_notices_and_requests();
+        self.flush_notifications_and_api_requests();
     }
 
-    fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> CommandOutcome {
-        use CommandOutcome::{Finished, InProgress, Write};
+    fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> UpgradeCommandOutcome {
+        use UpgradeCommandOutcome::{Finished, InProgress, Write};
         match command {
             Command::Cordon(node) => return Write(Change::Cordon { node, unschedulable: true }),
             Command::Uncordon(node) => return Write(Change::Cordon { node, unschedulable: false }),
@@ -147,7 +147,7 @@ impl World {
             Command::GrowMasters { slot } => self.cloud.grow_masters(slot, &mut ctx!(self)),
             Command::Forgo { pool, slot } => self.cloud.forgo(Some(pool), slot),
             Command::ForgoMaster { slot } => self.cloud.forgo(None, slot),
-            Command::SeparateGroup(pool) => self.cloud.start_second_node_group(pool),
+            Command::SeparateGroup(pool) => self.cloud.put_future_instances_in_new_node_group(pool),
             Command::Retire(node) => self.cloud.retire(node, &mut ctx!(self)),
             Command::Install { node, version } => self.cloud.install(node, version),
             Command::Reboot(node) => self.cloud.restart(node, false, &mut ctx!(self)),
@@ -262,12 +262,12 @@ impl World {
             NodeProcess::Kubelet => {
                 self.kubelets.stops(node, &mut ctx!(self));
                 // Flush notifications first, to record the kubelet's last heartbeat while it is still connected.
-                self.flush_notices_and_requests();
+                self.flush_notifications_and_api_requests();
                 self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
             }
             NodeProcess::Proxy => {
                 self.proxies.stops(node);
-                self.resume_kube_proxy_watch_if_idle(node);
+                self.resume_kube_proxy_watch_unless_syncing(node);
                 if let Some(client) = self.proxies.client(node) {
                     self.api.client_stops(client, &mut ctx!(self));
                 }

@@ -14,7 +14,7 @@ impl World {
         if self.probes.owns(request) {
             return self.on_synthetic_probe_etcd_result(request, result);
         }
-        if self.etcd_member_changes.is_member_change(request) {
+        if self.etcd_member_changes.is_member_change_request_id(request) {
             return self.on_etcd_member_change_result(request, result);
         }
         let Some((server, change)) = self.api.stored(request, result, &mut ctx!(self)) else { return };
@@ -25,7 +25,7 @@ impl World {
         }
         let result = self.commit_to_store(&change);
         if result.is_ok() {
-            self.notify_kubelet_of_status_overwrite(request, &change);
+            self.notify_kubelet_if_others_mark_unready(request, &change);
         }
         self.api.applied(request, result, &mut ctx!(self));
     }
@@ -33,7 +33,7 @@ impl World {
     /// Notifies a kubelet when another client marks its pod unready or its node Unknown. A kubelet's watch normally
     /// skips status updates, since it writes them itself. But the node lifecycle controller's queued writes can arrive
     /// after the kubelet has recovered.
-    fn notify_kubelet_of_status_overwrite(&mut self, request: RequestId, change: &Change) {
+    fn notify_kubelet_if_others_mark_unready(&mut self, request: RequestId, change: &Change) {
         let (node, pod) = match *change {
             Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
             Change::NodeStatus { node, ready: NodeReady::Unknown } => (Some(node), None),
@@ -57,7 +57,7 @@ impl World {
         let before = self.store.revision();
         match self.store.apply(change, self.now) {
             Ok(_) => {
-                self.trace_store_commit(change, before);
+                self.emit_trace_events_for_committed_write(change, before);
                 self.record_status_heartbeat(change);
                 self.notify_watchers_of_write();
                 if self.operators.is_some() {
@@ -80,7 +80,7 @@ impl World {
         let (kinds, proxies) = (&self.client_kinds, &self.proxies);
         let at_work = |client| matches!(kinds[client], ClientKind::Proxy(node) if proxies.is_busy(node));
         self.api.publish(at_work, &mut ctx!(self));
-        self.notify_load_balancers_and_tools();
+        self.notify_lbs_and_upgrade_tools_of_write();
     }
 
     /// Counts a kubelet's node status update as a heartbeat, if lease renewals are simulated as writes. Source:
@@ -98,7 +98,7 @@ impl World {
     }
 
     /// Passes the latest committed write on to the consumers that have no watch: load balancers and polling tools.
-    fn notify_load_balancers_and_tools(&mut self) {
+    fn notify_lbs_and_upgrade_tools_of_write(&mut self) {
         let (mut nodes, mut endpoints) = (false, None);
         for touched in self.store.objects_in_last_write() {
             match touched {
@@ -133,10 +133,10 @@ impl World {
         }
     }
 
-    /// Emits the trace events for a write committed to the object store. `before` is the preceding store revision.
-    fn trace_store_commit(&mut self, change: &Change, before: Revision) {
+    /// Emits the trace events for a write committed to the object store. `previous_revision` is the preceding store revision.
+    fn emit_trace_events_for_committed_write(&mut self, change: &Change, previous_revision: Revision) {
         let (store, facts) = (&self.store, &mut self.effects.facts);
-        let pod_before = |pod: PodId| store.pods().at(pod, before);
+        let pod_before = |pod: PodId| store.pods().at(pod, previous_revision);
         let leaves = |pod: PodId| match store.pods().now(pod).gone {
             true => Some(Fact::PodGone { pod }),
             false => pod_before(pod).filter(|old| old.deleting.is_none()).map(|_| Fact::PodDeleting { pod }),
@@ -171,7 +171,7 @@ impl World {
                 facts.push(Fact::NodeRegistered { node: *node, version: *version });
             }
             Change::NodeStatus { node, ready } => {
-                if store.nodes().at(*node, before).is_some_and(|old| old.ready != *ready) {
+                if store.nodes().at(*node, previous_revision).is_some_and(|old| old.ready != *ready) {
                     facts.push(Fact::NodeReadyIs { node: *node, ready: *ready });
                 }
             }

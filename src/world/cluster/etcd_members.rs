@@ -26,7 +26,7 @@ pub(super) struct PendingEtcdMemberChanges {
 }
 
 impl PendingEtcdMemberChanges {
-    pub(super) fn is_member_change(&self, request: RequestId) -> bool {
+    pub(super) fn is_member_change_request_id(&self, request: RequestId) -> bool {
         request.0 & FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID != 0
     }
 }

@@ -44,8 +44,8 @@ impl World {
             Disturbance::StartProcess { master, process } => self.start_control_plane_process(master, process),
             Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
             Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
-            Disturbance::CutApi { from_etcd } => self.set_api_partition(from_etcd, true),
-            Disturbance::MendApi { from_etcd } => self.set_api_partition(from_etcd, false),
+            Disturbance::CutApi { from_etcd } => self.set_api_server_network_partition(from_etcd, true),
+            Disturbance::MendApi { from_etcd } => self.set_api_server_network_partition(from_etcd, false),
             Disturbance::Overload { master, wait } => self.api.set_queue(master, wait),
             Disturbance::BalancerLags(by) => self.api.balancer_lags(by),
             Disturbance::BalancerFlaps { master, turns } => self.api.balancer_flaps(master, turns, &mut ctx!(self)),
@@ -78,13 +78,13 @@ impl World {
             Disturbance::Dns { answers } => self.traffic.set_dns(answers, &mut ctx!(self)),
         }
         self.changes.all();
-        self.flush_notices_and_requests();
+        self.flush_notifications_and_api_requests();
     }
 
     /// Connects all load-balanced API clients to one API server.
     pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
         self.api.move_all_lb_clients_to_server(server_id, &mut ctx!(self));
-        self.flush_notices_and_requests();
+        self.flush_notifications_and_api_requests();
     }
 
     fn set_clock_speed(&mut self, replica: MasterId, speed_percent: u32) {
@@ -152,8 +152,8 @@ impl World {
         nodes.into_iter().for_each(|node| action(self, node));
     }
 
-    fn set_api_partition(&mut self, from_etcd: bool, is_partitioned: bool) {
-        if !from_etcd {
+    fn set_api_server_network_partition(&mut self, is_between_api_and_etcd: bool, is_partitioned: bool) {
+        if !is_between_api_and_etcd {
             self.net.api_cut = is_partitioned;
             return self.api.path_changed(&mut ctx!(self));
         }

@@ -13,7 +13,7 @@ use crate::world::store::{Component, LeaseObject, Revision};
 /// Some injected faults have no effect until an event triggers them, such as a hanging boot until the next boot. This
 /// identifies the latest such boot, process start or leader change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum DormantFaultTrigger {
+enum LatentFaultActivationEvent {
     /// An instance's stable name and boot count. The name is used because ids can differ between runs.
     Boot((Name, u32)),
     /// How many times an etcd member has started. Corrupt data is detected only at a start.
@@ -24,11 +24,12 @@ enum DormantFaultTrigger {
 
 impl World {
     /// Whether an injected fault can have no further effect: its node or pod is gone, or it waits for an event, such as
-    /// a boot, that will not happen. `repair` undoes the fault. `final_world` is the cluster at the end of the run if
+    /// a boot, that will not happen. `fault_repair` undoes the fault. `world_at_end_of_run` is the cluster at the end of the run if
     /// no more faults occur.
-    pub(crate) fn fault_has_no_further_effect(&self, repair: Disturbance, final_world: &World) -> bool {
-        let last = self.last_dormant_fault_trigger(repair);
-        self.is_fault_target_gone(repair) || last.is_some() && last == final_world.last_dormant_fault_trigger(repair)
+    pub(crate) fn fault_has_no_further_effect(&self, fault_repair: Disturbance, world_at_end_of_run: &World) -> bool {
+        let last = self.last_event_that_could_activate_fault(fault_repair);
+        self.is_fault_target_gone(fault_repair)
+            || last.is_some() && last == world_at_end_of_run.last_event_that_could_activate_fault(fault_repair)
     }
 
     /// Whether injecting `disturbance` now would do nothing: restarting a stopped kubelet, or a kube-proxy that carries
@@ -63,19 +64,19 @@ impl World {
     }
 
     /// Identifies the latest event that could have triggered a waiting fault, such as a boot for a fault that makes
-    /// boots hang. `repair` undoes the fault. `None` if the fault has already taken effect or needs no trigger.
-    fn last_dormant_fault_trigger(&self, repair: Disturbance) -> Option<DormantFaultTrigger> {
-        match repair {
+    /// boots hang. `fault_repair` undoes the fault. `None` if the fault has already taken effect or needs no trigger.
+    fn last_event_that_could_activate_fault(&self, fault_repair: Disturbance) -> Option<LatentFaultActivationEvent> {
+        match fault_repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
-                self.cloud.instance_name_and_boot_number(node).map(DormantFaultTrigger::Boot)
+                self.cloud.instance_name_and_boot_number(node).map(LatentFaultActivationEvent::Boot)
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {
-                self.etcd.process_start_count_unless_corrupt(master).map(DormantFaultTrigger::Start)
+                self.etcd.member_start_count_if_not_corrupt(master).map(LatentFaultActivationEvent::Start)
             }
             Disturbance::ClockPace { .. } => {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
-                Some(DormantFaultTrigger::Leases(leases))
+                Some(LatentFaultActivationEvent::Leases(leases))
             }
             // Assume that every other fault takes effect at once. If that is wrong, the only cost is extra simulation
             // time.

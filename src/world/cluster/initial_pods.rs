@@ -12,7 +12,7 @@ use crate::world::store::{Change, Endpoint, Phase};
 impl World {
     /// Binds the pods that the scenario lists to their nodes, and lets the scheduler place all others.
     pub(super) fn place_initial_pods(&mut self) -> Result<(), UnschedulableAtStart> {
-        let unbound = self.create_scenario_pods();
+        let unbound = self.create_pods_listed_in_scenario();
         self.schedulers.prepare(&mut ctx!(self));
         // Place DaemonSet pods first, because in a real cluster they start as soon as their node joins.
         let (daemons, others): (Vec<AppId>, Vec<AppId>) =
@@ -21,14 +21,14 @@ impl World {
         for app in daemons.into_iter().chain(others) {
             let own = self.store.pods_of(app).to_vec();
             for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
-                pending.extend(self.schedule_initial_pod(*pod).err().map(|why| (*pod, why)));
+                pending.extend(self.schedule_pod_at_simulation_start(*pod).err().map(|why| (*pod, why)));
             }
-            for index in self.ordinal_or_node_of_each_initial_pod(app).into_iter().skip(own.len()) {
+            for index in self.initial_pod_ordinals_or_node_ids(app).into_iter().skip(own.len()) {
                 if !self.may_create_pod(app) {
                     break;
                 }
                 let pod = self.create_initial_pod(app, index);
-                pending.extend(self.schedule_initial_pod(pod).err().map(|why| (pod, why)));
+                pending.extend(self.schedule_pod_at_simulation_start(pod).err().map(|why| (pod, why)));
             }
             self.add_initial_endpoints(app);
         }
@@ -59,7 +59,7 @@ impl World {
 
     /// Creates the pods that the scenario lists, and binds those that name a node. Returns the unbound pods, each with
     /// its index in the scenario's pod list.
-    fn create_scenario_pods(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
+    fn create_pods_listed_in_scenario(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
         let mut unbound = BTreeMap::new();
         for app in self.spec.apps.ids() {
             let pods = self.store.layout().workload_layout(app).pods.clone();
@@ -95,7 +95,7 @@ impl World {
                 let app = self.store.pods().app(*pod);
                 let rules = &self.store.layout().workload_layout(app).rules;
                 let may_fit_now = !rules.affinity.is_empty() || !rules.spreads.is_empty();
-                let is_placed = may_fit_now && self.schedule_initial_pod(*pod).is_ok();
+                let is_placed = may_fit_now && self.schedule_pod_at_simulation_start(*pod).is_ok();
                 if is_placed {
                     self.add_initial_endpoints(app);
                 }
@@ -104,7 +104,7 @@ impl World {
         }
     }
 
-    fn schedule_initial_pod(&mut self, pod: PodId) -> Result<(), String> {
+    fn schedule_pod_at_simulation_start(&mut self, pod: PodId) -> Result<(), String> {
         let node = self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?;
         if self.is_volume_on_other_node(pod, node) && !self.store.layout().allows_pending {
             return Err(RWO_VOLUME_CONFLICT_MESSAGE.to_owned());
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// One entry for each initial pod: its ordinal in a StatefulSet, its node in a DaemonSet, otherwise `None`.
-    fn ordinal_or_node_of_each_initial_pod(&self, app: AppId) -> Vec<Option<u32>> {
+    fn initial_pod_ordinals_or_node_ids(&self, app: AppId) -> Vec<Option<u32>> {
         let workload = &self.spec.apps[app];
         match workload.kind {
             WorkloadKind::Deployment => vec![None; workload.replicas as usize],

@@ -13,20 +13,20 @@ impl World {
     pub(super) fn on_cloud_notice(&mut self, notice: CloudNotice) {
         match notice {
             CloudNotice::Launches(node, zone) => self.launch_replacement(node, zone),
-            CloudNotice::Grows(pool, slot, zone) => self.launch_additional_node(pool, slot, zone),
+            CloudNotice::Grows(pool, slot, zone) => self.launch_surge_node(pool, slot, zone),
             CloudNotice::GrowsMasters(slot, zone) => self.launch_control_plane_node(slot, zone),
             CloudNotice::MachineUp(node) => self.on_instance_booted(node),
             CloudNotice::ShutsDown(node) => self.kubelets.shuts_down(node, &mut ctx!(self)),
             CloudNotice::MachineStops(node) => self.on_instance_shutdown(node),
             CloudNotice::MachineOff(node) => {
-                self.kill_api_server_at_shutdown(node);
+                self.kill_api_server_on_node_shutdown(node);
                 self.on_power_off(node);
                 // Terminating an instance also destroys its disk, so the kubelet loses its local state.
                 self.kubelets.wiped(node, self.now);
                 self.controllers.machine_gone(node, &mut ctx!(self));
             }
             CloudNotice::MachineRestarts(node, wiped) => {
-                self.kill_api_server_at_shutdown(node);
+                self.kill_api_server_on_node_shutdown(node);
                 self.reboot_instance(node, wiped);
             }
             CloudNotice::Linked(node, linked) => {
@@ -49,7 +49,7 @@ impl World {
 
     /// Kills a node's API server at the end of a shutdown. systemd kills remaining services before it stops the
     /// network, so clients see their connections close.
-    fn kill_api_server_at_shutdown(&mut self, node: NodeId) {
+    fn kill_api_server_on_node_shutdown(&mut self, node: NodeId) {
         let closes = self.spec.control_plane.machine.closes_sockets;
         if let Some(master) = self.control_plane_replica_on(node).filter(|_| closes) {
             self.api.signal(master, Signal::Kill, &mut ctx!(self));
@@ -92,8 +92,8 @@ impl World {
         self.cloud.launched(successor, &mut ctx!(self));
     }
 
-    fn launch_additional_node(&mut self, pool: PoolId, slot: u32, zone: ZoneId) {
-        let (mut instance, incarnation) = self.cloud.grown(pool, slot, &self.spec.pools[pool].name);
+    fn launch_surge_node(&mut self, pool: PoolId, index_in_pool: u32, zone: ZoneId) {
+        let (mut instance, incarnation) = self.cloud.grown(pool, index_in_pool, &self.spec.pools[pool].name);
         instance.zone = zone;
         let node = self.add_instance(instance, incarnation, false);
         self.cloud.surged(node, &ctx!(self));

@@ -174,7 +174,7 @@ impl World {
                 self.cloud.step(event, &mut ctx!(self));
             }
             Event::Traffic(event) => self.traffic.step(event, &mut ctx!(self)),
-            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_app_operator_timer(alarm as usize),
+            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_kubernetes_operator_timer(alarm as usize),
             Event::Actor { actor, alarm } => return Some(ExternalEvent::Alarm { actor, alarm }),
             Event::Answer { to, result } => {
                 if let ReplyTo::Actor { actor, order } = to {
@@ -193,14 +193,14 @@ impl World {
             Event::Joining(event) => self.control_plane_joins.step(event, &mut ctx!(self)),
         }
         if !self.effects.notices.is_empty() || !self.effects.requests.is_empty() {
-            self.flush_notices_and_requests();
+            self.flush_notifications_and_api_requests();
         }
         None
     }
 
     /// Delivers pending notifications between components and submits pending API requests, including those that they
     /// trigger, until none is left.
-    fn flush_notices_and_requests(&mut self) {
+    fn flush_notifications_and_api_requests(&mut self) {
         loop {
             let mut next = 0;
             while let Some(notice) = self.effects.notices.get(next).copied() {
@@ -251,11 +251,11 @@ impl World {
             cursor.revision = cursor.revision.max(revision);
         }
         self.proxies.step(event, &mut ctx!(self));
-        self.resume_kube_proxy_watch_if_idle(node);
+        self.resume_kube_proxy_watch_unless_syncing(node);
     }
 
     /// Delivers the watch updates that were buffered for the node's kube-proxy, unless it is still in a sync.
-    fn resume_kube_proxy_watch_if_idle(&mut self, node: NodeId) {
+    fn resume_kube_proxy_watch_unless_syncing(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)
         {
@@ -374,7 +374,7 @@ impl World {
         self.traffic.lists_crowds(&mut ctx!(self));
     }
     /// Whether the cluster has changed in a way that upgrade tools can see since the last [`World::take_changes`].
-    pub(crate) fn has_changes_unseen_by_tools(&self) -> bool {
+    pub(crate) fn has_changes_unseen_by_upgrade_tools(&self) -> bool {
         self.changes.any || self.changes.are_of_machines()
     }
     /// Returns and clears the cluster changes since the last call. Covers only what upgrade tools and autoscalers see.
@@ -383,7 +383,7 @@ impl World {
         std::mem::take(&mut self.changes)
     }
     /// Replaces the scenario with `spec`, which must differ from it only in the simulated time limit.
-    pub(crate) fn set_spec_with_new_time_limit(&mut self, spec: Arc<Spec>) {
+    pub(crate) fn replace_spec_to_change_sim_time_limit(&mut self, spec: Arc<Spec>) {
         self.spec = spec;
     }
     /// Stops recording request latencies, for runs whose latencies will not be read.
@@ -394,7 +394,7 @@ impl World {
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
-        self.flush_notices_and_requests();
+        self.flush_notifications_and_api_requests();
     }
     /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.

@@ -31,7 +31,7 @@ impl World {
             Notice::Routes(pod, from, to) => self.on_ingress_routes_changed(pod, from, to),
             Notice::TargetsChanged(app) => {
                 let splice = self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
-                self.traffic.on_lb_target_list_spliced(app, &splice, &mut ctx!(self));
+                self.traffic.on_part_of_lb_target_list_replaced(app, &splice, &mut ctx!(self));
             }
             Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
@@ -112,8 +112,8 @@ impl World {
                 self.reconcile_all_replicated_apps();
                 self.changes.all();
             }
-            ApiNotice::ClientServed(client, served) => self.on_api_access_changed(client, served),
-            ApiNotice::BalancerCuts(master) => self.reset_synthetic_probes_via_lb(master),
+            ApiNotice::ClientServed(client, served) => self.on_client_api_availability_changed(client, served),
+            ApiNotice::BalancerCuts(master) => self.abort_probe_requests_routed_via_lb(master),
         }
     }
 
@@ -134,7 +134,7 @@ impl World {
         self.traffic.container_started(pod, &mut ctx!(self));
         self.start_ingress_controller(pod);
         self.set_kube_proxy_pod_running(pod, true);
-        self.hang_pod_if_it_uses_removed_api(pod);
+        self.hang_pod_if_its_api_version_is_removed(pod);
     }
 
     fn on_pod_sigterm(&mut self, pod: PodId) {
@@ -169,7 +169,7 @@ impl World {
         self.kubelets.serving_changed(pod, &mut ctx!(self));
         let app = self.store.pods().app(pod);
         self.balancers.pod_changed(pod, app, &mut ctx!(self));
-        self.reconcile_replicated_app_of(app);
+        self.reconcile_operator_managed_app_of(app);
     }
 
     fn set_kube_proxy_pod_running(&mut self, pod: PodId, is_running: bool) {
@@ -186,7 +186,7 @@ impl World {
 
     /// Makes a starting pod hang if it needs an API version that its API server has removed: its caches never sync.
     /// With mixed API server versions, the outcome depends on a randomly chosen server.
-    fn hang_pod_if_it_uses_removed_api(&mut self, pod: PodId) {
+    fn hang_pod_if_its_api_version_is_removed(&mut self, pod: PodId) {
         let (app, name) = (self.store.pods().app(pod), self.store.pods().name(pod));
         let Some(minor) = self.spec.apps[app].uses_apis.iter().map(|api| api.minor).min() else { return };
         let serving: Vec<bool> = self.api.live_versions().map(|version| !version.at_least(1, minor)).collect();
@@ -225,16 +225,16 @@ impl World {
     }
 
     #[inline(never)]
-    fn on_api_access_changed(&mut self, client: ClientId, has_access: bool) {
-        self.watches.cursor_mut(client).connected = has_access;
+    fn on_client_api_availability_changed(&mut self, client: ClientId, is_available: bool) {
+        self.watches.cursor_mut(client).connected = is_available;
         match self.client_kinds[client] {
-            ClientKind::Kubelet(node) => self.kubelets.served(node, has_access, &mut ctx!(self)),
+            ClientKind::Kubelet(node) => self.kubelets.served(node, is_available, &mut ctx!(self)),
             ClientKind::Proxy(_) | ClientKind::Router(..) => {}
             ClientKind::Elected(Component::ControllerManager, master) => {
-                self.controllers.served(master, has_access, &mut ctx!(self));
+                self.controllers.served(master, is_available, &mut ctx!(self));
             }
             ClientKind::Elected(Component::Scheduler, master) => {
-                self.schedulers.served(master, has_access, &mut ctx!(self));
+                self.schedulers.served(master, is_available, &mut ctx!(self));
             }
             ClientKind::Operator(_) => self.changes.all(),
         }

@@ -24,11 +24,11 @@ impl World {
     }
 
     /// Starts the Kubernetes operators of replicated applications. Called once the initial pods are serving.
-    pub(super) fn start_app_operators(&mut self) {
+    pub(super) fn start_kubernetes_operators(&mut self) {
         if !self.store.layout().operators.is_empty() {
             self.operators = Some(Box::new(Operators::new(&mut ctx!(self))));
             self.reconcile_all_replicated_apps();
-            self.flush_notices_and_requests();
+            self.flush_notifications_and_api_requests();
         }
     }
 
@@ -36,15 +36,15 @@ impl World {
     #[inline]
     pub(super) fn reconcile_all_replicated_apps(&mut self) {
         for index in 0..self.operators.as_ref().map_or(0, |operators| operators.applications.len()) {
-            self.reconcile_replicated_app(index);
+            self.reconcile_operator_managed_app(index);
         }
     }
 
-    /// Reconciles the replicated application that workload `app` belongs to, after one of its processes changed.
+    /// Reconciles the replicated application that workload `member_workload` belongs to, after one of its processes changed.
     #[inline]
-    pub(super) fn reconcile_replicated_app_of(&mut self, app: AppId) {
-        if let Some(index) = self.store.layout().operators.application_index.get(&app) {
-            self.reconcile_replicated_app(*index);
+    pub(super) fn reconcile_operator_managed_app_of(&mut self, member_workload: AppId) {
+        if let Some(index) = self.store.layout().operators.application_index.get(&member_workload) {
+            self.reconcile_operator_managed_app(*index);
         }
     }
 
@@ -59,7 +59,7 @@ impl World {
                 ModifiedObject::Pod(pod) => {
                     let app = self.store.pods().app(pod);
                     let is_used = |index: &usize| {
-                        layout.applications[*index].node_storage.as_ref().is_some_and(|it| it.used_by.contains(&app))
+                        layout.applications[*index].node_storage.as_ref().is_some_and(|it| it.mounted_by.contains(&app))
                     };
                     concerned.extend(layout.application_index.get(&app));
                     concerned.extend((0..layout.applications.len()).filter(is_used));
@@ -72,7 +72,7 @@ impl World {
                 | ModifiedObject::Volume(_) => {}
             }
         }
-        concerned.into_iter().for_each(|index| self.reconcile_replicated_app(index));
+        concerned.into_iter().for_each(|index| self.reconcile_operator_managed_app(index));
     }
 
     /// Sends SIGTERM to a pod's process. For a member of a replicated application, the shutdown may be delayed while
@@ -83,15 +83,15 @@ impl World {
             return self.traffic.sigterm(pod, &mut ctx!(self));
         };
         operators.applications[index].queue_pod_for_sigterm(pod);
-        self.reconcile_replicated_app(index);
+        self.reconcile_operator_managed_app(index);
     }
 
     #[inline(never)]
-    fn reconcile_replicated_app(&mut self, replicated_app_index: usize) {
+    fn reconcile_operator_managed_app(&mut self, managed_app_index: usize) {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
-        let (application, mut ctx) = (&self.store.layout().operators.applications[replicated_app_index], ctx!(self));
-        let state = &mut operators.applications[replicated_app_index];
+        let (application, mut ctx) = (&self.store.layout().operators.applications[managed_app_index], ctx!(self));
+        let state = &mut operators.applications[managed_app_index];
         for pod in state.update_and_take_pods_to_stop(application, has_api, &mut ctx) {
             self.traffic.sigterm(pod, &mut ctx);
         }
@@ -99,10 +99,10 @@ impl World {
             self.traffic.set_workload_availability(app, state.app_availability(application, app, ctx.now), &mut ctx);
         }
         let status = state.status(application, &ctx);
-        operators.schedule_app_update(replicated_app_index, &mut ctx);
+        operators.schedule_app_update(managed_app_index, &mut ctx);
         if has_api && self.store.replicated_app_status(application.app) != Some(&status) {
             self.changes.any = true;
-            if self.store.set_replicated_app_status(replicated_app_index, status) {
+            if self.store.set_replicated_app_status(managed_app_index, status) {
                 self.notify_watchers_of_write();
             }
         }
@@ -116,11 +116,11 @@ impl World {
 
     /// Handles an in-cluster operator's timer: reconciles its replicated application or its reaction to evictions.
     #[inline(never)]
-    pub(super) fn on_app_operator_timer(&mut self, timer: usize) {
+    pub(super) fn on_kubernetes_operator_timer(&mut self, timer_index: usize) {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
-        let Some(hook) = timer.checked_sub(operators.applications.len()) else {
-            return self.reconcile_replicated_app(timer);
+        let Some(hook) = timer_index.checked_sub(operators.applications.len()) else {
+            return self.reconcile_operator_managed_app(timer_index);
         };
         if let Some(pod) = operators.reconcile_intercepted_evictions(hook, &mut ctx!(self)).filter(|_| has_api) {
             self.effects.facts.push(Fact::OperatorDeletes { pod });
@@ -132,7 +132,7 @@ impl World {
     /// Completes the admission of a write, which an eviction webhook may deny.
     #[inline(never)]
     pub(super) fn finish_request_admission(&mut self, request: RequestId) {
-        let eviction = self.api.evicted_pod_and_ignored_webhooks(request);
+        let eviction = self.api.eviction_pod_and_failed_open_webhooks(request);
         let denial = eviction
             .zip(self.operators.as_mut())
             .and_then(|((pod, failed), operators)| operators.review_eviction(pod, &failed, &mut ctx!(self)).err());
@@ -143,7 +143,7 @@ impl World {
     }
 
     /// Returns the webhook and pod of each eviction that an admission webhook has denied so far.
-    pub(crate) fn denied_evictions(&self) -> impl Iterator<Item = (WebhookId, PodId)> {
+    pub(crate) fn evictions_denied_by_webhooks(&self) -> impl Iterator<Item = (WebhookId, PodId)> {
         self.operators.iter().flat_map(|operators| &operators.denied_evictions).copied()
     }
 }

@@ -104,14 +104,14 @@ impl World {
             match (then, is_there) {
                 (None, true) => {
                     gone += 1;
-                    self.apply_restore_change(Change::RemovePod { pod });
+                    self.commit_write_for_etcd_restore(Change::RemovePod { pod });
                 }
                 (Some(then), false) => {
                     back += 1;
-                    self.apply_restore_change(Change::CreatePod { set: then.set });
+                    self.commit_write_for_etcd_restore(Change::CreatePod { set: then.set });
                     let pod = PodId::from_index(self.store.pods().len() - 1);
                     if let Some(node) = then.node {
-                        self.apply_restore_change(Change::Bind { pod, node });
+                        self.commit_write_for_etcd_restore(Change::Bind { pod, node });
                     }
                 }
                 (Some(_), true) | (None, false) => {}
@@ -136,26 +136,26 @@ impl World {
             match (then, now.exists) {
                 (None, true) => {
                     vanished.push(node);
-                    self.apply_restore_change(Change::DeleteNode { node });
+                    self.commit_write_for_etcd_restore(Change::DeleteNode { node });
                 }
                 (Some(then), exists) => {
                     if !exists {
-                        self.apply_restore_change(Change::RegisterNode { node, version: then.version });
-                        self.apply_restore_change(Change::NodeStatus { node, ready: NodeReady::True });
+                        self.commit_write_for_etcd_restore(Change::RegisterNode { node, version: then.version });
+                        self.commit_write_for_etcd_restore(Change::NodeStatus { node, ready: NodeReady::True });
                     }
                     let (unschedulable, tainted) = (then.unschedulable, then.prefer_no_schedule);
                     if now.unschedulable != unschedulable {
-                        self.apply_restore_change(Change::Cordon { node, unschedulable });
+                        self.commit_write_for_etcd_restore(Change::Cordon { node, unschedulable });
                     }
                     if now.prefer_no_schedule != tainted {
-                        self.apply_restore_change(Change::PreferNoSchedule { node, tainted });
+                        self.commit_write_for_etcd_restore(Change::PreferNoSchedule { node, tainted });
                     }
                     if now.excluded_from_balancers != then.excluded_from_balancers {
                         let excluded = then.excluded_from_balancers;
-                        self.apply_restore_change(Change::ExcludeFromBalancers { node, excluded });
+                        self.commit_write_for_etcd_restore(Change::ExcludeFromBalancers { node, excluded });
                     }
                     if now.out_of_service != then.out_of_service {
-                        self.apply_restore_change(Change::OutOfService { node, tainted: then.out_of_service });
+                        self.commit_write_for_etcd_restore(Change::OutOfService { node, tainted: then.out_of_service });
                     }
                 }
                 (None, false) => {}
@@ -166,7 +166,7 @@ impl World {
 
     /// Applies one write of an etcd snapshot restore to the object store. Errors are ignored, and controllers reconcile
     /// what remains.
-    fn apply_restore_change(&mut self, change: Change) {
+    fn commit_write_for_etcd_restore(&mut self, change: Change) {
         let _ = self.commit_to_store(&change);
     }
 }

@@ -108,7 +108,7 @@ impl World {
     }
 
     /// Resets the synthetic probes' requests sent to `server` via the load balancer, which has closed its connections.
-    pub(super) fn reset_synthetic_probes_via_lb(&mut self, server: MasterId) {
+    pub(super) fn abort_probe_requests_routed_via_lb(&mut self, server: MasterId) {
         self.reset_synthetic_probe_requests(server, |flight| flight.target.is_none());
     }
 

@@ -67,14 +67,14 @@ impl LeaseCandidate {
             span * u64::from(NORMAL_CLOCK_SPEED_PERCENT) / u64::from(self.clock_speed_percent)
         }
     }
-    /// Creates the candidate for control-plane node `slot`, with its process not running.
-    pub(super) fn stopped(component: Component, slot: usize) -> LeaseCandidate {
+    /// Creates the candidate for control-plane node `control_plane_index`, with its process not running.
+    pub(super) fn not_running(component: Component, control_plane_index: usize) -> LeaseCandidate {
         let process = Name::new(match component {
             Component::ControllerManager => "kube-controller-manager",
             Component::Scheduler => "kube-scheduler",
         });
         LeaseCandidate {
-            name: Name::new("master").part(slot as u64).with(process),
+            name: Name::new("master").part(control_plane_index as u64).with(process),
             cached_poll: None,
             running: false,
             incarnation: 0,

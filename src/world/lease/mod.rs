@@ -69,7 +69,7 @@ pub(crate) enum LeadershipChange {
 
 /// One process of a leader-elected component, from its start to its exit.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ElectedProcess {
+pub(crate) struct LeaderElectionParticipant {
     component: Component,
     pub(crate) master: MasterId,
     pub(crate) client: ClientId,
@@ -78,10 +78,10 @@ pub(crate) struct ElectedProcess {
     pub(crate) version: Version,
 }
 
-impl ElectedProcess {
+impl LeaderElectionParticipant {
     /// Returns a stand-in process for computing the cluster's initial state. It must not send API requests.
-    pub(crate) fn placeholder(component: Component, version: Version) -> ElectedProcess {
-        ElectedProcess { component, master: MasterId(0), client: ClientId(0), incarnation: 0, version }
+    pub(crate) fn placeholder(component: Component, version: Version) -> LeaderElectionParticipant {
+        LeaderElectionParticipant { component, master: MasterId(0), client: ClientId(0), incarnation: 0, version }
     }
 
     /// Returns the reply address for a write by this process. [`Election::route_response`] recovers the request's
@@ -96,7 +96,7 @@ impl ElectedProcess {
 }
 
 /// What a leader-elected component must do about an API response.
-pub(crate) enum RoutedResponse {
+pub(crate) enum ElectionOrWriteResponse {
     /// The response was for the leader election itself. It holds the resulting change of leadership, if any, which the
     /// component must apply.
     Election(Option<LeadershipChange>),
@@ -129,7 +129,7 @@ pub(crate) struct Election {
 impl Election {
     /// Creates an election with one stopped candidate for each API client in `clients`, one per control-plane node.
     pub(crate) fn new(component: Component, clients: Vec<ClientId>) -> Election {
-        let candidates = (0..clients.len()).map(|slot| LeaseCandidate::stopped(component, slot)).collect();
+        let candidates = (0..clients.len()).map(|slot| LeaseCandidate::not_running(component, slot)).collect();
         let record = LeaseRecord {
             acquired_revision: Revision(0),
             renewing_leader: None,
@@ -141,7 +141,7 @@ impl Election {
 
     /// Adds a stopped candidate for a new control-plane node.
     pub(crate) fn add_candidate(&mut self, client: ClientId) {
-        self.candidates.push(LeaseCandidate::stopped(self.component, self.clients.len()));
+        self.candidates.push(LeaseCandidate::not_running(self.component, self.clients.len()));
         self.clients.push(client);
     }
 
@@ -190,9 +190,15 @@ impl Election {
         self.candidates[replica].running
     }
     /// Returns the current process on this control-plane node, or the last one if none is running.
-    pub(crate) fn process(&self, master: MasterId) -> ElectedProcess {
+    pub(crate) fn process(&self, master: MasterId) -> LeaderElectionParticipant {
         let LeaseCandidate { incarnation, version, .. } = self.candidates[master];
-        ElectedProcess { component: self.component, master, client: self.clients[master.index()], incarnation, version }
+        LeaderElectionParticipant {
+            component: self.component,
+            master,
+            client: self.clients[master.index()],
+            incarnation,
+            version,
+        }
     }
     /// Returns the seed name for the random samples of the process on this control-plane node. Each restart changes it.
     pub(crate) fn random_stream_name(&self, replica: MasterId) -> Name {
@@ -285,11 +291,13 @@ impl Election {
         token: u32,
         result: ApiResult,
         ctx: &mut Ctx<'_>,
-    ) -> RoutedResponse {
+    ) -> ElectionOrWriteResponse {
         match unpack_reply_token(token, self.candidates[replica].incarnation) {
-            (_, false, _) => RoutedResponse::Election(None),
-            (LEASE_REQUEST_KIND, true, _) => RoutedResponse::Election(self.on_acquire_response(replica, result, ctx)),
-            (kind, true, index) => RoutedResponse::ComponentWrite { kind, index },
+            (_, false, _) => ElectionOrWriteResponse::Election(None),
+            (REPLY_TOKEN_KIND_FOR_LEASE_WRITE, true, _) => {
+                ElectionOrWriteResponse::Election(self.on_acquire_response(replica, result, ctx))
+            }
+            (kind, true, index) => ElectionOrWriteResponse::ComponentWrite { kind, index },
         }
     }
 
@@ -328,7 +336,7 @@ impl Election {
             candidate.acquiring = true;
             let holder = Some((replica, candidate.incarnation));
             let change = Change::Lease { component: self.component, holder, known: since };
-            let to = self.process(replica).reply_to(LEASE_REQUEST_KIND, 0);
+            let to = self.process(replica).reply_to(REPLY_TOKEN_KIND_FOR_LEASE_WRITE, 0);
             ctx.write(self.clients[replica.index()], change, ReplyPolicy::Always(to));
         } else {
             self.schedule_lease_poll(replica, later, ctx);
@@ -553,7 +561,7 @@ fn event_for_component(component: Component, event: LeaseEvent) -> Event {
     }
 }
 
-const LEASE_REQUEST_KIND: u32 = 0;
+const REPLY_TOKEN_KIND_FOR_LEASE_WRITE: u32 = 0;
 /// Each API write carries a 32-bit token that matches the response to it. The type of write is stored from this bit up.
 const REPLY_TOKEN_KIND_SHIFT: u32 = 28;
 const REPLY_TOKEN_INCARNATION_SHIFT: u32 = 23;

@@ -35,7 +35,7 @@ impl Harness {
     /// Processes events until a candidate becomes leader, and returns it and the time. Returns `None` if none does by
     /// `end`.
     fn run_until_elected(&mut self, end: Time) -> Option<(MasterId, Time)> {
-        while let Some(event) = self.fake.next_event_by(end) {
+        while let Some(event) = self.fake.advance_to_next_event(end) {
             let (Event::Controllers(ControllersEvent::Lease(event)) | Event::Scheduler(SchedulerEvent::Lease(event))) =
                 event
             else {

@@ -9,7 +9,7 @@ use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ControlPlaneSpec, PodController, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
-use crate::world::tables::instance_index::InstanceIndex;
+use crate::world::tables::instance_index::CloudInstancesByNodeGroup;
 use crate::world::traffic::{PodRequestMetrics, Traffic};
 
 pub use crate::world::instance::{Instance, RefusedLaunch};
@@ -153,7 +153,7 @@ pub struct ReportedState<'a> {
     pub fleet: Option<u64>,
     pub(crate) store: &'a Store,
     pub(crate) instances: &'a crate::base::IdVec<NodeId, Instance>,
-    pub(crate) instance_index: &'a InstanceIndex,
+    pub(crate) instance_index: &'a CloudInstancesByNodeGroup,
     /// The static pods of each control-plane node, in the order of [`ControlPlaneProcess`].
     pub(crate) static_pods: &'a [[StaticPod; 4]],
     pub(crate) refused_launches: &'a [RefusedLaunch],
@@ -241,7 +241,7 @@ impl<'a> ReportedState<'a> {
     }
     /// Returns a position in `node`'s node group at which a new node would be launched in the same zone as `node`. The
     /// position determines the zone.
-    pub(crate) fn node_group_slot_in_same_zone(&self, node: NodeId) -> u32 {
+    pub(crate) fn node_group_index_in_same_zone_as(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();
         let turn = || layout.launch_zones(self.spec, instance.pool).position(|zone| zone == instance.zone);

@@ -15,13 +15,13 @@ pub(crate) struct ClusterLayout {
     /// The nodes of each node pool, indexed by pool. Empty by default, when nodes differ only by pool and zone.
     pub(crate) pools: Vec<NodeGroupLayout>,
     /// Each workload's scheduling constraints and initial pods, indexed by workload. Empty by default.
-    pub(crate) apps: Vec<WorkloadLayout>,
+    pub(crate) apps: Vec<WorkloadSchedulingProfile>,
     pub(crate) quotas: Vec<QuotaLimit>,
     pub(crate) subnets: Vec<super::Subnet>,
     /// Whether a pod that fits on no node at the start stays Pending. Otherwise the scenario is rejected.
     pub(crate) allows_pending: bool,
     pub(crate) controller_limits: ControllerLimits,
-    pub(crate) operators: super::OperatorLayout,
+    pub(crate) operators: super::OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct NodeSchedulingProfile {
     pub(crate) capacity: NodeCapacity,
     /// The node's topology domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
     pub(crate) topology_domains: Vec<Option<u32>>,
-    /// Whether each class of workloads may run on the node, indexed by [`WorkloadLayout::eligibility_class`].
+    /// Whether each class of workloads may run on the node, indexed by [`WorkloadSchedulingProfile::eligibility_class`].
     pub(crate) eligibility_by_class: Vec<NodeEligibility>,
 }
 
@@ -90,7 +90,7 @@ pub(crate) struct NodeLocation {
 
 /// A workload's scheduling constraints and initial pods.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct WorkloadLayout {
+pub(crate) struct WorkloadSchedulingProfile {
     /// Index into each node's `eligibility_by_class`, shared by workloads with the same node selector and tolerations.
     pub(crate) eligibility_class: usize,
     /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
@@ -150,7 +150,7 @@ pub(crate) struct QuotaLimit {
     pub(crate) per_pod: Vec<(AppId, u64)>,
 }
 
-static UNCONSTRAINED_WORKLOAD: WorkloadLayout = WorkloadLayout {
+static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingProfile {
     eligibility_class: 0,
     tolerates_cordon: false,
     tolerates_not_ready: false,
@@ -164,7 +164,7 @@ static UNCONSTRAINED_WORKLOAD: WorkloadLayout = WorkloadLayout {
 };
 
 impl ClusterLayout {
-    pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadLayout {
+    pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadSchedulingProfile {
         self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED_WORKLOAD)
     }
 

@@ -18,7 +18,7 @@ pub(crate) struct NetworkSpec {
     /// Whether the CNI plugin implements Services with eBPF, in place of kube-proxy.
     pub(crate) has_ebpf_proxy: bool,
     pub(crate) lameducks: BTreeMap<AppId, Lameduck>,
-    pub(crate) addressing: BTreeMap<GroupId, ClientAddressing>,
+    pub(crate) addressing: BTreeMap<GroupId, ClientDnsUsage>,
     pub(crate) announcements: BTreeMap<AppId, L2Announcement>,
 }
 
@@ -34,10 +34,10 @@ impl NetworkSpec {
     }
 
     /// The DNS address cache settings of a group of clients, if they connect to pods directly.
-    pub(crate) fn address_cache(&self, group: GroupId) -> Option<DnsCacheSettings> {
-        match self.addressing.get(&group)? {
-            ClientAddressing::Cached(cache) => Some(*cache),
-            ClientAddressing::DnsQueries(_) => None,
+    pub(crate) fn dns_cache_settings(&self, client_group: GroupId) -> Option<DnsCacheSettings> {
+        match self.addressing.get(&client_group)? {
+            ClientDnsUsage::Cached(cache) => Some(*cache),
+            ClientDnsUsage::DnsQueries(_) => None,
         }
     }
 }
@@ -52,7 +52,7 @@ pub(crate) struct Lameduck {
 
 /// How a client group reaches a workload's pods, other than by TCP connections to its Service's cluster IP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClientAddressing {
+pub(crate) enum ClientDnsUsage {
     DnsQueries(DnsClientSettings),
     Cached(DnsCacheSettings),
 }

@@ -5,12 +5,14 @@ use crate::base::Span;
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{CatalogEntry, Setting, SettingKind};
 
-pub(crate) const MAX_DATA_COPIES_OR_VOLUMES: u64 = 1000;
+pub(crate) const MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT: u64 = 1000;
 
-const DATA_COPY_COUNT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: MAX_DATA_COPIES_OR_VOLUMES };
+const COPY_OR_VOLUME_COUNT_SETTING_TYPE: SettingKind =
+    SettingKind::Count { min: 0, max: MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT };
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
-const OFF_BY_DEFAULT_RATIONALE: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
-const LONGHORN_SETTINGS_SOURCE: &str = "longhorn-manager types/setting.go";
+const WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF: &str =
+    "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
+const LONGHORN_SETTINGS_CITATION: &str = "longhorn-manager types/setting.go";
 const STRIMZI_DRAIN_CLEANER_CITATION: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
 const fn off_by_default_setting(
@@ -19,7 +21,7 @@ const fn off_by_default_setting(
     default: &'static str,
     about: &'static str,
 ) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: OFF_BY_DEFAULT_RATIONALE }
+    Setting { key, about, kind, default, unit: "", source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF }
 }
 
 /// The allowed keys of `[app.NAME.replication]` in a scenario's TOML file, except for those that name workloads.
@@ -38,7 +40,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             unit: "members",
             ..off_by_default_setting(
                 "copies",
-                DATA_COPY_COUNT_SETTING_KIND,
+                COPY_OR_VOLUME_COUNT_SETTING_TYPE,
                 "0",
                 "How many members hold each piece of data; 0 means all of them.",
             )
@@ -47,7 +49,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             unit: "copies",
             ..off_by_default_setting(
                 "min_in_sync",
-                DATA_COPY_COUNT_SETTING_KIND,
+                COPY_OR_VOLUME_COUNT_SETTING_TYPE,
                 "0",
                 "How many copies must be in sync to accept a write; 0 means no limit.",
             )
@@ -124,13 +126,13 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             unit: "volumes",
             ..off_by_default_setting(
                 "volumes",
-                DATA_COPY_COUNT_SETTING_KIND,
+                COPY_OR_VOLUME_COUNT_SETTING_TYPE,
                 "0",
                 "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
             )
         },
         Setting {
-            source: LONGHORN_SETTINGS_SOURCE,
+            source: LONGHORN_SETTINGS_CITATION,
             ..off_by_default_setting(
                 "replace_after",
                 DURATION_SETTING_KIND,
@@ -139,7 +141,7 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             )
         },
     ],
-    sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_SOURCE],
+    sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_CITATION],
 };
 
 /// The allowed keys of `[app.NAME.operator]` in a scenario's TOML file, except for `fields`, which maps settings to
@@ -165,7 +167,7 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
              member while another is out of sync.",
         ),
         Setting {
-            source: LONGHORN_SETTINGS_SOURCE,
+            source: LONGHORN_SETTINGS_CITATION,
             ..off_by_default_setting(
                 "last_copy",
                 SettingKind::Choice(&["block", "move", "move-all", "allow"]),
@@ -175,7 +177,7 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             )
         },
     ],
-    sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_SOURCE],
+    sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_CITATION],
 };
 
 /// The allowed keys of an admission webhook's `evictions` section in a scenario's TOML file, except for `of`, which

@@ -12,7 +12,7 @@ const WORST_CASE_DURATION_QUANTILE: Ratio = Ratio::from_ppm(999_999);
 
 /// The replicated applications and operators of a cluster. Empty by default.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OperatorLayout {
+pub(crate) struct OperatorManagedAppsSpec {
     pub(crate) applications: Vec<ReplicatedApp>,
     /// For each workload that belongs to a replicated application, its index in `applications`.
     pub(crate) application_index: BTreeMap<AppId, usize>,
@@ -43,7 +43,7 @@ pub(crate) struct ReplicatedApp {
     /// Whether a terminating pod keeps running until the replicated application can tolerate losing it.
     pub(crate) delays_shutdown_until_safe: bool,
     /// Set for a storage DaemonSet, whose data stays on its nodes instead of moving with its pods.
-    pub(crate) node_storage: Option<NodeReplicatedStorage>,
+    pub(crate) node_storage: Option<ReplicatedVolumesSpec>,
     pub(crate) pdb: OperatorPdbPolicy,
 }
 
@@ -77,13 +77,13 @@ pub(crate) enum PodsSelectedByService {
 
 /// Replicated volumes that a DaemonSet stores on its nodes' disks.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeReplicatedStorage {
+pub(crate) struct ReplicatedVolumesSpec {
     /// The number of replicated volumes. `None` means one for each node, so that every node holds data.
-    pub(crate) volumes: Option<u32>,
+    pub(crate) volume_count: Option<u32>,
     /// The workloads that mount the replicated volumes.
-    pub(crate) used_by: Vec<AppId>,
+    pub(crate) mounted_by: Vec<AppId>,
     /// How long to wait for a failed volume copy to return before rebuilding it on another node.
-    pub(crate) replace_after: Span,
+    pub(crate) rebuild_failed_copy_after: Span,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,14 +92,14 @@ pub(crate) enum OperatorPdbPolicy {
     /// One PDB protects the leader pod. With three or more members, another lets one follower be evicted at a time.
     ByRole,
     /// Each node's pod has a PDB, which is removed once the node is cordoned and its data is safe.
-    PerNode(LastVolumeCopyPolicy),
+    PerNode(VolumeReplicaDrainPolicy),
     /// The PDB allows an eviction only while all other members are in sync.
     UntilInSync,
 }
 
 /// What happens to a volume whose only healthy copy is on a cordoned node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LastVolumeCopyPolicy {
+pub(crate) enum VolumeReplicaDrainPolicy {
     /// The cordoned node's PDB stays until the volume has a healthy copy on another node.
     Block,
     /// The operator moves the volume's last healthy copy off the cordoned node, and then allows the node to be drained.
@@ -142,11 +142,11 @@ pub(crate) enum EvictionHookResponse {
 }
 
 /// The maximum of a distribution of durations, or a very high quantile if it is unbounded.
-pub(crate) fn worst_case_time(dist: &Dist) -> Span {
+pub(crate) fn max_or_high_quantile_duration(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_DURATION_QUANTILE))
 }
 
-impl OperatorLayout {
+impl OperatorManagedAppsSpec {
     /// Whether the cluster has no replicated applications and no eviction webhooks.
     pub(crate) fn is_empty(&self) -> bool {
         self.applications.is_empty() && self.eviction_hooks.is_empty()
@@ -156,7 +156,7 @@ impl OperatorLayout {
         self.application_index.get(&app).map(|index| &self.applications[*index])
     }
 
-    pub(crate) fn pdb_of(&self, app: AppId) -> OperatorPdbPolicy {
+    pub(crate) fn pdb_policy_of(&self, app: AppId) -> OperatorPdbPolicy {
         self.replicated_app_of(app).map_or(OperatorPdbPolicy::None, |application| application.pdb)
     }
 
@@ -165,14 +165,15 @@ impl OperatorLayout {
     }
 
     /// An upper bound on how long a node drain waits for an operator that is making progress.
-    pub(crate) fn longest_drain_wait(&self) -> Span {
+    pub(crate) fn max_drain_delay_caused_by_operators(&self) -> Span {
         let recovery = |application: &ReplicatedApp| {
-            let election = application
-                .leader
-                .as_ref()
-                .map(|it| worst_case_time(&it.failover_time) + worst_case_time(&it.switchover_time));
-            let replacement = application.node_storage.as_ref().map(|storage| storage.replace_after);
-            worst_case_time(&application.catch_up_time) + election.unwrap_or_default() + replacement.unwrap_or_default()
+            let election = application.leader.as_ref().map(|it| {
+                max_or_high_quantile_duration(&it.failover_time) + max_or_high_quantile_duration(&it.switchover_time)
+            });
+            let replacement = application.node_storage.as_ref().map(|storage| storage.rebuild_failed_copy_after);
+            max_or_high_quantile_duration(&application.catch_up_time)
+                + election.unwrap_or_default()
+                + replacement.unwrap_or_default()
         };
         let reconciliation = self.eviction_hooks.iter().filter_map(|hook| hook.reconcile_period).max();
         self.applications.iter().map(recovery).max().unwrap_or_default() + reconciliation.unwrap_or_default()

@@ -130,7 +130,7 @@ pub(crate) enum SchedulingConflict {
 }
 
 /// A scheduling rule, expressed as the allowed number of matching pods in a candidate node's topology domain.
-struct DomainPodLimit<'r> {
+struct PodsPerTopologyDomainRule<'r> {
     conflict: SchedulingConflict,
     apps: &'r [AppId],
     key: TopologyKey,
@@ -144,7 +144,7 @@ struct DomainPodLimit<'r> {
 pub(crate) struct SchedulingRuleFilter<'r, C> {
     layout: &'r ClusterLayout,
     cluster_view: C,
-    checks: Vec<DomainPodLimit<'r>>,
+    checks: Vec<PodsPerTopologyDomainRule<'r>>,
 }
 
 impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
@@ -158,7 +158,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     ) -> Self {
         let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
-            filter.checks.push(filter.build_no_matching_pods_rule(
+            filter.checks.push(filter.build_rule_forbidding_pods_in_domain(
                 SchedulingConflict::HostPort,
                 &rules.port_conflicts,
                 TopologyKey::Host,
@@ -166,10 +166,10 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
             ));
         }
         for constraint in &rules.spreads {
-            filter.checks.push(filter.build_spread_limit(spec, app, constraint, &rules.spreads));
+            filter.checks.push(filter.build_topology_spread_rule(spec, app, constraint, &rules.spreads));
         }
         for term in &rules.anti_affinity {
-            filter.checks.push(filter.build_no_matching_pods_rule(
+            filter.checks.push(filter.build_rule_forbidding_pods_in_domain(
                 SchedulingConflict::AntiAffinity,
                 &term.apps,
                 term.key,
@@ -178,12 +178,13 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         }
         for term in &rules.affinity {
             let check =
-                filter.build_no_matching_pods_rule(SchedulingConflict::Affinity, &term.apps, term.key, |_| true);
+                filter
+                    .build_rule_forbidding_pods_in_domain(SchedulingConflict::Affinity, &term.apps, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
             let is_first = term.apps.contains(&app)
                 && filter.cluster_view.hosts().all(|host| filter.matching_pods_on_node(&check, host) == 0);
-            filter.checks.push(DomainPodLimit { allowed: u32::from(!is_first)..=u32::MAX, ..check });
+            filter.checks.push(PodsPerTopologyDomainRule { allowed: u32::from(!is_first)..=u32::MAX, ..check });
         }
         filter
     }
@@ -193,7 +194,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     }
 
     pub(crate) fn first_violated_rule(&self, host: C::Host) -> Option<SchedulingConflict> {
-        let rejects = |check: &&DomainPodLimit<'_>| match self.matching_pods_in_domain(check, host) {
+        let rejects = |check: &&PodsPerTopologyDomainRule<'_>| match self.matching_pods_in_domain(check, host) {
             Some(count) => !check.allowed.contains(&count),
             // A node without the topology label satisfies anti-affinity, but neither affinity nor topology spread.
             None => check.conflict != SchedulingConflict::AntiAffinity,
@@ -201,7 +202,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         self.checks.iter().find(rejects).map(|check| check.conflict)
     }
 
-    fn matching_pods_in_domain(&self, check: &DomainPodLimit<'_>, host: C::Host) -> Option<u32> {
+    fn matching_pods_in_domain(&self, check: &PodsPerTopologyDomainRule<'_>, host: C::Host) -> Option<u32> {
         if check.key == TopologyKey::Host {
             return Some(self.matching_pods_on_node(check, host));
         }
@@ -210,7 +211,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     }
 
     /// The number of pods on one node that match a scheduling rule. Topology spread excludes terminating pods.
-    fn matching_pods_on_node(&self, check: &DomainPodLimit<'_>, host: C::Host) -> u32 {
+    fn matching_pods_on_node(&self, check: &PodsPerTopologyDomainRule<'_>, host: C::Host) -> u32 {
         let counted = |pods: WorkloadPodsOnNode| {
             if check.conflict == SchedulingConflict::Spread { pods.non_terminating } else { pods.total }
         };
@@ -219,14 +220,14 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
 
     /// Builds a scheduling rule that rejects a node if its topology domain has any pod of `apps`. Only pods on nodes
     /// that pass `is_eligible` are counted.
-    fn build_no_matching_pods_rule(
+    fn build_rule_forbidding_pods_in_domain(
         &self,
         conflict: SchedulingConflict,
         apps: &'r [AppId],
         key: TopologyKey,
         is_eligible: impl Fn(NodeLocation) -> bool,
-    ) -> DomainPodLimit<'r> {
-        let mut check = DomainPodLimit { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
+    ) -> PodsPerTopologyDomainRule<'r> {
+        let mut check = PodsPerTopologyDomainRule { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
         if key == TopologyKey::Host {
             return check;
         }
@@ -244,13 +245,13 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     /// Builds the per-domain pod limit for a topology spread constraint. Cordoned nodes count as domains. So do tainted
     /// ones, such as control-plane nodes, unless the constraint honors taints. Source: `podtopologyspread/common.go`,
     /// `matchNodeInclusionPolicies` and `nodeLabelsMatchSpreadConstraints`.
-    fn build_spread_limit(
+    fn build_topology_spread_rule(
         &self,
         spec: &Spec,
         app: AppId,
         constraint: &'r SpreadConstraint,
         all_constraints: &[SpreadConstraint],
-    ) -> DomainPodLimit<'r> {
+    ) -> PodsPerTopologyDomainRule<'r> {
         let layout = self.layout;
         let is_eligible = |site: NodeLocation| {
             let access = layout.node_eligibility(spec, app, site);
@@ -261,8 +262,12 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && (access.tolerated || !constraint.honors_taints)
                 && all_constraints.iter().all(has_label)
         };
-        let check =
-            self.build_no_matching_pods_rule(SchedulingConflict::Spread, &constraint.apps, constraint.key, is_eligible);
+        let check = self.build_rule_forbidding_pods_in_domain(
+            SchedulingConflict::Spread,
+            &constraint.apps,
+            constraint.key,
+            is_eligible,
+        );
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));
@@ -272,6 +277,6 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         };
         let least = if domains < constraint.min_domains { 0 } else { least };
         let most = least.saturating_add(constraint.max_skew).saturating_sub(u32::from(constraint.apps.contains(&app)));
-        DomainPodLimit { allowed: 0..=most, ..check }
+        PodsPerTopologyDomainRule { allowed: 0..=most, ..check }
     }
 }

@@ -44,7 +44,7 @@ impl Store {
     /// Whether a drain evicts the pods of `app` although it is simulated as a DaemonSet. True if an operator manages
     /// their PDBs: in the real cluster, the operator owns those pods, not a DaemonSet.
     pub(crate) fn is_daemon_set_evicted_by_drain(&self, app: AppId) -> bool {
-        self.layout.operators.pdb_of(app) != OperatorPdbPolicy::None
+        self.layout.operators.pdb_policy_of(app) != OperatorPdbPolicy::None
     }
 
     pub(crate) fn service_selects_by_role(&self, app: AppId) -> bool {

@@ -4,7 +4,7 @@ use crate::world::ids::PodId;
 
 /// Which pods of one workload of a replicated application can currently serve requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ReplicaAvailability {
+pub(crate) struct ReplicatedAppServingState {
     /// Whether every request fails, because the application has no quorum or no leader.
     pub(crate) is_unavailable: bool,
     /// The leader, if it is the only pod that serves requests. Requests to followers then fail, because they are not
@@ -14,7 +14,7 @@ pub(crate) struct ReplicaAvailability {
     pub(crate) failover_pods: Vec<PodId>,
 }
 
-impl ReplicaAvailability {
+impl ReplicatedAppServingState {
     /// Whether the pod answers requests with an error, because the application is unavailable or the pod is not the
     /// required leader.
     pub(crate) fn pod_rejects_requests(&self, pod: PodId) -> bool {

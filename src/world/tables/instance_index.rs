@@ -6,7 +6,7 @@ use crate::world::ids::{NodeId, PoolId};
 
 /// All instances ever launched, indexed by node group and by slot (position in the group).
 #[derive(Clone, Debug, Default)]
-pub(crate) struct InstanceIndex {
+pub(crate) struct CloudInstancesByNodeGroup {
     /// Running, non-detached control-plane instances. `workers` holds the same for each worker node group.
     control_plane: IdSet<NodeId>,
     workers: IdVec<PoolId, IdSet<NodeId>>,
@@ -16,7 +16,7 @@ pub(crate) struct InstanceIndex {
     previous_in_slot: IdVec<NodeId, Option<NodeId>>,
 }
 
-impl InstanceIndex {
+impl CloudInstancesByNodeGroup {
     /// Records a newly launched instance. A `pool` of `None` means the control plane.
     pub(crate) fn add(&mut self, pool: Option<PoolId>, slot: u32, is_member: bool) {
         let slot = slot as usize;

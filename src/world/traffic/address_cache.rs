@@ -165,7 +165,7 @@ impl CachedAddresses {
         let mut outcomes = ConnectOutcomes::default();
         for (pod, _) in self.connected_by_pod.iter().filter(is_used) {
             let path = ConnectionPath { via: Some(target.node), pod: *pod };
-            outcomes.add_outcome_for_pod(path, 1.0 / count as f64, target.backends);
+            outcomes.record_connect_success_or_failure(path, 1.0 / count as f64, target.backends);
         }
         outcomes
     }

@@ -9,27 +9,27 @@ use super::routing_tables::RoutingTables;
 use crate::base::Time;
 use crate::world::ids::AppId;
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::ClientAddressing;
+use crate::world::spec::ClientDnsUsage;
 
-/// Run-time state of clients that send DNS queries or cache pod addresses, as set by [`ClientAddressing`].
+/// Run-time state of clients that send DNS queries or cache pod addresses, as set by [`ClientDnsUsage`].
 #[derive(Clone, Debug)]
-pub(super) enum ClientAddressingState {
+pub(super) enum ClientDnsState {
     DnsQueries(DnsQueryState),
     Cached(AddressCaches),
 }
 
-impl ClientAddressingState {
-    pub(super) fn new(spec: ClientAddressing) -> ClientAddressingState {
+impl ClientDnsState {
+    pub(super) fn new(spec: ClientDnsUsage) -> ClientDnsState {
         match spec {
-            ClientAddressing::DnsQueries(queries) => ClientAddressingState::DnsQueries(DnsQueryState::new(queries)),
-            ClientAddressing::Cached(cache) => ClientAddressingState::Cached(AddressCaches::new(cache)),
+            ClientDnsUsage::DnsQueries(queries) => ClientDnsState::DnsQueries(DnsQueryState::new(queries)),
+            ClientDnsUsage::Cached(cache) => ClientDnsState::Cached(AddressCaches::new(cache)),
         }
     }
 
     pub(super) fn dns_query_state(&self) -> Option<&DnsQueryState> {
         match self {
-            ClientAddressingState::DnsQueries(flows) => Some(flows),
-            ClientAddressingState::Cached(_) => None,
+            ClientDnsState::DnsQueries(flows) => Some(flows),
+            ClientDnsState::Cached(_) => None,
         }
     }
 
@@ -46,13 +46,13 @@ impl ClientAddressingState {
     ) {
         let Some(node) = client.location.node() else { return };
         match self {
-            ClientAddressingState::DnsQueries(queries) => {
-                client.connect_outcomes.recompute_from_node(node, app, routing, backends);
+            ClientDnsState::DnsQueries(queries) => {
+                client.connect_outcomes.recompute_for_client_on_node(node, app, routing, backends);
                 if let Some(rules) = routing.node_endpoint_view(node, app) {
                     queries.apply_stale_conntrack(client, rules, requests_per_sec, backends, ctx);
                 }
             }
-            ClientAddressingState::Cached(caches) => caches.refresh_client_addresses(client, node, app, backends, ctx),
+            ClientDnsState::Cached(caches) => caches.refresh_client_addresses(client, node, app, backends, ctx),
         }
     }
 
@@ -60,11 +60,11 @@ impl ClientAddressingState {
     #[inline(never)]
     pub(super) fn retain_clients(&mut self, clients: &[Client], now: Time) -> Option<Time> {
         match self {
-            ClientAddressingState::DnsQueries(queries) => {
+            ClientDnsState::DnsQueries(queries) => {
                 queries.update_delayed_clients(clients, now);
                 None
             }
-            ClientAddressingState::Cached(caches) => caches.prune_and_get_next_lookup_time(clients),
+            ClientDnsState::Cached(caches) => caches.prune_and_get_next_lookup_time(clients),
         }
     }
 }

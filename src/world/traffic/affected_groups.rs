@@ -6,7 +6,7 @@ use super::endpoint_history::EndpointPeriods;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
 use super::request_shares::RequestDistribution;
-use super::target_classes::LbEntryTarget;
+use super::target_classes::LbNodesTraversed;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -22,21 +22,21 @@ impl ClientGroup {
     }
     /// Whether these clients' chances of losing a request depend only on the endpoints in their kube-proxy rules. If
     /// so, the chances need no recomputing until those endpoints change.
-    pub(super) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn request_loss_depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
         let on_nodes = matches!(ctx.spec.groups[self.id].place, ClientPlacement::Pool(_));
         is_plain
             && on_nodes
             && self.addressing.is_none()
-            && self.outcome_totals.requests_change_no_client_state()
+            && self.outcome_totals.are_client_pools_and_loss_odds_stable()
             && self.counted_until > Time::ZERO
             && !self.outcome_totals_changed
     }
     /// Whether a kube-proxy sync affects these clients only by changing where load balancer target nodes forward. True
     /// for external clients that open a connection per request, unless their requests are simulated one by one, pass
     /// through a proxy pod, or avoid a failing pod only through load balancer retries.
-    pub(super) fn depends_only_on_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn kube_proxy_affects_only_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && spec.connections == Connections::New;
@@ -60,7 +60,7 @@ impl ClientGroup {
     fn batch_has_requests_to(&self, interval: &InFlightRequestBatch, pod: PodId, periods: &EndpointPeriods) -> bool {
         match &interval.shares {
             RequestDistribution::PerPod(shares) => {
-                match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == LbEntryTarget::Direct) {
+                match self.proxy_tier.is_none() && shares.last().is_some_and(|it| it.via == LbNodesTraversed::Direct) {
                     true => shares.binary_search_by_key(&pod, |share| share.pod).is_ok(),
                     false => shares.iter().any(|share| share.goes_to_or_via_pod(pod)),
                 }
@@ -70,7 +70,7 @@ impl ClientGroup {
     }
     /// Whether a change to a node's power or network link can affect this client group's requests. `pods` are the pods
     /// on that node, and `hosted_workloads` are their workloads.
-    pub(super) fn is_affected_by_host_change(
+    pub(super) fn is_affected_by_node_power_or_link_change(
         &self,
         node: NodeId,
         pods: &[PodId],

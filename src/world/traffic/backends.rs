@@ -10,16 +10,16 @@ use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::LossCause;
 use crate::world::spec::{ClientPlacement, TemplateDefects};
-use crate::world::tables::app_availability::ReplicaAvailability;
+use crate::world::tables::app_availability::ReplicatedAppServingState;
 use crate::world::tables::network::Host;
 use crate::world::tables::serving::Serving;
 
 /// The state of every pod's process and every node, as the traffic model sees it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backends {
-    pub(super) pods: IdVec<PodId, PodProcess>,
+    pub(super) pods: IdVec<PodId, PodServerProcessState>,
     serving_profiles: IdVec<SetId, ReplicaSetServingBehaviour>,
-    nodes: IdVec<NodeId, NodeState>,
+    nodes: IdVec<NodeId, NodeConnectivityAndPods>,
     nodes_by_pool: IdVec<PoolId, IdSet<NodeId>>,
     connected_nodes: IdSet<NodeId>,
     /// For each workload whose pods act as clients, the pods that accept connections, in the order that they began to.
@@ -34,7 +34,7 @@ pub(super) struct Backends {
     /// Whether any pod may answer with an error: its template is faulty, or it belongs to a replicated application.
     pub(super) may_return_errors: bool,
     /// For each workload of a replicated application, which of its pods can currently serve requests.
-    pub(super) availability: BTreeMap<AppId, ReplicaAvailability>,
+    pub(super) availability: BTreeMap<AppId, ReplicatedAppServingState>,
     /// Whether any pod has been created from a faulty template that slows its responses.
     pub(super) has_slow_replica_set: bool,
     /// Whether any pod has ever been warming up or on a CPU-starved node.
@@ -46,8 +46,8 @@ pub(super) struct Backends {
 
 /// The state of a pod's process. Kept to 12 bytes, because entries of deleted pods stay for the whole run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct PodProcess {
-    pub(super) set: SetId,
+pub(super) struct PodServerProcessState {
+    pub(super) replica_set: SetId,
     /// Packed field: the `ServingSpeed` in the top two bits and the node ID in the rest.
     speed_and_node: u32,
     generation: u16,
@@ -68,10 +68,16 @@ pub(super) enum ServingSpeed {
     Full = 2,
 }
 
-impl PodProcess {
-    fn not_started(set: SetId) -> PodProcess {
+impl PodServerProcessState {
+    fn not_started(set: SetId) -> PodServerProcessState {
         let speed_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BIT_WIDTH | UNBOUND_NODE_ID;
-        PodProcess { set, speed_and_node, generation: 0, serving: Serving::Silent, stage: ProcessStage::None }
+        PodServerProcessState {
+            replica_set: set,
+            speed_and_node,
+            generation: 0,
+            serving: Serving::Silent,
+            stage: ProcessStage::None,
+        }
     }
     pub(super) fn node(self) -> Option<NodeId> {
         let node = self.speed_and_node & UNBOUND_NODE_ID;
@@ -91,7 +97,7 @@ impl PodProcess {
     pub(super) fn set_serving_speed(&mut self, speed: ServingSpeed) {
         self.speed_and_node = self.speed_and_node & UNBOUND_NODE_ID | (speed as u32) << PACKED_NODE_ID_BIT_WIDTH;
     }
-    pub(super) fn is_at_full_speed(self) -> bool {
+    pub(super) fn is_warmed_up_and_not_cpu_starved(self) -> bool {
         self.serving_speed() == ServingSpeed::Full
     }
     /// Returns the process generation, which increases on every start and exit. Events for older generations are
@@ -141,7 +147,7 @@ pub(super) enum ProcessStage {
 }
 
 #[derive(Clone, Debug)]
-struct NodeState {
+struct NodeConnectivityAndPods {
     name: Name,
     pool: Option<PoolId>,
     host: Host,
@@ -149,7 +155,7 @@ struct NodeState {
     pods: Vec<PodId>,
 }
 
-impl NodeState {
+impl NodeConnectivityAndPods {
     /// Removes a pod whose sandbox is gone, and frees the list's memory once it is empty.
     fn remove_pod(&mut self, pod: PodId) {
         self.pods.retain(|other| *other != pod);
@@ -192,7 +198,12 @@ impl Backends {
     pub(super) fn add_new_nodes(&mut self, ctx: &Ctx<'_>) {
         while self.nodes.len() < ctx.net.len() {
             let node = NodeId::from_index(self.nodes.len());
-            let state = NodeState { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
+            let state = NodeConnectivityAndPods {
+                name: Name::default(),
+                pool: None,
+                host: ctx.net.host(node),
+                pods: Vec::new(),
+            };
             self.nodes.push(state);
             self.set_host_state(node, ctx.net.host(node));
         }
@@ -217,7 +228,7 @@ impl Backends {
         while self.pods.len() <= pod.index() {
             let object = ctx.store.pods().now(PodId::from_index(self.pods.len()));
             self.track_replica_set(object.set, ctx);
-            let mut process = PodProcess::not_started(object.set);
+            let mut process = PodServerProcessState::not_started(object.set);
             process.bind(object.node);
             self.pods.push(process);
         }
@@ -238,7 +249,7 @@ impl Backends {
         self.has_slow_replica_set |= self.serving_profiles[set].slowdown_factor > 1;
     }
     pub(super) fn serving_behaviour_of(&self, pod: PodId) -> ReplicaSetServingBehaviour {
-        self.serving_profiles[self.pods[pod].set]
+        self.serving_profiles[self.pods[pod].replica_set]
     }
     pub(super) fn workload_of(&self, pod: PodId) -> AppId {
         self.serving_behaviour_of(pod).app
@@ -289,12 +300,12 @@ impl Backends {
     }
     pub(super) fn powered_on_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
         let nodes = self.nodes_by_pool.get(pool).into_iter().flat_map(IdSet::iter);
-        nodes.filter(move |node| self.is_powered_in_pool(*node, pool))
+        nodes.filter(move |node| self.is_in_node_pool_and_powered_on(*node, pool))
     }
     pub(super) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.nodes[node].pool == Some(pool)
     }
-    pub(super) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
+    pub(super) fn is_in_node_pool_and_powered_on(&self, node: NodeId, pool: PoolId) -> bool {
         self.is_in_pool(node, pool) && self.nodes[node].host.powered
     }
     #[inline]

@@ -13,21 +13,28 @@ use crate::world::spec::{ClientPlacement, Connections};
 
 impl ConnectFailureOdds {
     /// Computes the probabilities that a connection to one load balancer target is refused or times out. Of all the
-    /// load balancer's connections, `target_fraction` go to this target and `loss_fractions` fail there.
-    pub(super) fn from_losses(loss_fractions: &[(PodAndLossCause, f64)], target_fraction: f64) -> ConnectFailureOdds {
+    /// load balancer's connections, `target_traffic_share` go to this target and `loss_fractions` fail there.
+    pub(super) fn from_lb_target_loss_fractions(
+        loss_fractions: &[(PodAndLossCause, f64)],
+        target_traffic_share: f64,
+    ) -> ConnectFailureOdds {
         let part = |silent: bool| {
             let loss_fractions =
                 loss_fractions.iter().filter(|((_, loss), _)| (*loss == LossCause::BlackHole) == silent);
-            loss_fractions.map(|(_, part)| part / target_fraction).sum::<f64>().min(1.0)
+            loss_fractions.map(|(_, part)| part / target_traffic_share).sum::<f64>().min(1.0)
         };
         ConnectFailureOdds { refused: part(false), timed_out: part(true) }
     }
 
-    /// Adds `count` load balancer targets to `targets`, which counts the targets with equal failure probabilities.
-    pub(super) fn add_to_target_counts(self, targets: &mut Vec<(ConnectFailureOdds, usize)>, count: usize) {
-        match targets.iter_mut().find(|(other, _)| *other == self) {
+    /// Adds `count` load balancer targets to `target_counts_by_odds`, which counts the targets with equal failure probabilities.
+    pub(super) fn tally_lb_targets_with_these_odds(
+        self,
+        target_counts_by_odds: &mut Vec<(ConnectFailureOdds, usize)>,
+        count: usize,
+    ) {
+        match target_counts_by_odds.iter_mut().find(|(other, _)| *other == self) {
             Some((_, known)) => *known += count,
-            None => targets.push((self, count)),
+            None => target_counts_by_odds.push((self, count)),
         }
     }
 }
@@ -83,7 +90,7 @@ impl BalancerRetryProbabilities {
 
 /// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
 /// `tries` distinct targets in random order, and the client can wait through `max_timeouts` connect timeouts.
-fn refusal_and_timeout_probabilities(
+fn lb_refusal_and_timeout_probabilities(
     targets: &[(ConnectFailureOdds, usize)],
     tries: u32,
     max_timeouts: u64,
@@ -125,7 +132,7 @@ impl ConnectOutcomes {
             self.failures.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>()
         };
         let (refused_once, silenced_once) = (sum(false), sum(true));
-        let (refused, silenced) = refusal_and_timeout_probabilities(targets, tries, max_timeouts);
+        let (refused, silenced) = lb_refusal_and_timeout_probabilities(targets, tries, max_timeouts);
         let of = |now: f64, once: f64| if once > 0.0 { now / once } else { 0.0 };
         let (refused_left, silenced_left) = (of(refused, refused_once), of(silenced, silenced_once));
         for bad in &mut self.failures {
@@ -163,23 +170,28 @@ impl ClientGroup {
 mod tests {
     use super::*;
 
-    const HEALTHY_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 0.0, timed_out: 0.0 };
+    const ALWAYS_CONNECTING_LB_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 0.0, timed_out: 0.0 };
     const REFUSING_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 1.0, timed_out: 0.0 };
     const UNRESPONSIVE_TARGET: ConnectFailureOdds = ConnectFailureOdds { refused: 0.0, timed_out: 1.0 };
 
     fn refusal_and_timeout_probabilities(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let mut distinct = Vec::new();
-        targets.iter().for_each(|fails| fails.add_to_target_counts(&mut distinct, 1));
-        super::refusal_and_timeout_probabilities(&distinct, tries, max_timeouts)
+        targets.iter().for_each(|fails| fails.tally_lb_targets_with_these_odds(&mut distinct, 1));
+        super::lb_refusal_and_timeout_probabilities(&distinct, tries, max_timeouts)
     }
 
     /// Enumerates every order in which the load balancer can try the targets.
-    fn enumerated_loss_chances(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    fn brute_force_refusal_and_timeout_odds(
+        targets: &[ConnectFailureOdds],
+        tries: u32,
+        max_timeouts: u64,
+    ) -> (f64, f64) {
         let (mut refused, mut silenced) = (0.0, 0.0);
         for (index, target) in targets.iter().enumerate() {
             let rest = [&targets[..index], &targets[index + 1..]].concat();
             let retry = |max_timeouts| {
-                (tries > 1 && !rest.is_empty()).then(|| enumerated_loss_chances(&rest, tries - 1, max_timeouts))
+                (tries > 1 && !rest.is_empty())
+                    .then(|| brute_force_refusal_and_timeout_odds(&rest, tries - 1, max_timeouts))
             };
             let after_refusal = retry(max_timeouts).unwrap_or((1.0, 0.0));
             let after_timeout = max_timeouts.checked_sub(1).and_then(retry).unwrap_or((0.0, 1.0));
@@ -197,9 +209,9 @@ mod tests {
             max_timeouts in 0_u64..4,
         ) {
             let mixed = ConnectFailureOdds { refused: 0.25, timed_out: 0.5 };
-            let all = [HEALTHY_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, mixed];
+            let all = [ALWAYS_CONNECTING_LB_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, mixed];
             let targets: Vec<ConnectFailureOdds> = kinds.into_iter().map(|kind| all[kind]).collect();
-            assert_loss_chances(&targets, tries, max_timeouts, enumerated_loss_chances(&targets, tries, max_timeouts));
+            assert_loss_chances(&targets, tries, max_timeouts, brute_force_refusal_and_timeout_odds(&targets, tries, max_timeouts));
         }
     }
 
@@ -214,21 +226,40 @@ mod tests {
     #[test]
     fn one_bad_target_loses_nothing_if_the_load_balancer_retries() {
         assert_eq!(
-            refusal_and_timeout_probabilities(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 2, 0),
+            refusal_and_timeout_probabilities(
+                &[ALWAYS_CONNECTING_LB_TARGET, REFUSING_TARGET, ALWAYS_CONNECTING_LB_TARGET],
+                2,
+                0
+            ),
             (0.0, 0.0)
         );
         assert_eq!(
-            refusal_and_timeout_probabilities(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 2, 1),
+            refusal_and_timeout_probabilities(
+                &[ALWAYS_CONNECTING_LB_TARGET, UNRESPONSIVE_TARGET, ALWAYS_CONNECTING_LB_TARGET],
+                2,
+                1
+            ),
             (0.0, 0.0)
         );
-        assert_loss_chances(&[HEALTHY_TARGET, REFUSING_TARGET, HEALTHY_TARGET], 1, 0, (1.0 / 3.0, 0.0));
+        assert_loss_chances(
+            &[ALWAYS_CONNECTING_LB_TARGET, REFUSING_TARGET, ALWAYS_CONNECTING_LB_TARGET],
+            1,
+            0,
+            (1.0 / 3.0, 0.0),
+        );
     }
 
     #[test]
     fn unresponsive_targets_lose_requests_when_the_client_times_out_first() {
-        assert_loss_chances(&[HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET], 3, 0, (0.0, 1.0 / 3.0));
+        assert_loss_chances(
+            &[ALWAYS_CONNECTING_LB_TARGET, UNRESPONSIVE_TARGET, ALWAYS_CONNECTING_LB_TARGET],
+            3,
+            0,
+            (0.0, 1.0 / 3.0),
+        );
         // A request times out if the load balancer tries both unresponsive targets first, which has a chance of 1 in 6.
-        let two_of_four_unresponsive = [HEALTHY_TARGET, UNRESPONSIVE_TARGET, HEALTHY_TARGET, UNRESPONSIVE_TARGET];
+        let two_of_four_unresponsive =
+            [ALWAYS_CONNECTING_LB_TARGET, UNRESPONSIVE_TARGET, ALWAYS_CONNECTING_LB_TARGET, UNRESPONSIVE_TARGET];
         assert_loss_chances(&two_of_four_unresponsive, 3, 1, (0.0, 1.0 / 6.0));
         assert_loss_chances(&two_of_four_unresponsive, 3, 2, (0.0, 0.0));
     }

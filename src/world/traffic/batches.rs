@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::request_shares::RequestDistribution;
-use super::target_classes::ForwardingClassSnapshot;
+use super::target_classes::EquivalentLbNodeSetSnapshot;
 use super::time_at_risk::PodAndLossCause;
 use crate::base::Time;
 use crate::engine::Draw;
@@ -31,7 +31,7 @@ pub(super) struct InFlightRequestBatch {
     pub(super) shares: RequestDistribution,
     /// The load balancer's target nodes, grouped by the pods that they forwarded to. Entries of the `shares` field name
     /// one of these groups instead of a single node.
-    pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
+    pub(super) target_classes: Option<Arc<[EquivalentLbNodeSetSnapshot]>>,
     pub(super) client_count: usize,
     /// The fraction of the batch's original requests that no pod or connection failure has interrupted.
     pub(super) uninterrupted_fraction: f64,

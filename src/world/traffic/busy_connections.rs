@@ -12,21 +12,21 @@ use crate::world::spec::Arrivals;
 /// An idle connection is closed after this long: Go net/http, `DefaultTransport`, `IdleConnTimeout`.
 const CONNECTION_IDLE_TIMEOUT: Span = Span::secs(90);
 /// At or above this mean number of busy connections, a normal approximation replaces the table of exact probabilities.
-const MIN_BUSY_MEAN_FOR_NORMAL_APPROX: f64 = 64.0;
+const MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX: f64 = 64.0;
 /// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
 const MAX_BERNOULLI_TRIALS: usize = 4096;
 const NEGLIGIBLE_PROBABILITY: f64 = 1e-12;
 
 /// The distribution of the number of busy connections that a new request finds, excluding its own.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct BusyConnectionDistribution {
-    tail_probabilities: BusyTailProbabilities,
+pub(super) struct BusyConnectionCountDistribution {
+    tail_probabilities: BusyConnectionCountTailProbabilities,
     /// Expected number of requests that one client sends within `CONNECTION_IDLE_TIMEOUT`.
     requests_per_idle_timeout: f64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum BusyTailProbabilities {
+enum BusyConnectionCountTailProbabilities {
     /// Exact probabilities: `tails[n]` that at least n connections are busy, and `prefix_sums[n]` the sum of
     /// `tails[..n]`.
     Table {
@@ -39,7 +39,7 @@ enum BusyTailProbabilities {
     },
 }
 
-impl BusyConnectionDistribution {
+impl BusyConnectionCountDistribution {
     /// Builds the distribution for one of `clients` clients. A request holds its connection for the service time plus
     /// the network `delay`.
     pub(super) fn new(
@@ -48,35 +48,38 @@ impl BusyConnectionDistribution {
         clients: usize,
         time: ServiceTime,
         delay: Span,
-    ) -> BusyConnectionDistribution {
+    ) -> BusyConnectionCountDistribution {
         let share = 1.0 / clients.max(1) as f64;
         let per_second = rate.as_f64();
         let mean = per_second * share * (time.mean_secs() + delay.as_secs_f64());
         let within_idle = per_second * share * CONNECTION_IDLE_TIMEOUT.as_secs_f64();
         let trials = match arrivals {
-            Arrivals::Constant => earlier_request_in_flight_odds(rate.gap(), share, time, delay),
+            Arrivals::Constant => in_flight_probability_per_past_request(rate.gap(), share, time, delay),
             Arrivals::Poisson => None,
         };
         let tails = match trials {
-            Some(trials) if mean < MIN_BUSY_MEAN_FOR_NORMAL_APPROX => {
+            Some(trials) if mean < MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX => {
                 tail_probabilities_from_pmf(&poisson_binomial_pmf(&trials))
             }
             Some(trials) => {
                 let variance: f64 = trials.iter().map(|p| p * (1.0 - p)).sum();
-                BusyTailProbabilities::Normal { mean: trials.iter().sum(), std_dev: libm::sqrt(variance) }
+                BusyConnectionCountTailProbabilities::Normal {
+                    mean: trials.iter().sum(),
+                    std_dev: libm::sqrt(variance),
+                }
             }
-            None if mean < MIN_BUSY_MEAN_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
-            None => BusyTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
+            None if mean < MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
+            None => BusyConnectionCountTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
         };
-        BusyConnectionDistribution { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
+        BusyConnectionCountDistribution { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
     }
     /// Returns the fraction of requests that must open a new connection because all `open_connections` ones are busy.
     pub(super) fn new_connection_fraction(&self, open_connections: u64) -> f64 {
         let share = match &self.tail_probabilities {
-            BusyTailProbabilities::Table { tails, .. } => {
+            BusyConnectionCountTailProbabilities::Table { tails, .. } => {
                 tails.get(open_connections as usize).copied().unwrap_or_default()
             }
-            BusyTailProbabilities::Normal { mean, std_dev } => {
+            BusyConnectionCountTailProbabilities::Normal { mean, std_dev } => {
                 normal_tail(open_connections as f64 - 0.5, *mean, *std_dev)
             }
         };
@@ -90,11 +93,11 @@ impl BusyConnectionDistribution {
     /// 0.50, 0.32, 0.13 and 0.04 of the requests, against Erlang's 0.50, 0.30, 0.14 and 0.05.
     pub(super) fn fraction_on_most_recent_connections(&self, connection_count: u64) -> f64 {
         match &self.tail_probabilities {
-            BusyTailProbabilities::Table { prefix_sums: sums, .. } => {
+            BusyConnectionCountTailProbabilities::Table { prefix_sums: sums, .. } => {
                 let all = sums.last().copied().unwrap_or(1.0);
                 sums.get(connection_count as usize).copied().unwrap_or(all) / all
             }
-            BusyTailProbabilities::Normal { mean, std_dev } => {
+            BusyConnectionCountTailProbabilities::Normal { mean, std_dev } => {
                 let (top, connection_count) = (mean + 1.0, connection_count as f64);
                 let z = if *std_dev > 0.0 { (connection_count - top) / std_dev } else { 0.0 };
                 let density = libm::exp(-z * z / 2.0) / libm::sqrt(std::f64::consts::TAU);
@@ -113,32 +116,33 @@ impl BusyConnectionDistribution {
     pub(super) fn peak_busy_connections_cdf(&self, connection_count: u64) -> f64 {
         libm::exp(-self.requests_per_idle_timeout * self.new_connection_fraction(connection_count))
     }
-    /// Returns the time that a client takes to send `requests` requests, as a fraction of the idle timeout.
-    pub(super) fn idle_timeouts_needed_to_send(&self, requests: f64) -> f64 {
-        if self.requests_per_idle_timeout > 0.0 { requests / self.requests_per_idle_timeout } else { 1.0 }
+    /// Returns the time that a client takes to send `request_count` requests, as a fraction of the idle timeout.
+    pub(super) fn send_duration_as_idle_timeout_fraction(&self, request_count: f64) -> f64 {
+        if self.requests_per_idle_timeout > 0.0 { request_count / self.requests_per_idle_timeout } else { 1.0 }
     }
     fn max_busy_connections(&self) -> u64 {
         match &self.tail_probabilities {
-            BusyTailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
-            BusyTailProbabilities::Normal { mean, std_dev } => (mean + 8.0 * std_dev) as u64 + 2,
+            BusyConnectionCountTailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
+            BusyConnectionCountTailProbabilities::Normal { mean, std_dev } => (mean + 8.0 * std_dev) as u64 + 2,
         }
     }
 }
 
 /// With evenly spaced arrivals: for each earlier request, the probability that one given client sent it and is still
 /// waiting for it. `None` if more than `MAX_BERNOULLI_TRIALS` requests can be in flight at once.
-fn earlier_request_in_flight_odds(
+fn in_flight_probability_per_past_request(
     arrival_gap: Span,
     client_fraction: f64,
-    time: ServiceTime,
-    delay: Span,
+    service_time: ServiceTime,
+    network_delay: Span,
 ) -> Option<Vec<f64>> {
-    let reach = (time.max_time_in_flight() + delay).as_nanos();
+    let reach = (service_time.max_time_in_flight() + network_delay).as_nanos();
     let last = reach.checked_div(arrival_gap.as_nanos())?;
     let last = usize::try_from(last).ok().filter(|last| *last <= MAX_BERNOULLI_TRIALS)?;
     let held = |index: usize| {
         let age = arrival_gap * index as u64;
-        client_fraction * if age < delay { 1.0 } else { time.fraction_in_flight_beyond(age - delay) }
+        client_fraction
+            * if age < network_delay { 1.0 } else { service_time.fraction_in_flight_beyond(age - network_delay) }
     };
     Some((1..=last).map(held).collect())
 }
@@ -172,7 +176,7 @@ fn poisson_pmf(mean: f64) -> Vec<f64> {
     }
 }
 
-fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyTailProbabilities {
+fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyConnectionCountTailProbabilities {
     let mut tails: Vec<f64> = masses
         .iter()
         .rev()
@@ -186,7 +190,7 @@ fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyTailProbabilities {
     for tail in &tails {
         sums.push(sums.last().copied().unwrap_or_default() + tail);
     }
-    BusyTailProbabilities::Table { tails, prefix_sums: sums }
+    BusyConnectionCountTailProbabilities::Table { tails, prefix_sums: sums }
 }
 
 fn normal_tail(x: f64, mean: f64, std_dev: f64) -> f64 {
@@ -201,19 +205,25 @@ mod tests {
     use super::*;
     use crate::engine::Dist;
 
-    fn busy_distribution(
+    fn busy_connection_count_distribution(
         arrivals: Arrivals,
-        rate: u64,
+        requests_per_sec: u64,
         clients: usize,
         service_time: Dist,
-    ) -> BusyConnectionDistribution {
+    ) -> BusyConnectionCountDistribution {
         let time = ServiceTime::new(service_time, true, Span::secs(2));
-        BusyConnectionDistribution::new(arrivals, Rate::per_sec(rate), clients, time, Span::micros(100))
+        BusyConnectionCountDistribution::new(
+            arrivals,
+            Rate::per_sec(requests_per_sec),
+            clients,
+            time,
+            Span::micros(100),
+        )
     }
 
     #[test]
     fn evenly_spaced_requests_that_slightly_overlap_alternate_on_two_connections() {
-        let busy = busy_distribution(Arrivals::Constant, 200, 1, Dist::Fixed(Span::millis(5)));
+        let busy = busy_connection_count_distribution(Arrivals::Constant, 200, 1, Dist::Fixed(Span::millis(5)));
         assert_eq!([0, 1, 2].map(|open| busy.new_connection_fraction(open)), [1.0, 1.0, 0.0]);
         assert_eq!([1, 2].map(|count| busy.fraction_on_most_recent_connections(count)), [0.5, 1.0]);
         assert_eq!(busy.sample_pool_size(0.999), 2);
@@ -221,7 +231,7 @@ mod tests {
 
     #[test]
     fn evenly_spaced_requests_that_never_overlap_use_one_connection() {
-        let busy = busy_distribution(Arrivals::Constant, 190, 1, Dist::Fixed(Span::millis(5)));
+        let busy = busy_connection_count_distribution(Arrivals::Constant, 190, 1, Dist::Fixed(Span::millis(5)));
         assert_eq!((busy.new_connection_fraction(1), busy.fraction_on_most_recent_connections(1)), (0.0, 1.0));
         assert_eq!(busy.sample_pool_size(0.999), 1);
     }
@@ -229,7 +239,7 @@ mod tests {
     #[test]
     fn poisson_arrivals_give_poisson_busy_counts_and_ordered_connection_loads() {
         let service_time = Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) };
-        let law = busy_distribution(Arrivals::Poisson, 1_000, 1, service_time);
+        let law = busy_connection_count_distribution(Arrivals::Poisson, 1_000, 1, service_time);
         assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
         // Erlang's loss formula gives the fraction of requests that find 1, 2 or 3 connections all busy, at 1 erlang.
         for (connections, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
@@ -242,8 +252,8 @@ mod tests {
     #[test]
     fn evenly_spaced_requests_split_over_many_clients_look_like_poisson_arrivals() {
         let dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(30) };
-        let steady = busy_distribution(Arrivals::Constant, 10_000, 100, dist);
-        let poisson = busy_distribution(Arrivals::Poisson, 100, 1, dist);
+        let steady = busy_connection_count_distribution(Arrivals::Constant, 10_000, 100, dist);
+        let poisson = busy_connection_count_distribution(Arrivals::Poisson, 100, 1, dist);
         for open in 0..8 {
             let difference = steady.new_connection_fraction(open) - poisson.new_connection_fraction(open);
             assert!(difference.abs() < 0.01, "{open}");
@@ -254,9 +264,9 @@ mod tests {
     fn the_normal_approximation_matches_the_exact_distribution_at_60_busy_connections() {
         let (mean, requests_per_idle_timeout) = (60.0, 1e4);
         let with_tails =
-            |tail_probabilities| BusyConnectionDistribution { tail_probabilities, requests_per_idle_timeout };
+            |tail_probabilities| BusyConnectionCountDistribution { tail_probabilities, requests_per_idle_timeout };
         let table = with_tails(tail_probabilities_from_pmf(&poisson_pmf(mean)));
-        let normal = with_tails(BusyTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) });
+        let normal = with_tails(BusyConnectionCountTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) });
         for open in (40..90).step_by(5) {
             let [exact, approximate] = [&table, &normal].map(|busy| busy.new_connection_fraction(open));
             assert!((exact - approximate).abs() < 0.02, "{open}");

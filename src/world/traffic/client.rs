@@ -10,7 +10,7 @@ use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
 use super::mode::RequestMode;
 use super::request_shares::PackedPodRequestFraction;
-use super::target_classes::LbEntryTarget;
+use super::target_classes::LbNodesTraversed;
 use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::{Name, Time};
 use crate::world::ids::{NodeId, PodId};
@@ -37,7 +37,7 @@ pub(super) struct Client {
     /// The change counter of `stale_conntrack` when this client's request loss probabilities were last computed. If the
     /// counter has moved since, they are out of date.
     pub(super) counted_conntrack_version: u64,
-    pub(super) contribution: ClientRequestOutcomes,
+    pub(super) contribution: ClientRequestOutcomeProbabilities,
     /// How many keep-alive requests the client's whole group had sent when this client's connection pool was last
     /// updated: the randomly sampled number, and its statistical mean.
     pub(super) sent_at_last_pool_update: (u64, f64),
@@ -63,7 +63,7 @@ impl Client {
     }
     /// Returns how many requests the client's group has sent since the last call: the randomly sampled number, and its
     /// statistical mean. `running_total` is the same pair for all requests so far.
-    pub(super) fn take_requests_since_last_call(&mut self, running_total: (u64, f64)) -> (u64, f64) {
+    pub(super) fn take_sampled_and_expected_request_counts(&mut self, running_total: (u64, f64)) -> (u64, f64) {
         let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
         (running_total.0 - count, running_total.1 - mean)
     }
@@ -79,7 +79,7 @@ impl Client {
         let misrouted = self.stale_conntrack.misrouted_fraction_by_pod(from, to);
         match misrouted.is_empty() {
             true => Cow::Borrowed(&self.connect_outcomes),
-            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack(&misrouted, node, backends)),
+            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack_failures(&misrouted, node, backends)),
         }
     }
     pub(super) fn record_black_holed_connect_attempts(&mut self, batch: &RequestBatch, attempts: f64) {
@@ -93,7 +93,7 @@ impl Client {
 
 /// The probabilities that one client's requests succeed or are lost. `ClientOutcomeTotals` sums them over all clients.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct ClientRequestOutcomes {
+pub(super) struct ClientRequestOutcomeProbabilities {
     /// The distribution of the client's answered requests over pods, sorted.
     pub(super) request_shares: Vec<PackedPodRequestFraction>,
     /// The failure probabilities of the client's new connections. Empty if they change with each request or over time.
@@ -109,7 +109,7 @@ pub(super) struct ClientRequestOutcomes {
     pub(super) is_refilling_pool: bool,
 }
 
-impl ClientRequestOutcomes {
+impl ClientRequestOutcomeProbabilities {
     /// Computes one client's probabilities of request success and loss from its current state.
     pub(super) fn from_client(
         client: &Client,
@@ -117,7 +117,7 @@ impl ClientRequestOutcomes {
         idempotent: bool,
         now: Time,
         backends: &Backends,
-    ) -> ClientRequestOutcomes {
+    ) -> ClientRequestOutcomeProbabilities {
         let is_black_hole = |((pod, loss), _): &(PodAndLossCause, f64)| pod.is_some() && *loss == LossCause::BlackHole;
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
@@ -128,7 +128,7 @@ impl ClientRequestOutcomes {
             client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
         let refills = pool_changes && cannot_fail;
         let odds_change = has_stale || creates_stale || pool_changes && !cannot_fail;
-        ClientRequestOutcomes {
+        ClientRequestOutcomeProbabilities {
             request_shares: request_fractions_by_pod(client, backends),
             failures: if odds_change || cannot_fail { Vec::new() } else { client.connect_outcomes.failures.clone() },
             risks: possible_loss_causes_of_client(client, streams, idempotent, now, backends),
@@ -143,7 +143,8 @@ impl ClientRequestOutcomes {
 
 fn request_fractions_by_pod(client: &Client, backends: &Backends) -> Vec<PackedPodRequestFraction> {
     let target = |via: Option<NodeId>| {
-        via.filter(|_| client.location == ClientLocation::Outside).map_or(LbEntryTarget::Direct, LbEntryTarget::Node)
+        via.filter(|_| client.location == ClientLocation::Outside)
+            .map_or(LbNodesTraversed::Direct, LbNodesTraversed::Node)
     };
     let new_fraction = client.pool.new_connection_fraction();
     let new = if new_fraction > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
@@ -182,7 +183,7 @@ fn possible_loss_causes_of_client(
     if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
         return risks;
     }
-    for pod in client.stale_conntrack.pods_receiving_misrouted_connects(now) {
+    for pod in client.stale_conntrack.pods_reachable_via_stale_entries(now) {
         let loss = backends.connect_response(client.location.node(), pod).loss_cause();
         risks.extend(loss.map(|loss| (Some(pod), loss)));
     }

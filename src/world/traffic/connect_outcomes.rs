@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::backends::{Backends, ConnectResponse};
 use super::numeric::sum_adjacent_duplicates;
 use super::routing_tables::RoutingTables;
-use super::target_classes::{ForwardingClassSnapshot, LbEntryTarget, LbNodeForwarding};
+use super::target_classes::{EquivalentLbNodeSetSnapshot, LbNodeForwarding, LbNodesTraversed};
 use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
@@ -48,7 +48,7 @@ pub(super) struct ConnectOutcomes {
     pub(super) retries_hide_failures: bool,
     /// Set for load balancer traffic: the workload, and its target nodes grouped by the pods that they forward to.
     /// `successes` then has one entry per group and pod, instead of one per node and pod.
-    target_classes: Option<(AppId, Arc<[ForwardingClassSnapshot]>)>,
+    target_classes: Option<(AppId, Arc<[EquivalentLbNodeSetSnapshot]>)>,
 }
 
 impl ConnectOutcomes {
@@ -63,11 +63,11 @@ impl ConnectOutcomes {
         backends: &Backends,
     ) -> ConnectOutcomes {
         let mut outcomes = ConnectOutcomes::default();
-        outcomes.recompute_from_node(node, app, routing, backends);
+        outcomes.recompute_for_client_on_node(node, app, routing, backends);
         outcomes
     }
     /// Like `for_client_on_node`, but overwrites `self` to reuse its allocations.
-    pub(super) fn recompute_from_node(
+    pub(super) fn recompute_for_client_on_node(
         &mut self,
         node: NodeId,
         app: AppId,
@@ -82,7 +82,8 @@ impl ConnectOutcomes {
         if let Some(members) = backends.client_failover_pods(app) {
             return self.add_failover_pod_outcomes(node, members, backends);
         }
-        let add = |pod, part| self.add_outcome_for_pod(ConnectionPath { via: Some(node), pod }, part, backends);
+        let add =
+            |pod, part| self.record_connect_success_or_failure(ConnectionPath { via: Some(node), pod }, part, backends);
         if let Err(loss) = for_each_forwarded_pod(node, app, ExternalPolicy::Cluster, routing, backends, add) {
             self.failures.push(((None, loss), 1.0));
         }
@@ -106,14 +107,14 @@ impl ConnectOutcomes {
         let mut fails = Vec::new();
         for pod in balancer.pod_targets() {
             let before = outcomes.failures.len();
-            outcomes.add_outcome_for_pod(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
+            outcomes.record_connect_success_or_failure(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
             if retries.is_some() {
-                ConnectFailureOdds::from_losses(&outcomes.failures[before..], 1.0 / targets)
-                    .add_to_target_counts(&mut fails, 1);
+                ConnectFailureOdds::from_lb_target_loss_fractions(&outcomes.failures[before..], 1.0 / targets)
+                    .tally_lb_targets_with_these_odds(&mut fails, 1);
             }
         }
         let mut classes = Vec::new();
-        for (id, class) in balancer.lb_forwarding_classes() {
+        for (id, class) in balancer.equivalent_lb_node_sets() {
             let (first_path, before, share) =
                 (outcomes.successes.len(), outcomes.failures.len(), f64::from(class.node_count) / targets);
             match &class.forwarding {
@@ -122,16 +123,20 @@ impl ConnectOutcomes {
                 // record which node the connection goes through.
                 LbNodeForwarding::ToPods(pods) => {
                     pods.iter().for_each(|&(pod, part)| {
-                        outcomes.add_outcome_for_pod(ConnectionPath { via: None, pod }, share * part, backends)
+                        outcomes.record_connect_success_or_failure(
+                            ConnectionPath { via: None, pod },
+                            share * part,
+                            backends,
+                        )
                     });
                 }
             }
             if retries.is_some() {
-                ConnectFailureOdds::from_losses(&outcomes.failures[before..], share)
-                    .add_to_target_counts(&mut fails, class.node_count as usize);
+                ConnectFailureOdds::from_lb_target_loss_fractions(&outcomes.failures[before..], share)
+                    .tally_lb_targets_with_these_odds(&mut fails, class.node_count as usize);
             }
             let paths = first_path..outcomes.successes.len();
-            classes.push(ForwardingClassSnapshot { id, node_count: class.node_count, paths });
+            classes.push(EquivalentLbNodeSetSnapshot { id, node_count: class.node_count, paths });
         }
         outcomes.target_classes = (!classes.is_empty()).then(|| (app, classes.into()));
         if let Some(spec) = retries {
@@ -141,26 +146,26 @@ impl ConnectOutcomes {
         outcomes
     }
     /// Returns the load balancer's target nodes, grouped by the pods that they forward to. `None` without such nodes.
-    pub(super) fn lb_target_node_groups(&self) -> Option<Arc<[ForwardingClassSnapshot]>> {
+    pub(super) fn equivalent_lb_node_sets(&self) -> Option<Arc<[EquivalentLbNodeSetSnapshot]>> {
         self.target_classes.as_ref().map(|(_, classes)| classes.clone())
     }
     /// Groups the successful connection paths by the load balancer target nodes, if any, through which they go.
-    pub(super) fn successes_by_lb_target(&self) -> impl Iterator<Item = (LbEntryTarget, &[(ConnectionPath, f64)])> {
+    pub(super) fn successes_by_lb_target(&self) -> impl Iterator<Item = (LbNodesTraversed, &[(ConnectionPath, f64)])> {
         let classes = self.target_classes.as_ref().map_or(&[][..], |(_, classes)| classes);
         let direct = &self.successes[..classes.first().map_or(self.successes.len(), |class| class.paths.start)];
         let classed =
-            classes.iter().map(|class| (LbEntryTarget::Class(class.id), &self.successes[class.paths.clone()]));
-        std::iter::once((LbEntryTarget::Direct, direct)).chain(classed)
+            classes.iter().map(|class| (LbNodesTraversed::Class(class.id), &self.successes[class.paths.clone()]));
+        std::iter::once((LbNodesTraversed::Direct, direct)).chain(classed)
     }
     /// Returns these probabilities with each group of load balancer target nodes expanded into its individual nodes, so
     /// that a connection through one specific node can be sampled.
-    pub(super) fn with_path_per_lb_target(&self, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
+    pub(super) fn expanded_to_individual_lb_target_nodes(&self, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
         let Some((app, classes)) = &self.target_classes else { return Cow::Borrowed(self) };
         let Some(balancer) = backends.balancer_targets(*app) else { return Cow::Borrowed(self) };
         let mut good = self.successes[..classes[0].paths.start].to_vec();
         for target in balancer.targets() {
             let LbTarget::Node(node) = *target else { continue };
-            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.node_forwarding_class(node))
+            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.equivalent_node_set_of(node))
             else {
                 continue;
             };
@@ -184,29 +189,34 @@ impl ConnectOutcomes {
         self.failures.extend(failures);
         self.merge_duplicate_failures();
     }
-    /// Records whether connections on `path` succeed, are refused or time out. `share` is their probability.
+    /// Records whether connections on `path` succeed, are refused or time out. `probability` is their probability.
     #[inline]
-    pub(super) fn add_outcome_for_pod(&mut self, path: ConnectionPath, share: f64, backends: &Backends) {
+    pub(super) fn record_connect_success_or_failure(
+        &mut self,
+        path: ConnectionPath,
+        probability: f64,
+        backends: &Backends,
+    ) {
         match backends.connect_response(path.via, path.pod) {
-            ConnectResponse::Accept => self.successes.push((path, share)),
-            ConnectResponse::Refuse => self.failures.push(((Some(path.pod), LossCause::Refused), share)),
-            ConnectResponse::DropPackets => self.failures.push(((Some(path.pod), LossCause::BlackHole), share)),
+            ConnectResponse::Accept => self.successes.push((path, probability)),
+            ConnectResponse::Refuse => self.failures.push(((Some(path.pod), LossCause::Refused), probability)),
+            ConnectResponse::DropPackets => self.failures.push(((Some(path.pod), LossCause::BlackHole), probability)),
         }
     }
     fn merge_duplicate_failures(&mut self) {
         self.failures.sort_by_key(|(risk, _)| pod_and_loss_cause_sort_key(risk));
         sum_adjacent_duplicates(&mut self.failures);
     }
-    /// Returns a copy adjusted for stale conntrack entries. `stale` gives the fraction of attempts misrouted to each
+    /// Returns a copy adjusted for stale conntrack entries. `misrouted_fractions` gives the fraction of attempts misrouted to each
     /// pod.
-    pub(super) fn with_stale_conntrack(
+    pub(super) fn with_stale_conntrack_failures(
         &self,
-        stale: &[(PodId, f64)],
-        via: NodeId,
+        misrouted_fractions: &[(PodId, f64)],
+        via_node: NodeId,
         backends: &Backends,
     ) -> ConnectOutcomes {
-        let loss = |pod| backends.connect_response(Some(via), pod).loss_cause();
-        let misrouted = stale.iter().filter_map(|&(pod, share)| Some(((Some(pod), loss(pod)?), share)));
+        let loss = |pod| backends.connect_response(Some(via_node), pod).loss_cause();
+        let misrouted = misrouted_fractions.iter().filter_map(|&(pod, share)| Some(((Some(pod), loss(pod)?), share)));
         let mut outcomes = self.clone();
         outcomes.inject_failures(misrouted);
         outcomes
@@ -259,7 +269,7 @@ impl ConnectOutcomes {
 }
 
 /// Returns what a node target does with the connections that the workload's load balancer sends to it.
-pub(super) fn node_forwarding(
+pub(super) fn how_node_forwards_lb_connections(
     node: NodeId,
     app: AppId,
     policy: ExternalPolicy,
@@ -289,9 +299,9 @@ fn for_each_forwarded_pod(
     // Packets to a Service's cluster IP are silently dropped while the node has no kube-proxy rule for it.
     let view = routing
         .node_endpoint_view(node, app)
-        .filter(|view| view.has_synced_endpoints() && !view.awaits_nat_commit())
+        .filter(|view| view.has_synced_endpoints() && !view.awaits_iptables_nat_table_commit())
         .ok_or(LossCause::BlackHole)?;
-    let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.set);
+    let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.replica_set);
     let mut found = false;
     let add = |pod, part| {
         found = true;

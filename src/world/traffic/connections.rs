@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::backends::{Backends, ConnectResponse};
-use super::busy_connections::BusyConnectionDistribution;
+use super::busy_connections::BusyConnectionCountDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::numeric::failures_before_success;
 use super::time_at_risk::PodAndLossCause;
@@ -22,7 +22,7 @@ pub(super) struct ConnectionPool {
     /// Open connections, grouped by their route to a pod and by whether the server process has died unnoticed.
     pub(super) open: Vec<OpenConnectionGroup>,
     /// For an unbounded pool, the distribution of busy connections. `open` is then ordered most recently used first.
-    pub(super) busy_distribution: Option<Arc<BusyConnectionDistribution>>,
+    pub(super) busy_distribution: Option<Arc<BusyConnectionCountDistribution>>,
 }
 
 /// A number of open connections that share one path to a pod.
@@ -47,14 +47,14 @@ pub(super) enum ConnectionHealth {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct RequestCount {
+pub(super) struct SampledAndExpectedRequestCount {
     pub(super) sent: u64,
     pub(super) expected: f64,
 }
 
 /// The result of asking the connection pool for a connection, for an individually simulated request.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum CheckoutResult {
+pub(super) enum ConnectionCheckoutResult {
     Acquired(ConnectionPath),
     Failed(PodAndLossCause),
     /// The new connection is black-holed, so the request waits for another connection to become idle.
@@ -109,13 +109,13 @@ impl ConnectionPool {
     pub(super) fn open_count(&self) -> u64 {
         self.open.iter().map(|open| open.count).sum()
     }
-    pub(super) fn missing_count(&self) -> u64 {
+    pub(super) fn connections_needed_to_fill(&self) -> u64 {
         self.size.saturating_sub(self.open_count())
     }
     pub(super) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
             Some(busy) => 1.0 - busy.fraction_on_most_recent_connections(self.open_count()),
-            None if self.size > 0 => self.missing_count() as f64 / self.size as f64,
+            None if self.size > 0 => self.connections_needed_to_fill() as f64 / self.size as f64,
             None => 1.0,
         }
     }
@@ -126,7 +126,7 @@ impl ConnectionPool {
         in_slots.chain(self.busy_distribution.iter().flat_map(|busy| self.request_fractions_by_recency(busy)))
     }
     /// Returns the connections to the pod's current process as `(count, fraction of requests per connection)`.
-    pub(super) fn keep_alive_load_to_pod(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
+    pub(super) fn connection_counts_and_request_shares_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
         let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.is_half_open);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
@@ -156,7 +156,7 @@ impl ConnectionPool {
     pub(super) fn is_full_and_healthy(&self, backends: &Backends) -> bool {
         let complete = match &self.busy_distribution {
             Some(busy) => busy.new_connection_fraction(self.open_count()) <= 0.0,
-            None => self.missing_count() == 0,
+            None => self.connections_needed_to_fill() == 0,
         };
         complete && self.open.iter().all(|open| open.health(backends) == ConnectionHealth::Live)
     }
@@ -180,13 +180,13 @@ impl ConnectionPool {
                 self.open_connections_as_most_recent(filled, connect_odds, backends, draw);
             }
             Some(_) => {}
-            None => self.open_connections(self.missing_count(), connect_odds, backends, draw),
+            None => self.open_connections(self.connections_needed_to_fill(), connect_odds, backends, draw),
         }
     }
 
     pub(super) fn send_requests(
         &mut self,
-        requests: RequestCount,
+        requests: SampledAndExpectedRequestCount,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
@@ -195,13 +195,13 @@ impl ConnectionPool {
         if let Some(busy) = self.busy_distribution.clone() {
             return self.send_requests_on_unbounded_pool(requests, connect_odds, backends, idempotent, &busy, draw);
         }
-        let RequestCount { sent, expected: mean } = requests;
+        let SampledAndExpectedRequestCount { sent, expected: mean } = requests;
         let mut losses = ConnectionPoolLosses::default();
         let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
         let stays_open = connect_odds.connection_stays_open_chance(backends);
-        let empty = self.missing_count();
+        let empty = self.connections_needed_to_fill();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
             .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
             .map(|i| (Some(i), self.open[i].count))
@@ -221,7 +221,15 @@ impl ConnectionPool {
                 tries.try_until_connected(rest, stays_open, draw);
             }
             let slot = index.map(|index| (self.open[index].health(backends), self.open[index].path.pod));
-            add_expected_pool_losses(slot, count as f64, per_slot, stays_open, idempotent, &mut tries, &mut losses);
+            add_expected_losses_and_reconnects(
+                slot,
+                count as f64,
+                per_slot,
+                stays_open,
+                idempotent,
+                &mut tries,
+                &mut losses,
+            );
         }
         self.open.retain(|open| open.count > 0);
         assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, &mut losses);
@@ -239,12 +247,12 @@ impl ConnectionPool {
         idempotent: bool,
         others_hold_connections: bool,
         draw: &mut Draw,
-    ) -> (CheckoutResult, f64) {
+    ) -> (ConnectionCheckoutResult, f64) {
         if self.busy_distribution.is_some() {
             return self.check_out_connection(connect_odds, backends, idempotent, others_hold_connections, draw);
         }
         let (met, chance) = self.send_on_random_pooled_connection(connect_odds, backends, idempotent, draw);
-        (met.map_or_else(CheckoutResult::Failed, CheckoutResult::Acquired), chance)
+        (met.map_or_else(ConnectionCheckoutResult::Failed, ConnectionCheckoutResult::Acquired), chance)
     }
     fn send_on_random_pooled_connection(
         &mut self,
@@ -296,7 +304,8 @@ impl ConnectionPool {
                 ConnectionHealth::Unresponsive | ConnectionHealth::Reset => share,
             }
         };
-        self.open.iter().map(of).sum::<f64>() + connect_failure_chance * self.missing_count() as f64 / self.size as f64
+        self.open.iter().map(of).sum::<f64>()
+            + connect_failure_chance * self.connections_needed_to_fill() as f64 / self.size as f64
     }
 
     /// Sends the first of `requests` over the unhealthy connection at index `connection_index` and closes that
@@ -332,7 +341,7 @@ impl ConnectionPool {
         if new_connections == 0 {
             return;
         }
-        let connect_odds = connect_odds.with_path_per_lb_target(backends);
+        let connect_odds = connect_odds.expanded_to_individual_lb_target_nodes(backends);
         let mut left = new_connections;
         let mut share = connect_odds.connection_stays_open_chance(backends);
         for (path, part) in connect_odds.successes.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod))
@@ -364,43 +373,45 @@ impl ConnectAttempts {
     }
 }
 
-/// Adds to `outcome` and `attempts` the mean numbers of lost requests and reconnection attempts on `count` pooled
-/// connections. `slot` is their health and destination pod, or `None` if they are not open. Each connection gets
-/// `requests_per_slot` requests on average.
-fn add_expected_pool_losses(
-    slot: Option<(ConnectionHealth, PodId)>,
-    count: f64,
-    requests_per_slot: f64,
+/// Adds to `outcome` and `attempts` the mean numbers of lost requests and reconnection attempts on `connection_count` pooled
+/// connections. `health_and_pod` is their health and destination pod, or `None` if they are not open. Each connection gets
+/// `requests_per_connection` requests on average.
+fn add_expected_losses_and_reconnects(
+    health_and_pod: Option<(ConnectionHealth, PodId)>,
+    connection_count: f64,
+    requests_per_connection: f64,
     success_probability: f64,
     idempotent: bool,
     attempts: &mut ConnectAttempts,
     outcome: &mut ConnectionPoolLosses,
 ) {
-    let first = -libm::expm1(-requests_per_slot);
+    let first = -libm::expm1(-requests_per_connection);
     let from_start = if success_probability > 0.0 {
-        -libm::expm1(-requests_per_slot * success_probability) / success_probability
+        -libm::expm1(-requests_per_connection * success_probability) / success_probability
     } else {
-        requests_per_slot
+        requests_per_connection
     };
     let fails = 1.0 - success_probability;
     let after_first = if success_probability <= 0.0 {
-        requests_per_slot - first
+        requests_per_connection - first
     } else if fails <= 0.0 {
-        first - requests_per_slot * libm::exp(-requests_per_slot)
+        first - requests_per_connection * libm::exp(-requests_per_connection)
     } else {
-        (first + libm::exp(-requests_per_slot * success_probability) * libm::expm1(-requests_per_slot * fails) / fails)
+        (first
+            + libm::exp(-requests_per_connection * success_probability) * libm::expm1(-requests_per_connection * fails)
+                / fails)
             / success_probability
     };
-    let (lost, made) = match slot {
+    let (lost, made) = match health_and_pod {
         None => (None, from_start),
         Some((ConnectionHealth::Live | ConnectionHealth::CloseAnnounced, _)) => (None, after_first),
         Some((ConnectionHealth::Unresponsive, pod)) => (Some((Some(pod), LossCause::BlackHole)), after_first),
         Some((ConnectionHealth::Reset, _)) if idempotent => (None, from_start),
         Some((ConnectionHealth::Reset, pod)) => (Some((Some(pod), LossCause::Reset)), after_first),
     };
-    attempts.expected_total += count * made;
+    attempts.expected_total += connection_count * made;
     if let Some(risk) = lost {
-        outcome.lost.push((risk, 0, count * first));
+        outcome.lost.push((risk, 0, connection_count * first));
     }
 }
 

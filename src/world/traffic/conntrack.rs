@@ -27,7 +27,7 @@ const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 /// Maximum number of time ranges over which one client's stale conntrack entries are stored. Beyond it, neighbouring
 /// ranges are merged, which bounds the cost of a pod that stays unreachable for long.
 const MAX_CONNTRACK_TIME_RANGES: usize = 128;
-const MAX_STALE_CONNTRACK_POD_RECORDS: usize = 8_192;
+const MAX_POD_FRACTIONS_IN_CONNTRACK_BATCHES: usize = 8_192;
 
 /// The conntrack entries that one client's black-holed connection attempts have left on its node.
 #[derive(Clone, Debug, Default)]
@@ -76,7 +76,8 @@ impl StaleConntrack {
                     port_cycle_secs: source_port_cycle_secs(rate),
                 });
                 while self.batches.len() > MAX_CONNTRACK_TIME_RANGES
-                    || self.pod_entry_count() > MAX_STALE_CONNTRACK_POD_RECORDS && self.batches.len() > 1
+                    || self.pod_fraction_count_in_all_batches() > MAX_POD_FRACTIONS_IN_CONNTRACK_BATCHES
+                        && self.batches.len() > 1
                 {
                     self.merge_closest_time_ranges();
                 }
@@ -106,7 +107,7 @@ impl StaleConntrack {
         self.batches.push(batch);
         self.version += 1;
     }
-    fn pod_entry_count(&self) -> usize {
+    fn pod_fraction_count_in_all_batches(&self) -> usize {
         self.batches.iter().map(|batch| batch.pod_fractions.len()).sum()
     }
     /// Merges the two neighbouring time ranges of conntrack entries that together are shortest.
@@ -133,11 +134,11 @@ impl StaleConntrack {
         self.batches.iter().filter_map(|batch| batch.next_misrouting_start_or_end(now)).min()
     }
     /// Returns the pods to which a stale conntrack entry could misroute a connection opened at `now`. May repeat pods.
-    pub(super) fn pods_receiving_misrouted_connects(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn pods_reachable_via_stale_entries(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
         let met = self.batches.iter().filter(move |batch| batch.can_misroute_connection_at(now));
         met.flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod))
     }
-    pub(super) const fn change_counter(&self) -> u64 {
+    pub(super) const fn modification_count(&self) -> u64 {
         self.version
     }
     pub(super) fn is_empty(&self) -> bool {
@@ -263,9 +264,19 @@ impl ConntrackEntryBatch {
 mod tests {
     use super::*;
 
-    /// Records `rate` connection attempts per second during `secs`, of which `fraction` go to one black-holed pod.
-    fn add_attempts(stale: &mut StaleConntrack, secs: std::ops::Range<u64>, rate: f64, fraction: f64) {
-        stale.record_attempts(at_secs(secs.start), at_secs(secs.end), rate, &[(PodId(3), fraction)].into());
+    /// Records `attempts_per_sec` connection attempts per second during `secs`, of which `black_holed_fraction` go to one black-holed pod.
+    fn add_black_holed_connect_attempts(
+        stale: &mut StaleConntrack,
+        secs: std::ops::Range<u64>,
+        attempts_per_sec: f64,
+        black_holed_fraction: f64,
+    ) {
+        stale.record_attempts(
+            at_secs(secs.start),
+            at_secs(secs.end),
+            attempts_per_sec,
+            &[(PodId(3), black_holed_fraction)].into(),
+        );
     }
 
     fn at_secs(secs: u64) -> Time {
@@ -275,7 +286,7 @@ mod tests {
     #[test]
     fn conntrack_entries_live_two_minutes_after_the_attempt() {
         let mut stale = StaleConntrack::default();
-        add_attempts(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
+        add_black_holed_connect_attempts(&mut stale, 0..38, 10_000.0, 1.0 / 300.0);
         let hit_fraction = |from, to| {
             stale
                 .misrouted_fraction_by_pod(at_secs(from), at_secs(to))
@@ -296,7 +307,7 @@ mod tests {
     fn a_stale_entry_is_hit_only_after_the_client_cycles_through_its_source_ports() {
         let mut stale = StaleConntrack::default();
         // The client reuses a source port after 3137 connections, or 31.4 s. Every third connection goes unanswered.
-        add_attempts(&mut stale, 0..10, 100.0, 1.0 / 3.0);
+        add_black_holed_connect_attempts(&mut stale, 0..10, 100.0, 1.0 / 3.0);
         let share = |from, to| {
             stale.misrouted_fraction_by_pod(at_secs(from), at_secs(to)).first().map_or(0.0, |(_, share)| *share)
         };
@@ -305,7 +316,7 @@ mod tests {
         assert_eq!(stale.next_misrouting_start_or_end(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
         assert_eq!(stale.next_misrouting_start_or_end(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
-        add_attempts(&mut seldom, 0..10, 20.0, 0.5);
+        add_black_holed_connect_attempts(&mut seldom, 0..10, 20.0, 0.5);
         // Cycling through all source ports takes 157 s, longer than a conntrack entry lives, so no entry is hit.
         assert!(seldom.misrouted_fraction_by_pod(at_secs(10), at_secs(130)).is_empty());
         assert_eq!(seldom.next_misrouting_start_or_end(at_secs(10)), None);
@@ -316,7 +327,7 @@ mod tests {
         let mut stale = StaleConntrack::default();
         for second in 0..1000 {
             let part = if second % 2 == 0 { 0.01 } else { 0.03 };
-            add_attempts(&mut stale, second..second + 1, 100.0, part);
+            add_black_holed_connect_attempts(&mut stale, second..second + 1, 100.0, part);
         }
         assert!(stale.batches.len() <= MAX_CONNTRACK_TIME_RANGES);
         let into_holes = |batch: &ConntrackEntryBatch| {
@@ -330,7 +341,7 @@ mod tests {
     fn stale_entries_start_or_stop_misrouting_at_most_32_times_at_any_rate() {
         for all in [20.0, 50.0, 100.0, 400.0, 500.0, 3_000.0, 1e6] {
             let mut stale = StaleConntrack::default();
-            add_attempts(&mut stale, 0..1, all, 1.0 / 3.0);
+            add_black_holed_connect_attempts(&mut stale, 0..1, all, 1.0 / 3.0);
             let (mut now, mut turns) = (at_secs(0), 0);
             while let Some(next) = stale.next_misrouting_start_or_end(now) {
                 (now, turns) = (next, turns + 1);

@@ -53,7 +53,7 @@ impl Traffic {
         }
         let groups: Vec<GroupId> =
             self.groups.ids().filter(|id| self.groups[*id].resolves_service_names(ctx.spec)).collect();
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.backends.stopped_dns = if is_down { servers.clone() } else { Vec::new() };
         self.dns_outages.set_interval_open(is_down, ctx.now);
         self.recompute_connect_outcomes(&groups, ctx);

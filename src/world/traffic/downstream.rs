@@ -10,7 +10,7 @@ use super::groups::ClientGroup;
 use super::mode::RequestMode;
 use super::numeric::sum_adjacent_duplicates;
 use super::request_shares::{PodRequestFraction, RequestDistribution};
-use super::service_time::ServiceTimes;
+use super::service_time::ServiceTimeByCpuLoad;
 use super::time_at_risk::PodAndLossCause;
 use crate::base::Span;
 use crate::engine::Draw;
@@ -20,7 +20,7 @@ use crate::world::spec::Spec;
 
 /// Adds the pods' server errors to `loss_fractions` and merges duplicates. Values are fractions of the requests that
 /// reach a pod.
-fn add_server_errors(
+fn loss_fractions_with_server_errors(
     shares: &[PodRequestFraction],
     mut loss_fractions: Vec<(PodAndLossCause, f64)>,
     backends: &Backends,
@@ -55,13 +55,15 @@ pub(super) fn replica_set_metrics<'g>(
 ) -> Option<PodRequestMetrics> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
-        for share in group.current_pod_request_fractions().iter().filter(|share| backends.pods[share.pod].set == set) {
+        for share in
+            group.current_pod_request_fractions().iter().filter(|share| backends.pods[share.pod].replica_set == set)
+        {
             let (pod_rate, profile) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_behaviour_of(share.pod));
-            let warm = backends.pods[share.pod].is_at_full_speed();
+            let warm = backends.pods[share.pod].is_warmed_up_and_not_cpu_starved();
             rate += pod_rate;
             errors += pod_rate * profile.error_fraction;
-            let time = ServiceTimes::new(&spec.apps[profile.app], warm, spec.groups[group.id].timeout)
+            let time = ServiceTimeByCpuLoad::new(&spec.apps[profile.app], warm, spec.groups[group.id].timeout)
                 .for_cpu_contention(backends.cpus_contended);
             p99 = p99.max(time.slowed_by(profile.slowdown_factor).quantile(0.99));
         }
@@ -76,13 +78,13 @@ impl ClientGroup {
         let shares = self.outcome_totals.request_shares();
         let Some(tier) = &self.proxy_tier else {
             if backends.may_return_errors {
-                self.downstream_losses = add_server_errors(&shares, Vec::new(), backends);
+                self.downstream_losses = loss_fractions_with_server_errors(&shares, Vec::new(), backends);
             }
             self.shares = RequestDistribution::PerPod(shares);
             return;
         };
         let (mut shares, lost) = tier.backend_fractions_and_losses(&shares);
-        self.downstream_losses = add_server_errors(&shares, lost, backends);
+        self.downstream_losses = loss_fractions_with_server_errors(&shares, lost, backends);
         let all: f64 = shares.iter().map(|share| share.fraction).sum();
         shares.iter_mut().for_each(|share| share.fraction /= all);
         self.shares = RequestDistribution::PerPod(shares.into());
@@ -104,20 +106,20 @@ impl ClientGroup {
         self.downstream_losses.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
     }
 
-    /// Samples how many of `count` successfully connected requests still fail. Returns each cause with the sampled
+    /// Samples how many of `request_count` successfully connected requests still fail. Returns each cause with the sampled
     /// number of failures and its statistical mean.
     #[inline]
-    pub(super) fn sample_post_connect_losses(
+    pub(super) fn sample_failures_of_connected_requests(
         &self,
-        count: u64,
-        mean: f64,
+        request_count: u64,
+        expected_request_count: f64,
         draw: &mut Draw,
     ) -> Vec<(PodAndLossCause, u64, f64)> {
         if self.downstream_losses.is_empty() {
             return Vec::new();
         }
         let all_fail = self.shares.per_pod_request_shares().is_empty();
-        sample_losses_by_cause(&self.downstream_losses, count, mean, all_fail, draw)
+        sample_losses_by_cause(&self.downstream_losses, request_count, expected_request_count, all_fail, draw)
     }
 
     /// Samples which pod answers a request sent to `connected_pod` (which may be a proxy), or why the request fails.

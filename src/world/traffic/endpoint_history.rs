@@ -8,7 +8,7 @@ use crate::world::ids::PodId;
 
 /// The healthy endpoints that one client chooses from evenly, with their recent history.
 #[derive(Clone, Debug, Default)]
-pub(super) struct EndpointSet {
+pub(super) struct ClientEndpointHistory {
     /// Maps a pod and the time it became an endpoint to the time it was removed, or [`Time::NEVER`] if it is still
     /// present.
     periods: BTreeMap<(PodId, Time), Time>,
@@ -34,10 +34,10 @@ impl EndpointPeriod {
 /// For each client, the periods during which one pod was among its endpoints.
 pub(super) struct EndpointPeriods(pub(super) Vec<Vec<EndpointPeriod>>);
 
-impl EndpointSet {
-    pub(super) fn from_pods(pods: impl Iterator<Item = PodId>, now: Time) -> EndpointSet {
+impl ClientEndpointHistory {
+    pub(super) fn from_pods(pods: impl Iterator<Item = PodId>, now: Time) -> ClientEndpointHistory {
         let periods: BTreeMap<(PodId, Time), Time> = pods.map(|pod| ((pod, now), Time::NEVER)).collect();
-        EndpointSet { count: periods.len(), periods }
+        ClientEndpointHistory { count: periods.len(), periods }
     }
     pub(super) fn periods_of(&self, pod: PodId) -> impl DoubleEndedIterator<Item = EndpointPeriod> + '_ {
         self.periods

@@ -7,13 +7,13 @@
 use super::backends::{Backends, ConnectResponse};
 use super::batches::InFlightRequestBatch;
 use super::client::{Client, ClientLocation};
-use super::endpoint_history::{EndpointPeriod, EndpointPeriods, EndpointSet};
+use super::endpoint_history::{ClientEndpointHistory, EndpointPeriod, EndpointPeriods};
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
 use super::numeric::sum_adjacent_duplicates;
 use super::request_shares::{PodRequestFraction, RequestDistribution};
 use super::routing_tables::{EndpointView, RoutingTables};
-use super::target_classes::LbEntryTarget;
+use super::target_classes::LbNodesTraversed;
 use crate::base::Time;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -22,7 +22,7 @@ use crate::world::store::Revision;
 
 /// A client with at least this many equally weighted endpoints stores one request fraction for all of them. With fewer,
 /// storing a fraction per pod is cheaper, mainly in memory.
-const MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS: usize = 1000;
+const MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT: usize = 1000;
 
 impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
@@ -40,10 +40,10 @@ impl InFlightRequestBatch {
     }
 }
 
-/// Whether the client has at least `MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS` endpoints, all healthy and evenly weighted.
-fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
+/// Whether the client has at least `MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT` endpoints, all healthy and evenly weighted.
+fn can_store_one_weight_for_all_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
-    client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS
+    client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
         && routing.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
@@ -53,7 +53,7 @@ fn has_many_equal_weight_endpoints(client: &Client, app: AppId, routing: &Routin
 /// fraction that goes to each of its endpoints. `includes_period` selects pods by when they were endpoints.
 fn expand_to_per_pod_fractions(
     per_endpoint_fractions: &[f64],
-    endpoint_sets: &[EndpointSet],
+    endpoint_sets: &[ClientEndpointHistory],
     includes_period: impl Fn(EndpointPeriod) -> bool,
 ) -> Vec<PodRequestFraction> {
     let mut all: Vec<(PodId, f64)> = Vec::new();
@@ -63,7 +63,7 @@ fn expand_to_per_pod_fractions(
     all.sort_by_key(|(pod, _)| *pod);
     sum_adjacent_duplicates(&mut all);
     all.into_iter()
-        .map(|(pod, part)| PodRequestFraction { via: LbEntryTarget::Direct, proxy_pod: None, pod, fraction: part })
+        .map(|(pod, part)| PodRequestFraction { via: LbNodesTraversed::Direct, proxy_pod: None, pod, fraction: part })
         .collect()
 }
 
@@ -77,7 +77,7 @@ impl ClientGroup {
         ctx: &Ctx<'_>,
     ) {
         let is_possible = !self.clients.is_empty()
-            && self.clients.iter().all(|client| has_many_equal_weight_endpoints(client, self.app, routing))
+            && self.clients.iter().all(|client| can_store_one_weight_for_all_endpoints(client, self.app, routing))
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
             && self.mode == RequestMode::Aggregated
@@ -87,7 +87,10 @@ impl ClientGroup {
             && !backends.forces_per_pod_shares;
         if is_possible {
             let pods = |client: &Client| {
-                EndpointSet::from_pods(client.connect_outcomes.successes.iter().map(|(path, _)| path.pod), ctx.now)
+                ClientEndpointHistory::from_pods(
+                    client.connect_outcomes.successes.iter().map(|(path, _)| path.pod),
+                    ctx.now,
+                )
             };
             self.endpoint_sets = self.clients.iter().map(pods).collect();
             self.recompute_equal_pod_fractions();
@@ -130,7 +133,7 @@ impl ClientGroup {
                 return false;
             }
         }
-        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_FOR_COMPACT_WEIGHTS;
+        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT;
         if has_enough {
             self.recompute_equal_pod_fractions();
         }
@@ -140,7 +143,7 @@ impl ClientGroup {
     /// Whether the clients store one equal request share for all their pods, and can still do so after `pod` changed.
     /// They cannot if `pod` is an endpoint that no longer accepts connections.
     pub(super) fn traffic_stays_evenly_spread(&self, pod: PodId, backends: &Backends) -> bool {
-        let serves = |(client, endpoint_set): (&Client, &EndpointSet)| {
+        let serves = |(client, endpoint_set): (&Client, &ClientEndpointHistory)| {
             !endpoint_set.contains(pod)
                 || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
         };
@@ -149,7 +152,7 @@ impl ClientGroup {
 
     /// Goes back from storing one equal request share for all pods to storing a share for each pod. Returns `false` if
     /// shares were already stored per pod.
-    pub(super) fn switch_to_per_pod_fractions(&mut self) -> bool {
+    pub(super) fn expand_equal_request_shares_per_pod(&mut self) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
         }
@@ -176,7 +179,7 @@ impl ClientGroup {
     }
 
     pub(super) fn first_serving_pod(&self) -> Option<PodId> {
-        let first_pod = |endpoints: &EndpointSet| endpoints.pods_where(EndpointPeriod::is_ongoing).next();
+        let first_pod = |endpoints: &ClientEndpointHistory| endpoints.pods_where(EndpointPeriod::is_ongoing).next();
         match &self.shares {
             RequestDistribution::PerPod(shares) => shares.first().map(|share| share.pod),
             RequestDistribution::Even(_) => self.endpoint_sets.iter().filter_map(first_pod).min(),
@@ -210,7 +213,7 @@ impl ClientGroup {
 
     /// Returns the pods that may have requests in flight. Empty unless the clients store one equal request share for
     /// all pods, as they do for thousands of healthy ones.
-    pub(super) fn equal_weight_pods_with_requests(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(super) fn evenly_loaded_pods_with_open_requests(&self) -> impl Iterator<Item = PodId> + '_ {
         let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
         self.endpoint_sets.iter().flat_map(move |endpoint_set| endpoint_set.pods_where(has_requests))

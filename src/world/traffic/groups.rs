@@ -5,26 +5,26 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::TrafficEvent;
-use super::addressing::ClientAddressingState;
+use super::addressing::ClientDnsState;
 use super::arrivals::ArrivalProcess;
 use super::backends::{Backends, ProcessStage};
 use super::batches::{InFlightRequestBatch, RequestBatch};
-use super::busy_connections::BusyConnectionDistribution;
-use super::client::{Client, ClientLocation, ClientRequestOutcomes};
+use super::busy_connections::BusyConnectionCountDistribution;
+use super::client::{Client, ClientLocation, ClientRequestOutcomeProbabilities};
 use super::connect_outcomes::ConnectOutcomes;
 use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
-use super::endpoint_history::EndpointSet;
+use super::endpoint_history::ClientEndpointHistory;
 use super::ledger::RequestTotals;
 use super::mode::{RequestMode, request_simulation_mode};
 use super::outcome_totals::ClientOutcomeTotals;
-use super::proxy_tier::ProxyInFrontOfBackend;
+use super::proxy_tier::ReverseProxyWorkload;
 use super::request_shares::RequestDistribution;
 use super::request_table::PendingRequestTable;
 use super::routing_tables::RoutingTables;
-use super::service_time::ServiceTimes;
-use super::target_classes::ForwardingClassSnapshot;
-use super::time_at_risk::{PodAndLossCause, RequestLossWindows};
+use super::service_time::ServiceTimeByCpuLoad;
+use super::target_classes::EquivalentLbNodeSetSnapshot;
+use super::time_at_risk::{PeriodsAtRiskOfRequestLoss, PodAndLossCause};
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::{Generation, Timer};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
@@ -41,7 +41,7 @@ pub(super) struct ClientGroup {
     /// backend itself.
     pub(super) app: AppId,
     /// The proxying workload (such as an ingress controller) that requests pass through, if any.
-    pub(super) proxy_tier: Option<Box<ProxyInFrontOfBackend>>,
+    pub(super) proxy_tier: Option<Box<ReverseProxyWorkload>>,
     pub(super) mode: RequestMode,
     /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
@@ -56,10 +56,10 @@ pub(super) struct ClientGroup {
     pub(super) shares: RequestDistribution,
     /// The load balancer's target nodes, grouped by the pods that they forward to. Entries of the `shares` field name
     /// one of these groups instead of a single node.
-    pub(super) target_classes: Option<Arc<[ForwardingClassSnapshot]>>,
+    pub(super) target_classes: Option<Arc<[EquivalentLbNodeSetSnapshot]>>,
     /// Each client's current and recent endpoints. Filled only while thousands of healthy pods get equal shares of the
     /// requests, so that no share is stored per pod (see `even_shares`).
-    pub(super) endpoint_sets: Vec<EndpointSet>,
+    pub(super) endpoint_sets: Vec<ClientEndpointHistory>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
     pub(super) downstream_losses: Arc<[(PodAndLossCause, f64)]>,
     /// The probabilities that connections succeed or fail, summed over all clients.
@@ -69,7 +69,7 @@ pub(super) struct ClientGroup {
     initial_connections_opened: bool,
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
     /// contention.
-    cached_busy_distribution: Option<((Rate, usize, bool), Arc<BusyConnectionDistribution>)>,
+    cached_busy_distribution: Option<((Rate, usize, bool), Arc<BusyConnectionCountDistribution>)>,
     /// Total requests sent over keep-alive connections: the randomly sampled number, and its statistical mean.
     pub(super) keep_alive_sent: (u64, f64),
     /// Recent intervals whose requests are counted as answered but may still be in flight.
@@ -82,13 +82,13 @@ pub(super) struct ClientGroup {
     /// The fraction of requests that time out, indexed by whether CPUs are contended and whether the pod is at full
     /// speed.
     pub(super) timeout_fractions: [[f64; 2]; 2],
-    pub(super) time_at_risk: RequestLossWindows,
+    pub(super) time_at_risk: PeriodsAtRiskOfRequestLoss,
     /// Start of the current total outage, in which every request fails.
     outage_start: Option<Time>,
     pub(super) single_requests: PendingRequestTable,
     /// State for clients that send DNS queries or cache pod addresses. `None` if they open TCP connections to a Service
     /// address.
-    pub(super) addressing: Option<Box<ClientAddressingState>>,
+    pub(super) addressing: Option<Box<ClientDnsState>>,
     dns_or_conntrack_timer: Timer,
 }
 
@@ -97,10 +97,10 @@ impl ClientGroup {
         let spec = &ctx.spec.groups[id];
         let app = &ctx.spec.apps[spec.app];
         let name = Name::new(&app.name).with(Name::new(&spec.name));
-        let tier = spec.via.map(|front| Box::new(ProxyInFrontOfBackend::new(front, spec.app, spec.timeout, ctx)));
+        let tier = spec.via.map(|front| Box::new(ReverseProxyWorkload::new(front, spec.app, spec.timeout, ctx)));
         let delay = ClientGroup::network_delay(ctx);
         let proxy_latency = tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(delay));
-        let time = |warm| ServiceTimes::new(app, warm, spec.timeout).with_added_delay(proxy_latency);
+        let time = |warm| ServiceTimeByCpuLoad::new(app, warm, spec.timeout).with_added_delay(proxy_latency);
         let addressing = ctx.store.layout().network.addressing.get(&id);
         let group = ClientGroup {
             id,
@@ -128,10 +128,10 @@ impl ClientGroup {
             max_time_in_flight: time(app.warm_up.is_zero()).slowed_by(app.flaw.slower).max_time_in_flight() + delay,
             timeout_fractions: [false, true]
                 .map(|contended| [false, true].map(|warm| time(warm).for_cpu_contention(contended).timeout_fraction())),
-            time_at_risk: RequestLossWindows::default(),
+            time_at_risk: PeriodsAtRiskOfRequestLoss::default(),
             outage_start: None,
             single_requests: PendingRequestTable::default(),
-            addressing: addressing.map(|addressing| Box::new(ClientAddressingState::new(*addressing))),
+            addressing: addressing.map(|addressing| Box::new(ClientDnsState::new(*addressing))),
             dns_or_conntrack_timer: Timer::default(),
         };
         if let Some(at) = spec.next_change(ctx.now) {
@@ -150,7 +150,7 @@ impl ClientGroup {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
-    /// `count_requests_until_now` first. If `changed_node` is set, only that node or its kube-proxy rules changed, so
+    /// `record_request_outcomes_until_now` first. If `changed_node` is set, only that node or its kube-proxy rules changed, so
     /// clients on other nodes are skipped.
     pub(super) fn refresh_clients_and_outcomes(
         &mut self,
@@ -162,7 +162,7 @@ impl ClientGroup {
     ) {
         // If one equal request share was stored for all pods, going back to a share per pod requires recomputing all
         // clients, not only one node's.
-        let changed_node = if self.switch_to_per_pod_fractions() { None } else { changed_node };
+        let changed_node = if self.expand_equal_request_shares_per_pod() { None } else { changed_node };
         match changed_node {
             Some(node) => self.add_or_remove_client_on_node(node, backends, routing, ledger, ctx),
             None => self.add_and_remove_clients(backends, routing, ledger, ctx),
@@ -180,11 +180,13 @@ impl ClientGroup {
                     let rate = ctx.spec.groups[self.id].highest_rate().as_f64() / client_count as f64;
                     addressing.recompute_connect_outcomes(client, app, rate, backends, routing, ctx);
                 }
-                (Some(node), None) => client.connect_outcomes.recompute_from_node(node, app, routing, backends),
+                (Some(node), None) => {
+                    client.connect_outcomes.recompute_for_client_on_node(node, app, routing, backends)
+                }
                 (None, _) => {
                     client.connect_outcomes =
                         ConnectOutcomes::for_external_clients(app, ctx.spec.groups[self.id].timeout, backends, ctx);
-                    self.target_classes = client.connect_outcomes.lb_target_node_groups();
+                    self.target_classes = client.connect_outcomes.equivalent_lb_node_sets();
                 }
             }
             // An unanswered connection leaves a conntrack entry only if it is TCP and goes through kube-proxy.
@@ -228,10 +230,10 @@ impl ClientGroup {
         if self.cached_busy_distribution.as_ref().is_some_and(|(known, _)| *known == key) {
             return false;
         }
-        let time = ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
+        let time = ServiceTimeByCpuLoad::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
             .for_cpu_contention(backends.cpus_contended);
         let time = time.with_added_delay(self.proxy_pod_latency(ctx));
-        let busy = Arc::new(BusyConnectionDistribution::new(
+        let busy = Arc::new(BusyConnectionCountDistribution::new(
             spec.arrivals,
             key.0,
             key.1,
@@ -283,23 +285,23 @@ impl ClientGroup {
     pub(super) fn update_client_request_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
         let idempotent = ctx.spec.groups[self.id].idempotent;
-        let outcomes = ClientRequestOutcomes::from_client(client, self.mode, idempotent, ctx.now, backends);
+        let outcomes = ClientRequestOutcomeProbabilities::from_client(client, self.mode, idempotent, ctx.now, backends);
         self.outcome_totals.replace_client(client.location, &client.contribution, &outcomes);
         if outcomes.is_refilling_pool && !client.contribution.is_refilling_pool {
             client.sent_at_last_pool_update = self.keep_alive_sent;
         }
         self.outcome_totals_changed = true;
         client.contribution = outcomes;
-        client.counted_conntrack_version = client.stale_conntrack.change_counter();
+        client.counted_conntrack_version = client.stale_conntrack.modification_count();
     }
     /// Recomputes the loss probabilities of clients whose stale conntrack entries have changed. If requests are
     /// simulated individually, pool changes are not tracked, so every client with varying outcomes is recomputed.
     fn refresh_changed_client_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        for location in self.outcome_totals.clients_with_varying_outcomes() {
+        for location in self.outcome_totals.clients_with_changing_loss_probability() {
             let Ok(index) = self.find_client(location) else { continue };
             let client = &self.clients[index];
             if self.mode == RequestMode::PerRequest
-                || client.counted_conntrack_version != client.stale_conntrack.change_counter()
+                || client.counted_conntrack_version != client.stale_conntrack.modification_count()
             {
                 self.update_client_request_outcomes(index, backends, ctx);
             }
@@ -338,7 +340,9 @@ impl ClientGroup {
         // Only clients that run directly on a node, not in a pod, appear and disappear with the node's power and its
         // kube-proxy rules.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
-        if backends.is_powered_in_pool(node, pool) && self.track_and_check_kube_proxy_sync(node, routing, ctx) {
+        if backends.is_in_node_pool_and_powered_on(node, pool)
+            && self.subscribe_and_is_kube_proxy_synced(node, routing, ctx)
+        {
             self.add_client(ClientLocation::Node(node), backends, ctx);
         } else {
             self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
@@ -364,27 +368,27 @@ impl ClientGroup {
             pool: ConnectionPool { size, open: Vec::new(), busy_distribution },
             stale_conntrack: StaleConntrack::default(),
             counted_conntrack_version: 0,
-            contribution: ClientRequestOutcomes::default(),
+            contribution: ClientRequestOutcomeProbabilities::default(),
             sent_at_last_pool_update: self.keep_alive_sent,
         };
         self.clients.insert(index, client);
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
-    fn track_and_check_kube_proxy_sync(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
+    fn subscribe_and_is_kube_proxy_synced(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
         routing.track_proxy_rules(node, self.app, self.id, ctx).has_synced_endpoints()
     }
     fn client_locations(&self, backends: &Backends, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
             ClientPlacement::Pool(pool) => backends
                 .powered_on_nodes(pool)
-                .filter(|node| self.track_and_check_kube_proxy_sync(*node, routing, ctx))
+                .filter(|node| self.subscribe_and_is_kube_proxy_synced(*node, routing, ctx))
                 .map(ClientLocation::Node)
                 .collect(),
             ClientPlacement::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
                 for node in locations.iter().filter_map(|location| location.node()) {
-                    self.track_and_check_kube_proxy_sync(node, routing, ctx);
+                    self.subscribe_and_is_kube_proxy_synced(node, routing, ctx);
                 }
                 locations
             }
@@ -468,7 +472,7 @@ impl ClientGroup {
     }
     /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones.
     fn expire_conntrack_entries(&mut self, now: Time) -> Option<Time> {
-        let varying = self.outcome_totals.clients_with_varying_outcomes();
+        let varying = self.outcome_totals.clients_with_changing_loss_probability();
         if varying.is_empty() {
             return None;
         }
@@ -491,10 +495,10 @@ impl ClientGroup {
         self.request_fraction_at_pod(pod) * self.arrival_process.rate.as_f64()
     }
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
-    pub(super) fn keep_alive_load_to_pod(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
+    pub(super) fn keep_alive_counts_and_request_rates_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.arrival_process.rate.as_f64() / self.clients.len().max(1) as f64;
         let kept = self.clients.iter().filter(|_| self.mode != RequestMode::Streams);
-        kept.flat_map(move |client| client.pool.keep_alive_load_to_pod(pod))
+        kept.flat_map(move |client| client.pool.connection_counts_and_request_shares_to(pod))
             .map(move |(count, share)| (count, share * rate))
     }
     pub(super) fn streams_to(&self, pod: PodId) -> u64 {

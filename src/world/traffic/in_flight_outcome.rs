@@ -6,7 +6,7 @@ use crate::world::spec::Connections;
 
 /// What a pod's shutdown step or failure does to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interruption {
+pub(super) enum ConnectionInterruption {
     /// The process has exited, so all connections are reset.
     ResetConnections,
     /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
@@ -42,13 +42,13 @@ pub(super) enum InFlightOutcome {
 /// request in transit is the idle-close race, after which only idempotent requests are resent (Go `net/http` Transport
 /// `shouldRetryRequest`, RFC 9110 section 9.2.2).
 pub(super) fn in_flight_outcome(
-    interruption: Interruption,
+    interruption: ConnectionInterruption,
     stage: RequestStage,
     connections: Connections,
     idempotent: bool,
 ) -> InFlightOutcome {
+    use ConnectionInterruption::{AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections};
     use InFlightOutcome::{Lost, Resent, Unaffected};
-    use Interruption::{AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections};
     use RequestStage::{InTransit, ListenBacklog, Processing};
     let is_new_connection = connections == Connections::New;
     match (interruption, stage) {

@@ -7,12 +7,12 @@ use super::backends::Backends;
 use super::batches::{InFlightRequestBatch, RequestBatch};
 use super::client::ClientLocation;
 use super::groups::ClientGroup;
-use super::in_flight_outcome::{InFlightOutcome, Interruption, RequestStage, in_flight_outcome};
+use super::in_flight_outcome::{ConnectionInterruption, InFlightOutcome, RequestStage, in_flight_outcome};
 use super::ledger::{Latency, RequestTotals};
 use super::load_balancers::LbTargetRequestFilter;
 use super::mode::RequestMode;
 use super::request_shares::RequestDistribution;
-use super::service_time::{ServiceTime, ServiceTimes};
+use super::service_time::{ServiceTime, ServiceTimeByCpuLoad};
 use crate::base::{Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -23,12 +23,12 @@ use crate::world::tables::targets::LbTarget;
 
 /// Selects the in-flight requests that a failure affects, and says how long they stay in flight.
 #[derive(Clone, Copy)]
-struct InFlightSelection<'a> {
+struct AffectedInFlightRequests<'a> {
     /// Returns the fraction of a batch of in-flight requests that the failure affects.
     affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
     /// The time that a request takes to reach the pod.
-    delay: Span,
-    service_times: ServiceTimes,
+    delay_to_pod: Span,
+    service_times: ServiceTimeByCpuLoad,
 }
 
 impl ClientGroup {
@@ -37,7 +37,7 @@ impl ClientGroup {
     pub(super) fn interrupt_pod_requests(
         &mut self,
         pod: PodId,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         backends: &Backends,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
@@ -45,15 +45,16 @@ impl ClientGroup {
         if self.mode == RequestMode::Streams {
             return self.interrupt_streams(pod, interruption, ledger, ctx);
         }
-        if self.resends_requests_to_another_pod(backends, ctx) {
+        if self.clients_fail_over_to_another_pod(backends, ctx) {
             return;
         }
         let is_behind_proxy = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
-        let (service_times, delay) = self.service_times_and_delay(pod, backends, ctx);
+        let (service_times, delay) = self.service_times_and_delay_to_reach_pod(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
         let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
-        let selection = InFlightSelection { affected_fraction: &fraction, delay, service_times };
-        let closes = matches!(interruption, Interruption::CloseListener | Interruption::CloseAnnounced);
+        let selection = AffectedInFlightRequests { affected_fraction: &fraction, delay_to_pod: delay, service_times };
+        let closes =
+            matches!(interruption, ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
@@ -68,12 +69,14 @@ impl ClientGroup {
             };
             self.apply_in_flight_outcome(Some(pod), outcome, stage, selection, ledger, ctx);
         }
-        self.interrupt_single_requests_to(pod, interruption, ledger, ctx);
-        if matches!(interruption, Interruption::ResetConnections | Interruption::BlackHole) {
+        self.interrupt_individual_requests_to_pod(pod, interruption, ledger, ctx);
+        if matches!(interruption, ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole) {
             // Forget the pod's recent requests: none is in flight now, and a later failure must not count them.
             self.remove_pod_from_request_history(pod, ctx.now);
         }
-        if !is_behind_proxy && !matches!(interruption, Interruption::BlackHole | Interruption::AnnounceClose) {
+        if !is_behind_proxy
+            && !matches!(interruption, ConnectionInterruption::BlackHole | ConnectionInterruption::AnnounceClose)
+        {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
@@ -86,7 +89,12 @@ impl ClientGroup {
     }
 
     /// Returns the pod's service times and the time that a request takes to reach the pod.
-    fn service_times_and_delay(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimes, Span) {
+    fn service_times_and_delay_to_reach_pod(
+        &self,
+        pod: PodId,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> (ServiceTimeByCpuLoad, Span) {
         let delay = ClientGroup::network_delay(ctx);
         match &self.proxy_tier {
             Some(tier) if backends.workload_of(pod) == tier.backend_app => (
@@ -107,12 +115,12 @@ impl ClientGroup {
     pub(super) fn interrupt_lb_target_requests(
         &mut self,
         target: LbTarget,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         backends: &Backends,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        self.interrupt_single_requests_via(target, interruption, ledger, ctx);
+        self.interrupt_individual_requests_via_lb(target, interruption, ledger, ctx);
         if matches!(target, LbTarget::Node(_)) && ctx.spec.groups[self.id].place != ClientPlacement::Outside {
             return;
         }
@@ -134,7 +142,7 @@ impl ClientGroup {
         let processing = outcome_at(RequestStage::Processing);
         self.apply_in_flight_outcome(None, in_transit, RequestStage::InTransit, selection, ledger, ctx);
         self.apply_in_flight_outcome(None, processing, RequestStage::Processing, selection, ledger, ctx);
-        self.in_flight_intervals.iter_mut().for_each(|past| filter.remove_target_requests_from(past));
+        self.in_flight_intervals.iter_mut().for_each(|past| filter.remove_requests_via_lb_target(past));
     }
 
     /// Fails the in-flight requests of clients on a node that has lost its network link.
@@ -156,7 +164,7 @@ impl ClientGroup {
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             self.apply_in_flight_outcome(None, lost, stage, selection, ledger, ctx);
         }
-        self.fail_single_requests_from_node(node, ledger, ctx);
+        self.fail_individual_requests_from_node(node, ledger, ctx);
     }
 
     /// Counts a removed client's in-flight requests as abandoned.
@@ -178,7 +186,7 @@ impl ClientGroup {
     }
 
     /// At the end of the run, moves the requests that are still in flight from `ok` to `in_flight`.
-    pub(super) fn count_requests_left_in_flight(
+    pub(super) fn record_requests_in_flight_at_run_end(
         &mut self,
         backends: &Backends,
         ledger: &mut RequestTotals,
@@ -188,7 +196,7 @@ impl ClientGroup {
             .in_flight_intervals
             .iter()
             .flat_map(|past| past.shares.per_pod_request_shares().iter().map(|share| share.pod));
-        let mut pods: Vec<PodId> = listed.chain(self.equal_weight_pods_with_requests()).collect();
+        let mut pods: Vec<PodId> = listed.chain(self.evenly_loaded_pods_with_open_requests()).collect();
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
@@ -230,13 +238,13 @@ impl ClientGroup {
         affected_fraction: &'a dyn Fn(&InFlightRequestBatch) -> f64,
         backends: &Backends,
         ctx: &Ctx<'_>,
-    ) -> InFlightSelection<'a> {
+    ) -> AffectedInFlightRequests<'a> {
         let service_times = self.end_to_end_latencies(pod, backends, ctx);
-        InFlightSelection { affected_fraction, delay: ClientGroup::network_delay(ctx), service_times }
+        AffectedInFlightRequests { affected_fraction, delay_to_pod: ClientGroup::network_delay(ctx), service_times }
     }
 
     /// Removes the selected requests that are in transit or being processed, and returns their number.
-    fn remove_and_count_in_flight(&mut self, selection: InFlightSelection<'_>, ctx: &Ctx<'_>) -> u64 {
+    fn remove_and_count_in_flight(&mut self, selection: AffectedInFlightRequests<'_>, ctx: &Ctx<'_>) -> u64 {
         let stages = [RequestStage::InTransit, RequestStage::Processing].into_iter();
         stages.flat_map(|stage| self.take_in_flight_requests(stage, selection, ctx)).map(|batch| batch.count).sum()
     }
@@ -247,7 +255,7 @@ impl ClientGroup {
         pod: Option<PodId>,
         outcome: InFlightOutcome,
         stage: RequestStage,
-        selection: InFlightSelection<'_>,
+        selection: AffectedInFlightRequests<'_>,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
@@ -262,7 +270,7 @@ impl ClientGroup {
             let resent = |batch| RequestBatch { from: now, to: now, is_resend: true, ..batch };
             return self.retries.extend(batches.into_iter().map(resent));
         };
-        let InFlightSelection { delay, service_times, .. } = selection;
+        let AffectedInFlightRequests { delay_to_pod: delay, service_times, .. } = selection;
         let age_at_stage = |processing_time: Span| match stage {
             RequestStage::InTransit => delay,
             RequestStage::ListenBacklog(wait) => delay + wait,
@@ -275,7 +283,7 @@ impl ClientGroup {
                 0 => RequestBatch { from: batch.from.max(now - age_at_stage(longest)), ..batch },
                 _ => RequestBatch { from: now, to: now, ..batch },
             };
-            self.retry_or_count_as_lost((pod, loss), failed, ledger, ctx);
+            self.retry_or_count_requests_as_lost((pod, loss), failed, ledger, ctx);
         }
         // Record the time just before this failure as a period of risk: a request sent then could have been lost.
         let Some(earliest_send_time) = batches.iter().map(|batch| batch.from).min() else { return };
@@ -291,17 +299,17 @@ impl ClientGroup {
     fn take_in_flight_requests(
         &mut self,
         stage: RequestStage,
-        selection: InFlightSelection<'_>,
+        selection: AffectedInFlightRequests<'_>,
         ctx: &Ctx<'_>,
     ) -> Vec<RequestBatch> {
-        let InFlightSelection { affected_fraction, delay, service_times } = selection;
+        let AffectedInFlightRequests { affected_fraction, delay_to_pod: delay, service_times } = selection;
         let mut draw = ctx.draw(Purpose::InFlight, self.name, self.interruption_count);
         self.interruption_count += 1;
         let mut taken = Vec::new();
         for past in self.in_flight_intervals.iter_mut().rev() {
             let service_time = service_times.for_cpu_contention(past.requests.is_cpu_contended);
-            let share =
-                affected_fraction(past) * request_fraction_at_stage(stage, past.requests, ctx.now, delay, service_time);
+            let share = affected_fraction(past)
+                * fraction_of_batch_at_request_stage(stage, past.requests, ctx.now, delay, service_time);
             if share <= 0.0 {
                 continue;
             }
@@ -320,15 +328,15 @@ impl ClientGroup {
     fn interrupt_streams(
         &mut self,
         pod: PodId,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let streams = self.streams_to(pod);
         let lost = match interruption {
-            Interruption::CloseListener => return,
-            Interruption::ResetConnections | Interruption::BlackHole => streams,
-            Interruption::AnnounceClose | Interruption::CloseAnnounced => 0,
+            ConnectionInterruption::CloseListener => return,
+            ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole => streams,
+            ConnectionInterruption::AnnounceClose | ConnectionInterruption::CloseAnnounced => 0,
         };
         for client in &mut self.clients {
             client.pool.open.retain(|open| open.path.pod != pod);
@@ -350,7 +358,7 @@ impl ClientGroup {
             let (from, to) = (ctx.now, ctx.now);
             let dropped =
                 RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
-            self.retry_or_count_as_lost((pod, LossCause::StreamDropped), dropped, ledger, ctx);
+            self.retry_or_count_requests_as_lost((pod, LossCause::StreamDropped), dropped, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
             self.time_at_risk.add_request_loss_window(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
@@ -360,21 +368,23 @@ impl ClientGroup {
 
 /// Returns the fraction of the requests in `batch` that are at `stage` (in transit, in the listen backlog or being
 /// processed) at `now`.
-fn request_fraction_at_stage(
+fn fraction_of_batch_at_request_stage(
     stage: RequestStage,
     batch: RequestBatch,
     now: Time,
-    delay: Span,
+    delay_to_pod: Span,
     service_time: ServiceTime,
 ) -> f64 {
     let young = now.since(batch.to);
     let old = now.since(batch.from).max(young + Span::nanos(1));
     let length = (old - young).as_secs_f64();
     match stage {
-        RequestStage::InTransit => (old.min(delay) - young.min(delay)).as_secs_f64() / length,
-        RequestStage::Processing => service_time.mean_secs_in_flight_between(young - delay, old - delay) / length,
+        RequestStage::InTransit => (old.min(delay_to_pod) - young.min(delay_to_pod)).as_secs_f64() / length,
+        RequestStage::Processing => {
+            service_time.mean_secs_in_flight_between(young - delay_to_pod, old - delay_to_pod) / length
+        }
         RequestStage::ListenBacklog(waits) if batch.is_cpu_contended => {
-            let arrived = |age: Span| (age.max(delay) - delay).min(waits);
+            let arrived = |age: Span| (age.max(delay_to_pod) - delay_to_pod).min(waits);
             (arrived(old) - arrived(young)).as_secs_f64() / length
         }
         RequestStage::ListenBacklog(_) => 0.0,

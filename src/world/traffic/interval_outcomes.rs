@@ -6,14 +6,14 @@
 
 use super::backends::Backends;
 use super::batches::{InFlightRequestBatch, RequestBatch, sample_losses_by_cause};
-use super::connections::RequestCount;
+use super::connections::SampledAndExpectedRequestCount;
 use super::groups::ClientGroup;
 use super::in_flight_outcome::failure_detection_delay;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::numeric::sum_adjacent_duplicates;
 use super::request_shares::{PodRequestFraction, RequestDistribution};
-use super::service_time::ServiceTimes;
+use super::service_time::ServiceTimeByCpuLoad;
 use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::Time;
 use crate::engine::Draw;
@@ -24,7 +24,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 
 /// The random streams used to assign outcomes to the requests of one time interval.
-struct RequestOutcomeRngs {
+struct RequestOutcomeRngsAndChangedNode {
     outcomes: Draw,
     connections: Draw,
     /// If set, only the clients on this node are affected by the cluster change that is about to be applied.
@@ -34,7 +34,7 @@ struct RequestOutcomeRngs {
 impl ClientGroup {
     /// Counts the requests sent up to now as answered, lost or abandoned, before a cluster change is applied. If
     /// `changed_node` is set, that change affects only the clients on that node.
-    pub(super) fn count_requests_until_now(
+    pub(super) fn record_request_outcomes_until_now(
         &mut self,
         changed_node: Option<NodeId>,
         backends: &Backends,
@@ -59,7 +59,7 @@ impl ClientGroup {
             return self.record_answered_batch(fresh);
         }
         self.interval_count += 1;
-        let mut rngs = RequestOutcomeRngs {
+        let mut rngs = RequestOutcomeRngsAndChangedNode {
             outcomes: ctx.draw(Purpose::Outcomes, self.name, self.interval_count),
             connections: ctx.draw(Purpose::Connections, self.name, self.interval_count),
             changed_node,
@@ -79,7 +79,12 @@ impl ClientGroup {
     }
 
     /// Removes and returns the next batch of retries that is due before `to`, splitting a batch if necessary.
-    fn take_due_retries(&mut self, from: Time, to: Time, rngs: &mut RequestOutcomeRngs) -> Option<RequestBatch> {
+    fn take_due_retries(
+        &mut self,
+        from: Time,
+        to: Time,
+        rngs: &mut RequestOutcomeRngsAndChangedNode,
+    ) -> Option<RequestBatch> {
         let index = self.retries.iter().position(|batch| batch.from < to)?;
         let whole = self.retries[index];
         if whole.to <= to {
@@ -98,7 +103,7 @@ impl ClientGroup {
     fn count_batch_outcomes(
         &mut self,
         batch: RequestBatch,
-        rngs: &mut RequestOutcomeRngs,
+        rngs: &mut RequestOutcomeRngsAndChangedNode,
         backends: &Backends,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
@@ -115,13 +120,24 @@ impl ClientGroup {
         for (risk, count, mean) in lost {
             rest.count -= count;
             rest.expected_count -= mean;
-            self.retry_or_count_as_lost(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
+            self.retry_or_count_requests_as_lost(
+                risk,
+                RequestBatch { count, expected_count: mean, ..batch },
+                ledger,
+                ctx,
+            );
         }
-        for (risk, count, mean) in self.sample_post_connect_losses(rest.count, rest.expected_count, &mut rngs.outcomes)
+        for (risk, count, mean) in
+            self.sample_failures_of_connected_requests(rest.count, rest.expected_count, &mut rngs.outcomes)
         {
             rest.count -= count;
             rest.expected_count -= mean;
-            self.retry_or_count_as_lost(risk, RequestBatch { count, expected_count: mean, ..batch }, ledger, ctx);
+            self.retry_or_count_requests_as_lost(
+                risk,
+                RequestBatch { count, expected_count: mean, ..batch },
+                ledger,
+                ctx,
+            );
         }
         let too_long = self.request_timeout_fraction(backends, ctx);
         if too_long > 0.0 {
@@ -138,13 +154,13 @@ impl ClientGroup {
     fn new_connection_losses(
         &mut self,
         batch: &RequestBatch,
-        rngs: &mut RequestOutcomeRngs,
+        rngs: &mut RequestOutcomeRngsAndChangedNode,
         backends: &Backends,
     ) -> Vec<(PodAndLossCause, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
         let mut failures: Vec<(PodAndLossCause, f64)> =
             self.outcome_totals.connect_failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
-        for location in self.outcome_totals.clients_with_varying_outcomes() {
+        for location in self.outcome_totals.clients_with_changing_loss_probability() {
             let Ok(index) = self.find_client(location) else { continue };
             let client = &mut self.clients[index];
             // Record stale conntrack entries first: those created in this time interval already affect its own
@@ -166,7 +182,7 @@ impl ClientGroup {
     fn keep_alive_losses(
         &mut self,
         batch: &RequestBatch,
-        rngs: &mut RequestOutcomeRngs,
+        rngs: &mut RequestOutcomeRngsAndChangedNode,
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> Vec<(PodAndLossCause, u64, f64)> {
@@ -175,10 +191,10 @@ impl ClientGroup {
         self.keep_alive_sent = (self.keep_alive_sent.0 + batch.count, self.keep_alive_sent.1 + batch.expected_count);
         let (mut left, mut others) = (batch.count, clients);
         let mut lost = Vec::new();
-        if self.outcome_totals.requests_change_no_client_state() {
+        if self.outcome_totals.are_client_pools_and_loss_odds_stable() {
             return lost;
         }
-        let mut locations = self.outcome_totals.clients_with_varying_outcomes();
+        let mut locations = self.outcome_totals.clients_with_changing_loss_probability();
         locations.extend(self.outcome_totals.clients_reopening_connections(rngs.changed_node));
         locations.sort_unstable();
         for location in locations.iter().copied() {
@@ -188,7 +204,7 @@ impl ClientGroup {
                 continue;
             }
             let (sent, mean) = if client.is_refilling_pool() {
-                let (count, mean) = client.take_requests_since_last_call(self.keep_alive_sent);
+                let (count, mean) = client.take_sampled_and_expected_request_counts(self.keep_alive_sent);
                 (rngs.outcomes.binomial(count, 1.0 / clients as f64), mean / clients as f64)
             } else {
                 let sent = rngs.outcomes.binomial(left, 1.0 / others as f64);
@@ -198,7 +214,7 @@ impl ClientGroup {
             let misrouted = (!client.stale_conntrack.is_empty())
                 .then(|| client.connect_outcomes_between(batch.from, batch.to, backends).into_owned());
             let losses = client.pool.send_requests(
-                RequestCount { sent, expected: mean },
+                SampledAndExpectedRequestCount { sent, expected: mean },
                 misrouted.as_ref().unwrap_or(&client.connect_outcomes),
                 backends,
                 idempotent,
@@ -215,14 +231,14 @@ impl ClientGroup {
     }
 
     /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
-    pub(super) fn retry_or_count_as_lost(
+    pub(super) fn retry_or_count_requests_as_lost(
         &mut self,
-        risk: PodAndLossCause,
+        pod_and_cause: PodAndLossCause,
         batch: RequestBatch,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let (spec, (pod, loss)) = (&ctx.spec.groups[self.id], risk);
+        let (spec, (pod, loss)) = (&ctx.spec.groups[self.id], pod_and_cause);
         if batch.retries_left > 0 {
             let wait = failure_detection_delay(loss, spec.timeout) + spec.retry_backoff;
             ledger.in_flight += batch.count;
@@ -283,27 +299,29 @@ impl ClientGroup {
         }
     }
     /// Returns the latency distributions of this group's requests to a backend pod, including any ingress or frontend.
-    pub(super) fn end_to_end_latencies(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
+    pub(super) fn end_to_end_latencies(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimeByCpuLoad {
         self.service_times(pod, backends, ctx).with_added_delay(self.proxy_pod_latency(ctx))
     }
     /// Returns the pod's service time distributions, truncated at this group's timeout.
-    pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
+    pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimeByCpuLoad {
         let (warm, slower) =
-            (backends.pods[pod].is_at_full_speed(), backends.serving_behaviour_of(pod).slowdown_factor);
-        ServiceTimes::new(&ctx.spec.apps[self.backend_workload()], warm, ctx.spec.groups[self.id].timeout)
+            (backends.pods[pod].is_warmed_up_and_not_cpu_starved(), backends.serving_behaviour_of(pod).slowdown_factor);
+        ServiceTimeByCpuLoad::new(&ctx.spec.apps[self.backend_workload()], warm, ctx.spec.groups[self.id].timeout)
             .slowed_by(slower)
     }
     /// Returns the fraction of served requests that exceed the client's timeout.
     fn request_timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
         let timed_out = self.timeout_fractions[usize::from(backends.cpus_contended)];
-        let timed_out_at_pod =
-            |share: &PodRequestFraction| match backends.serving_behaviour_of(share.pod).slowdown_factor {
-                1 => share.fraction * timed_out[usize::from(backends.pods[share.pod].is_at_full_speed())],
-                _ => {
-                    let times = self.end_to_end_latencies(share.pod, backends, ctx);
-                    share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
-                }
-            };
+        let timed_out_at_pod = |share: &PodRequestFraction| match backends
+            .serving_behaviour_of(share.pod)
+            .slowdown_factor
+        {
+            1 => share.fraction * timed_out[usize::from(backends.pods[share.pod].is_warmed_up_and_not_cpu_starved())],
+            _ => {
+                let times = self.end_to_end_latencies(share.pod, backends, ctx);
+                share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
+            }
+        };
         match &self.shares {
             RequestDistribution::PerPod(shares) if shares.is_empty() => 0.0,
             // Fast path: if no pod has ever been slowed down, the same fraction of requests times out on every pod.

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use super::Traffic;
 use super::backends::Backends;
 use super::batches::InFlightRequestBatch;
-use super::connect_outcomes::node_forwarding;
+use super::connect_outcomes::how_node_forwards_lb_connections;
 use super::groups::ClientGroup;
-use super::in_flight_outcome::Interruption;
+use super::in_flight_outcome::ConnectionInterruption;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::request_shares::{PodRequestFraction, RequestDistribution};
-use super::target_classes::{BalancerTargets, ClassId, ForwardingClassSnapshot, LbEntryTarget, LbForwardingHistory};
+use super::target_classes::{
+    BalancerTargets, ClassId, EquivalentLbNodeSetSnapshot, LbNodeForwardingHistory, LbNodesTraversed,
+};
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
 use crate::world::messages::effects::Ctx;
@@ -23,27 +25,32 @@ impl Traffic {
     pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let before = self.backends.balancer_targets(app).map_or(0, |classes| classes.targets().len());
         let splice = TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() };
-        self.on_lb_target_list_spliced(app, &splice, ctx);
+        self.on_part_of_lb_target_list_replaced(app, &splice, ctx);
     }
 
     /// Updates the external clients of a workload after part of its load balancer's target list was replaced
     /// (`splice`). [`Traffic::targets_changed`] does the same for the whole list.
-    pub(crate) fn on_lb_target_list_spliced(&mut self, app: AppId, splice: &TargetListChange, ctx: &mut Ctx<'_>) {
+    pub(crate) fn on_part_of_lb_target_list_replaced(
+        &mut self,
+        app: AppId,
+        splice: &TargetListChange,
+        ctx: &mut Ctx<'_>,
+    ) {
         let groups = self.external_client_groups(app, ctx.spec);
-        self.count_requests_until_now(&groups, ctx);
-        self.apply_target_changes(app, splice, &groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
+        self.apply_lb_target_list_change(app, splice, &groups, ctx);
         self.recompute_connect_outcomes(&groups, ctx);
     }
 
     /// Closes all connections through one target of the workload's load balancer.
     pub fn severed(&mut self, app: AppId, target: LbTarget, ctx: &mut Ctx<'_>) {
         let groups = self.external_client_groups(app, ctx.spec);
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         for id in groups.iter().copied() {
             self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
         }
         if let LbTarget::Node(node) = target {
-            self.mark_lb_requests_interrupted(app, node, ctx.now);
+            self.mark_requests_via_lb_node_interrupted(app, node, ctx.now);
         }
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -54,27 +61,33 @@ impl Traffic {
             let Some(reach) = groups.iter().map(|id| self.groups[*id].max_time_in_flight).max() else { continue };
             self.backends.add_balancer(app, BalancerTargets::new(reach));
             let splice = TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() };
-            self.apply_target_changes(app, &splice, &groups, ctx);
+            self.apply_lb_target_list_change(app, &splice, &groups, ctx);
         }
     }
 
-    fn apply_target_changes(&mut self, app: AppId, splice: &TargetListChange, groups: &[GroupId], ctx: &Ctx<'_>) {
+    fn apply_lb_target_list_change(
+        &mut self,
+        app: AppId,
+        change: &TargetListChange,
+        client_groups: &[GroupId],
+        ctx: &Ctx<'_>,
+    ) {
         let Some(classes) = self.backends.balancer_targets_mut(app) else { return };
-        classes.splice_targets(splice, ctx.targets.of(app), ctx.now);
-        for target in splice.added_targets(ctx.targets.of(app)) {
+        classes.splice_targets(change, ctx.targets.of(app), ctx.now);
+        for target in change.added_targets(ctx.targets.of(app)) {
             if let LbTarget::Node(node) = *target {
-                self.subscribe_to_proxy_rules(node, app, groups, ctx);
-                self.assign_forwarding_class(node, app, ctx);
+                self.subscribe_to_proxy_rules(node, app, client_groups, ctx);
+                self.regroup_lb_node_by_destination_pods(node, app, ctx);
             }
         }
     }
 
     /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
-    /// whether that changed. Call `count_requests_until_now` first and `recompute_connect_outcomes` afterwards.
-    pub(super) fn update_lb_node_forwarding(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
-        let Some(before) = self.forwarding_class_of(node, app) else { return false };
-        self.assign_forwarding_class(node, app, ctx);
-        self.forwarding_class_of(node, app) != Some(before)
+    /// whether that changed. Call `record_request_outcomes_until_now` first and `recompute_connect_outcomes` afterwards.
+    pub(super) fn recompute_how_lb_node_forwards(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
+        let Some(before) = self.equivalent_lb_node_set_of(node, app) else { return false };
+        self.regroup_lb_node_by_destination_pods(node, app, ctx);
+        self.equivalent_lb_node_set_of(node, app) != Some(before)
     }
 
     /// After a node's power or network link changed, updates how it forwards traffic for each load balancer that
@@ -82,19 +95,19 @@ impl Traffic {
     pub(super) fn update_forwarding_after_host_change(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
         for app in self.backends.load_balanced_workloads() {
             if was_up {
-                self.mark_lb_requests_interrupted(app, node, ctx.now);
+                self.mark_requests_via_lb_node_interrupted(app, node, ctx.now);
             }
-            if self.forwarding_class_of(node, app).is_some() {
+            if self.equivalent_lb_node_set_of(node, app).is_some() {
                 // A node that loses power forgets which client groups use its kube-proxy rules, so subscribe them
                 // again.
                 self.subscribe_to_proxy_rules(node, app, &self.external_client_groups(app, ctx.spec), ctx);
-                self.assign_forwarding_class(node, app, ctx);
+                self.regroup_lb_node_by_destination_pods(node, app, ctx);
             }
         }
     }
 
-    fn forwarding_class_of(&self, node: NodeId, app: AppId) -> Option<ClassId> {
-        self.backends.balancer_targets(app)?.node_forwarding_class(node)
+    fn equivalent_lb_node_set_of(&self, node: NodeId, app: AppId) -> Option<ClassId> {
+        self.backends.balancer_targets(app)?.equivalent_node_set_of(node)
     }
 
     fn subscribe_to_proxy_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId], ctx: &Ctx<'_>) {
@@ -103,15 +116,15 @@ impl Traffic {
         }
     }
 
-    fn assign_forwarding_class(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
+    fn regroup_lb_node_by_destination_pods(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
         let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
-        let forwarding = node_forwarding(node, app, policy, &self.routing_tables, &self.backends);
+        let forwarding = how_node_forwards_lb_connections(node, app, policy, &self.routing_tables, &self.backends);
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
             classes.set_lb_node_forwarding(node, forwarding, ctx.now);
         }
     }
 
-    fn mark_lb_requests_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
+    fn mark_requests_via_lb_node_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
             classes.mark_requests_interrupted(node, now);
         }
@@ -140,23 +153,27 @@ impl ClientGroup {
         }
         match self.mode {
             RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
-            RequestMode::Aggregated | RequestMode::PerRequest => {
-                self.interrupt_lb_target_requests(target, Interruption::ResetConnections, backends, ledger, ctx)
-            }
+            RequestMode::Aggregated | RequestMode::PerRequest => self.interrupt_lb_target_requests(
+                target,
+                ConnectionInterruption::ResetConnections,
+                backends,
+                ledger,
+                ctx,
+            ),
         }
     }
 }
 
 pub(super) struct LbTargetRequestFilter {
     target: LbTarget,
-    history: LbForwardingHistory,
+    history: LbNodeForwardingHistory,
 }
 
 impl LbTargetRequestFilter {
     pub(super) fn new(target: LbTarget, app: AppId, backends: &Backends, now: Time) -> LbTargetRequestFilter {
         let history = match (target, backends.balancer_targets(app)) {
             (LbTarget::Node(node), Some(classes)) => classes.forwarding_history(node, now),
-            (LbTarget::Node(_), None) | (LbTarget::Pod(_), _) => LbForwardingHistory::default(),
+            (LbTarget::Node(_), None) | (LbTarget::Pod(_), _) => LbNodeForwardingHistory::default(),
         };
         LbTargetRequestFilter { target, history }
     }
@@ -166,56 +183,55 @@ impl LbTargetRequestFilter {
         shares: &'s RequestDistribution,
         sent_at: Time,
     ) -> impl Iterator<Item = &'s PodRequestFraction> {
-        let class = self.history.forwarding_class_at(sent_at);
+        let class = self.history.equivalent_node_set_at(sent_at);
         shares.per_pod_request_shares().iter().filter(move |share| self.requests_pass_through_lb_target(share, class))
     }
 
     fn requests_pass_through_lb_target(&self, share: &PodRequestFraction, class: Option<ClassId>) -> bool {
         match (self.target, share.via) {
-            (LbTarget::Node(node), LbEntryTarget::Node(other)) => node == other,
-            (LbTarget::Node(_), LbEntryTarget::Class(id)) => class == Some(id),
-            (LbTarget::Pod(pod), LbEntryTarget::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
-            (LbTarget::Node(_), LbEntryTarget::Direct)
-            | (LbTarget::Pod(_), LbEntryTarget::Node(_) | LbEntryTarget::Class(_)) => false,
+            (LbTarget::Node(node), LbNodesTraversed::Node(other)) => node == other,
+            (LbTarget::Node(_), LbNodesTraversed::Class(id)) => class == Some(id),
+            (LbTarget::Pod(pod), LbNodesTraversed::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
+            (LbTarget::Node(_), LbNodesTraversed::Direct)
+            | (LbTarget::Pod(_), LbNodesTraversed::Node(_) | LbNodesTraversed::Class(_)) => false,
         }
     }
 
     pub(super) fn request_fraction_via_target(&self, interval: &InFlightRequestBatch) -> f64 {
         self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from)
-            .map(|share| share.fraction / f64::from(count_lb_targets_used(share, interval)))
+            .map(|share| share.fraction / f64::from(count_lb_targets_carrying_requests(share, interval)))
             .sum()
     }
 
-    pub(super) fn remove_target_requests_from(&self, interval: &mut InFlightRequestBatch) {
-        if self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from).next().is_none() {
+    pub(super) fn remove_requests_via_lb_target(&self, batch: &mut InFlightRequestBatch) {
+        if self.pod_fractions_via_lb_target(&batch.shares, batch.requests.from).next().is_none() {
             return;
         }
-        let class = self.history.forwarding_class_at(interval.requests.from);
+        let class = self.history.equivalent_node_set_at(batch.requests.from);
         let rest = |share: &PodRequestFraction| {
             if !self.requests_pass_through_lb_target(share, class) {
                 return Some(*share);
             }
-            let targets = f64::from(count_lb_targets_used(share, interval));
+            let targets = f64::from(count_lb_targets_carrying_requests(share, batch));
             (targets > 1.0)
                 .then(|| PodRequestFraction { fraction: share.fraction - share.fraction / targets, ..*share })
         };
-        interval.shares =
-            RequestDistribution::PerPod(interval.shares.per_pod_request_shares().iter().filter_map(rest).collect());
-        let without = |snapshot: &ForwardingClassSnapshot| {
+        batch.shares =
+            RequestDistribution::PerPod(batch.shares.per_pod_request_shares().iter().filter_map(rest).collect());
+        let without = |snapshot: &EquivalentLbNodeSetSnapshot| {
             let members = snapshot.node_count - u32::from(class == Some(snapshot.id));
-            ForwardingClassSnapshot { node_count: members, ..snapshot.clone() }
+            EquivalentLbNodeSetSnapshot { node_count: members, ..snapshot.clone() }
         };
-        interval.target_classes =
-            interval.target_classes.as_ref().map(|classes| Arc::from_iter(classes.iter().map(without)));
+        batch.target_classes = batch.target_classes.as_ref().map(|classes| Arc::from_iter(classes.iter().map(without)));
     }
 }
 
-/// Returns how many load balancer targets carried the requests to one pod (`share`) in the batch `interval`.
-fn count_lb_targets_used(share: &PodRequestFraction, interval: &InFlightRequestBatch) -> u32 {
-    match share.via {
-        LbEntryTarget::Direct | LbEntryTarget::Node(_) => 1,
-        LbEntryTarget::Class(id) => {
-            let mut classes = interval.target_classes.as_deref().unwrap_or_default().iter();
+/// Returns how many load balancer targets carried the requests to one pod (`pod_share`) in the batch `batch`.
+fn count_lb_targets_carrying_requests(pod_share: &PodRequestFraction, batch: &InFlightRequestBatch) -> u32 {
+    match pod_share.via {
+        LbNodesTraversed::Direct | LbNodesTraversed::Node(_) => 1,
+        LbNodesTraversed::Class(id) => {
+            let mut classes = batch.target_classes.as_deref().unwrap_or_default().iter();
             classes.find(|class| class.id == id).map_or(1, |class| class.node_count)
         }
     }

@@ -87,8 +87,8 @@ use std::sync::Arc;
 use backends::{Backends, ProcessStage};
 use dns_queries::TimeIntervals;
 use groups::ClientGroup;
-use in_flight_outcome::Interruption;
-use routing_tables::{NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
+use in_flight_outcome::ConnectionInterruption;
+use routing_tables::{IPTABLES_FILTER_TO_NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 use single_requests::PodQueues;
 
 use crate::base::{IdVec, Name, Time};
@@ -289,7 +289,7 @@ impl Traffic {
         self.backends.add_new_nodes(ctx);
         let runs_in_pool = |id: &GroupId| Some(ctx.spec.groups[*id].place) == pool.map(ClientPlacement::Pool);
         let groups: Vec<GroupId> = self.groups.ids().filter(runs_in_pool).collect();
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
         self.recompute_connect_outcomes_on_node(Some(node), &groups, ctx);
     }
@@ -312,7 +312,7 @@ impl Traffic {
                 if !self.is_current_process(pod, process) => {}
             TrafficEvent::Listens { pod, .. } => self.start_listening(pod, ctx),
             TrafficEvent::Reacts { pod, .. } => self.handle_sigterm(pod, ctx),
-            TrafficEvent::Closes { pod, .. } => self.close_listener(pod, Interruption::CloseAnnounced, ctx),
+            TrafficEvent::Closes { pod, .. } => self.close_listener(pod, ConnectionInterruption::CloseAnnounced, ctx),
             TrafficEvent::Exits { pod, .. } => self.exit_when_idle(pod, ctx),
             TrafficEvent::WarmedUp { pod, .. } => self.on_warmed_up(pod, ctx),
             TrafficEvent::Frees { pod, .. } => self.release_pod_worker(pod, ctx),
@@ -322,7 +322,7 @@ impl Traffic {
             TrafficEvent::Forwards { node } => self.on_nat_table_committed(node, ctx),
             TrafficEvent::StaleEnds { group, generation } => {
                 if self.groups[group].is_current_dns_or_conntrack_timer(generation) {
-                    self.count_requests_until_now(&[group], ctx);
+                    self.record_request_outcomes_until_now(&[group], ctx);
                     self.recompute_connect_outcomes(&[group], ctx);
                 }
             }
@@ -370,15 +370,18 @@ impl Traffic {
         self.count_requests_before_node_change((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
-            ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
+            ctx.after(
+                IPTABLES_FILTER_TO_NAT_COMMIT_DELAY.sample(&mut draw),
+                Event::Traffic(TrafficEvent::Forwards { node }),
+            );
         }
-        changes.apps.retain(|app| self.update_lb_node_forwarding(node, *app, ctx));
+        changes.apps.retain(|app| self.recompute_how_lb_node_forwards(node, *app, ctx));
         let (routing, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
         changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
-            let is_unaffected = group.depends_only_on_endpoints(ctx)
+            let is_unaffected = group.request_loss_depends_only_on_endpoints(ctx)
                 && routing.backends_unchanged_by_last_sync(node, group.app)
-                || group.depends_only_on_lb_forwarding(ctx) && !reclassified.contains(&group.app);
+                || group.kube_proxy_affects_only_lb_forwarding(ctx) && !reclassified.contains(&group.app);
             from == Revision(0)
                 || !is_unaffected && !group.try_apply_proxy_sync_incrementally(node, from, to, routing, backends, ctx)
         });
@@ -389,7 +392,7 @@ impl Traffic {
         self.count_requests_before_node_change(Some(node), &groups, ctx);
         self.routing_tables.commit_nat_table(node);
         for app in apps {
-            self.update_lb_node_forwarding(node, app, ctx);
+            self.recompute_how_lb_node_forwards(node, app, ctx);
         }
         self.recompute_connect_outcomes_on_node(Some(node), &groups, ctx);
     }
@@ -418,7 +421,7 @@ impl Traffic {
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
         let inside = |id: &GroupId| ctx.spec.groups[*id].place != ClientPlacement::Outside;
         let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.backends.dns_down = !answers;
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -428,14 +431,14 @@ impl Traffic {
         }
         let is_slowed = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
         let groups: Vec<GroupId> = self.groups.ids().filter(is_slowed).collect();
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.backends.cpus_contended = is_contended;
         groups.iter().for_each(|id| self.groups[*id].update_unbounded_connection_pools(&self.backends, ctx));
     }
     /// Updates the routes of the ingress controller pod `front` to the EndpointSlices at revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
-        let groups = self.routing_tables.client_groups_through(front);
-        self.count_requests_until_now(&groups, ctx);
+        let groups = self.routing_tables.client_groups_using_ingress_pod(front);
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.routing_tables.update_ingress_routes(front, to, ctx);
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -446,18 +449,18 @@ impl Traffic {
     /// Assigns outcomes to all requests sent so far and computes the final totals. Call this at the end of the run.
     pub fn finish(&mut self, ctx: &mut Ctx<'_>) {
         let all: Vec<GroupId> = self.groups.ids().collect();
-        self.count_requests_until_now(&all, ctx);
+        self.record_request_outcomes_until_now(&all, ctx);
         for id in all {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
             group.finalize_request_totals(ledger, ctx);
             if !self.skips_latency_percentiles {
-                group.count_requests_left_in_flight(&self.backends, ledger, ctx);
+                group.record_requests_in_flight_at_run_end(&self.backends, ledger, ctx);
                 group.compute_latency_percentiles(ledger, ctx);
             }
         }
     }
     /// Whether any client will still start or stop hitting stale conntrack entries after `now`.
-    pub(crate) fn has_pending_conntrack_changes(&self, now: Time) -> bool {
+    pub(crate) fn will_conntrack_misrouting_start_or_end(&self, now: Time) -> bool {
         self.groups.iter().any(|group| {
             group.clients.iter().any(|client| client.stale_conntrack.next_misrouting_start_or_end(now).is_some())
         })
@@ -477,7 +480,7 @@ impl Traffic {
         let process = self.backends.pods.get(pod);
         process.is_some_and(|process| process.generation() == generation && process.stage != ProcessStage::None)
     }
-    fn count_requests_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+    fn record_request_outcomes_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         self.count_requests_before_node_change(None, groups, ctx);
     }
     fn count_requests_before_node_change(
@@ -487,7 +490,7 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) {
         for id in groups.iter().copied() {
-            self.groups[id].count_requests_until_now(changed_node, &self.backends, &mut self.ledgers[id], ctx);
+            self.groups[id].record_request_outcomes_until_now(changed_node, &self.backends, &mut self.ledgers[id], ctx);
         }
     }
     fn recompute_connect_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
@@ -508,7 +511,7 @@ impl Traffic {
         if self.groups[id].arrival_process.rate_changed_at(ctx.now) {
             return;
         }
-        self.count_requests_until_now(&[id], ctx);
+        self.record_request_outcomes_until_now(&[id], ctx);
         let (spec, group) = (&ctx.spec.groups[id], &mut self.groups[id]);
         group.arrival_process.update_rate(spec, group.name, ctx.draws, ctx.now);
         group.reschedule_arrival(ctx);

@@ -6,15 +6,15 @@
 //! attempts lose requests only if the client has no connection left.
 //!
 //! When requests are counted per interval, the number of busy connections follows its steady-state distribution
-//! ([`BusyConnectionDistribution`]), even right after connections were reset, and connections keep their order of use.
+//! ([`BusyConnectionCountDistribution`]), even right after connections were reset, and connections keep their order of use.
 //! An oversized pool shrinks at the end of an interval.
 
 use super::backends::{Backends, ConnectResponse};
-use super::busy_connections::BusyConnectionDistribution;
+use super::busy_connections::BusyConnectionCountDistribution;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::connections::{
-    CheckoutResult, ConnectAttempts, ConnectionHealth, ConnectionPool, ConnectionPoolLosses, OpenConnectionGroup,
-    RequestCount, assign_failure_causes,
+    ConnectAttempts, ConnectionCheckoutResult, ConnectionHealth, ConnectionPool, ConnectionPoolLosses,
+    OpenConnectionGroup, SampledAndExpectedRequestCount, assign_failure_causes,
 };
 use super::numeric::failures_before_success;
 use super::time_at_risk::PodAndLossCause;
@@ -25,16 +25,16 @@ use crate::world::messages::fact::LossCause;
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
 /// Many new connections are assigned to pods in up to this many rounds. With one round, each pod's connections would be
 /// adjacent in the pool's order of last use.
-const MAX_NEW_CONNECTION_BATCHES: u64 = 32;
+const MAX_ROUNDS_ASSIGNING_CONNECTIONS_TO_PODS: u64 = 32;
 /// Maximum number of entries (connections that share a route to a pod) that a connection pool keeps in order of last
 /// use. Older entries with the same destination are merged.
-const MAX_RECENCY_ORDERED_CONNECTION_GROUPS: usize = 256;
+const MAX_POOL_ENTRIES_KEPT_IN_MRU_ORDER: usize = 256;
 
 impl ConnectionPool {
     /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
     pub(super) fn request_fractions_by_recency<'a>(
         &'a self,
-        busy: &'a BusyConnectionDistribution,
+        busy: &'a BusyConnectionCountDistribution,
     ) -> impl Iterator<Item = (&'a OpenConnectionGroup, f64)> + 'a {
         self.open.iter().scan(0, |before, open| {
             let share = busy.fraction_on_most_recent_connections(*before + open.count)
@@ -46,14 +46,14 @@ impl ConnectionPool {
 
     pub(super) fn send_requests_on_unbounded_pool(
         &mut self,
-        requests: RequestCount,
+        requests: SampledAndExpectedRequestCount,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
-        busy: &BusyConnectionDistribution,
+        busy: &BusyConnectionCountDistribution,
         draw: &mut Draw,
     ) -> ConnectionPoolLosses {
-        let RequestCount { sent, expected: mean } = requests;
+        let SampledAndExpectedRequestCount { sent, expected: mean } = requests;
         let mut losses = ConnectionPoolLosses::default();
         let mut left = sent;
         let shares: Vec<f64> =
@@ -89,7 +89,7 @@ impl ConnectionPool {
         requests: u64,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
-        busy: &BusyConnectionDistribution,
+        busy: &BusyConnectionCountDistribution,
         draw: &mut Draw,
         outcome: &mut ConnectionPoolLosses,
     ) {
@@ -131,7 +131,7 @@ impl ConnectionPool {
         requests: u64,
         success_probability: f64,
         open_count: &mut u64,
-        busy: &BusyConnectionDistribution,
+        busy: &BusyConnectionCountDistribution,
         draw: &mut Draw,
         attempts: &mut ConnectAttempts,
     ) -> u64 {
@@ -159,9 +159,9 @@ impl ConnectionPool {
         if count == 0 {
             return;
         }
-        let connect_odds = &connect_odds.with_path_per_lb_target(backends);
+        let connect_odds = &connect_odds.expanded_to_individual_lb_target_nodes(backends);
         // Open the connections in small portions, so that every pod appears among the most recently used ones.
-        let portion = count.div_ceil(MAX_NEW_CONNECTION_BATCHES);
+        let portion = count.div_ceil(MAX_ROUNDS_ASSIGNING_CONNECTIONS_TO_PODS);
         let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
         let mut left = count;
         while left > 0 {
@@ -171,7 +171,7 @@ impl ConnectionPool {
             mixed.append(&mut opened.open);
         }
         mixed.append(&mut self.open);
-        let rest = mixed.split_off(mixed.len().min(MAX_RECENCY_ORDERED_CONNECTION_GROUPS));
+        let rest = mixed.split_off(mixed.len().min(MAX_POOL_ENTRIES_KEPT_IN_MRU_ORDER));
         self.open = mixed;
         for OpenConnectionGroup { path, count, is_half_open } in rest {
             match self.open.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
@@ -181,9 +181,14 @@ impl ConnectionPool {
         }
     }
     /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
-    fn close_idle_connections(&mut self, expected_requests: f64, busy: &BusyConnectionDistribution, draw: &mut Draw) {
+    fn close_idle_connections(
+        &mut self,
+        expected_requests: f64,
+        busy: &BusyConnectionCountDistribution,
+        draw: &mut Draw,
+    ) {
         let mut open: u64 = self.open_count();
-        if open < 2 || draw.unit() >= busy.idle_timeouts_needed_to_send(expected_requests) {
+        if open < 2 || draw.unit() >= busy.send_duration_as_idle_timeout_fraction(expected_requests) {
             return;
         }
         let enough = busy.sample_pool_size(draw.unit()).max(1);
@@ -205,23 +210,23 @@ impl ConnectionPool {
         idempotent: bool,
         others_hold_connections: bool,
         draw: &mut Draw,
-    ) -> (CheckoutResult, f64) {
+    ) -> (ConnectionCheckoutResult, f64) {
         while let Some(health) = self.open.first().map(|open| open.health(backends))
             && let Some(path) = self.pop_most_recent()
         {
             if health.answers_next_request() {
-                return (CheckoutResult::Acquired(path), 0.0);
+                return (ConnectionCheckoutResult::Acquired(path), 0.0);
             }
             if let Some(loss) = health.loss_cause(idempotent) {
-                return (CheckoutResult::Failed((Some(path.pod), loss)), 1.0);
+                return (ConnectionCheckoutResult::Failed((Some(path.pod), loss)), 1.0);
             }
         }
         let waits = |(_, loss): PodAndLossCause| others_hold_connections && loss == LossCause::BlackHole;
         let lost: f64 = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
         match connect_odds.sample_outcome(draw.unit()) {
-            Ok(path) => (CheckoutResult::Acquired(path), lost),
-            Err(risk) if waits(risk) => (CheckoutResult::WaitsForIdle(risk), lost),
-            Err(risk) => (CheckoutResult::Failed(risk), lost),
+            Ok(path) => (ConnectionCheckoutResult::Acquired(path), lost),
+            Err(risk) if waits(risk) => (ConnectionCheckoutResult::WaitsForIdle(risk), lost),
+            Err(risk) => (ConnectionCheckoutResult::Failed(risk), lost),
         }
     }
     /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.

@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::client::{ClientLocation, ClientRequestOutcomes};
-use super::request_shares::{PodRequestFraction, PodRequestFractionCounts};
+use super::client::{ClientLocation, ClientRequestOutcomeProbabilities};
+use super::request_shares::{ClientCountsByPodRequestFraction, PodRequestFraction};
 use super::time_at_risk::PodAndLossCause;
 use crate::world::ids::NodeId;
 
 /// The probabilities that requests succeed or are lost, summed over a group of identical clients.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientOutcomeTotals {
-    shares: PodRequestFractionCounts,
+    shares: ClientCountsByPodRequestFraction,
     failure_counts: BTreeMap<(PodAndLossCause, u64), u64>,
     risk_counts: BTreeMap<PodAndLossCause, u64>,
     failing_client_count: usize,
@@ -27,8 +27,8 @@ impl ClientOutcomeTotals {
     pub(super) fn replace_client(
         &mut self,
         location: ClientLocation,
-        old: &ClientRequestOutcomes,
-        new: &ClientRequestOutcomes,
+        old: &ClientRequestOutcomeProbabilities,
+        new: &ClientRequestOutcomeProbabilities,
     ) {
         if old != new {
             self.shares.replace(&old.request_shares, &new.request_shares);
@@ -36,7 +36,7 @@ impl ClientOutcomeTotals {
             self.add_client(location, new);
         }
     }
-    fn add_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    fn add_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomeProbabilities) {
         for (risk, share) in &contribution.failures {
             *self.failure_counts.entry((*risk, share.to_bits())).or_default() += 1;
         }
@@ -52,11 +52,15 @@ impl ClientOutcomeTotals {
             self.refilling_clients.insert(location);
         }
     }
-    pub(super) fn remove_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    pub(super) fn remove_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomeProbabilities) {
         self.shares.replace(&contribution.request_shares, &[]);
         self.remove_client_from_failure_totals(location, contribution);
     }
-    fn remove_client_from_failure_totals(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomes) {
+    fn remove_client_from_failure_totals(
+        &mut self,
+        location: ClientLocation,
+        contribution: &ClientRequestOutcomeProbabilities,
+    ) {
         for (risk, share) in &contribution.failures {
             decrement_count(&mut self.failure_counts, &(*risk, share.to_bits()));
         }
@@ -74,7 +78,7 @@ impl ClientOutcomeTotals {
     }
 
     /// Whether further requests would leave every client unchanged, including its connection pool.
-    pub(super) fn requests_change_no_client_state(&self) -> bool {
+    pub(super) fn are_client_pools_and_loss_odds_stable(&self) -> bool {
         self.changing_clients.is_empty() && self.refilling_clients.is_empty()
     }
     pub(super) fn connections_always_succeed(&self) -> bool {
@@ -82,7 +86,7 @@ impl ClientOutcomeTotals {
     }
     /// Returns the clients whose chances of losing a request change with each request or over time, sorted.
     #[inline]
-    pub(super) fn clients_with_varying_outcomes(&self) -> Vec<ClientLocation> {
+    pub(super) fn clients_with_changing_loss_probability(&self) -> Vec<ClientLocation> {
         if self.changing_clients.is_empty() { Vec::new() } else { self.changing_clients.iter().copied().collect() }
     }
     /// Returns the clients that are reopening connections and are affected by a change on node `changed_node` (`None`:
@@ -98,7 +102,7 @@ impl ClientOutcomeTotals {
         }
     }
     /// Returns each way in which a new connection fails, with its probability summed over the clients. Leaves out the
-    /// clients that `clients_with_varying_outcomes` returns.
+    /// clients that `clients_with_changing_loss_probability` returns.
     pub(super) fn connect_failure_probabilities(&self) -> impl Iterator<Item = (PodAndLossCause, f64)> + '_ {
         self.failure_counts.iter().map(|((risk, share), count)| (*risk, f64::from_bits(*share) * *count as f64))
     }

@@ -2,9 +2,9 @@
 
 use super::backends::{ProcessStage, ServingSpeed};
 use super::groups::ClientGroup;
-use super::in_flight_outcome::Interruption;
+use super::in_flight_outcome::ConnectionInterruption;
 use super::numeric::bisect;
-use super::service_time::ServiceTimes;
+use super::service_time::ServiceTimeByCpuLoad;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
@@ -21,7 +21,7 @@ const MAX_CONNECTION_DRAIN_TIME: Span = Span::mins(60);
 /// The longest time that a draining process sends `Connection: close` to clients with unbounded connection pools. Those
 /// keep spare connections idle for minutes, and a server closes idle connections instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
-const UNBOUNDED_CONN_POOL_DRAIN_TIME: Span = Span::secs(2);
+const DRAIN_TIME_FOR_UNBOUNDED_CONNECTION_POOL: Span = Span::secs(2);
 
 impl Traffic {
     /// Applies `interruption` to the pod's connections, then moves its process and IP address to the new state.
@@ -30,17 +30,17 @@ impl Traffic {
         pod: PodId,
         stage: ProcessStage,
         serving: Serving,
-        interruption: Option<Interruption>,
+        interruption: Option<ConnectionInterruption>,
         ctx: &mut Ctx<'_>,
     ) {
         let before = self.backends.pods[pod];
         let mut groups =
             self.client_groups_affected_by(pod, before.serving == Serving::Open || serving == Serving::Open);
         if !groups.is_empty() {
-            self.count_requests_until_now(&groups, ctx);
+            self.record_request_outcomes_until_now(&groups, ctx);
             groups.retain(|id| self.interrupt_connections_to_pod(*id, pod, interruption, ctx));
         }
-        if interruption == Some(Interruption::ResetConnections) {
+        if interruption == Some(ConnectionInterruption::ResetConnections) {
             self.queues.remove(&pod);
         }
         self.backends.pods[pod].stage = stage;
@@ -68,11 +68,11 @@ impl Traffic {
         &mut self,
         group_id: GroupId,
         pod: PodId,
-        interruption: Option<Interruption>,
+        interruption: Option<ConnectionInterruption>,
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let group = &mut self.groups[group_id];
-        let needs_recompute = !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
+        let needs_recompute = !group.request_loss_depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
         if let Some(interruption) = interruption.filter(|_| group.sends_requests_to(self.backends.workload_of(pod))) {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
@@ -153,7 +153,7 @@ impl Traffic {
             Some(node) if self.cpu_starved_nodes.contains(&node) => ServingSpeed::CpuStarved,
             Some(_) | None => ServingSpeed::Full,
         });
-        let (number, is_warm) = (process.generation(), process.is_at_full_speed());
+        let (number, is_warm) = (process.generation(), process.is_warmed_up_and_not_cpu_starved());
         self.backends.has_had_slow_pod |= !is_warm;
         if !warm_up.is_zero() {
             ctx.after(warm_up, Event::Traffic(TrafficEvent::WarmedUp { pod, process: number }));
@@ -164,7 +164,7 @@ impl Traffic {
 
     pub(super) fn on_warmed_up(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let groups = self.client_groups_affected_by(pod, false);
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         let process = &mut self.backends.pods[pod];
         let slow = process.node().is_some_and(|node| self.cpu_starved_nodes.contains(&node));
         process.set_serving_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
@@ -181,7 +181,7 @@ impl Traffic {
         for pod in ctx.store.pods_on(node).to_vec() {
             self.backends.track_pod(pod, ctx);
             let groups = self.client_groups_affected_by(pod, false);
-            self.count_requests_until_now(&groups, ctx);
+            self.record_request_outcomes_until_now(&groups, ctx);
             let process = &mut self.backends.pods[pod];
             if process.serving_speed() != ServingSpeed::WarmingUp {
                 process.set_serving_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
@@ -214,14 +214,15 @@ impl Traffic {
                 self.transition_pod_process(pod, ProcessStage::Running, Serving::Leaving, None, ctx)
             }
             OnSigterm::Ignore => {}
-            OnSigterm::Exit => self.exit_process(pod, Some(Interruption::ResetConnections), ctx),
+            OnSigterm::Exit => self.exit_process(pod, Some(ConnectionInterruption::ResetConnections), ctx),
             OnSigterm::CloseIdle | OnSigterm::Drain if !listens => self.exit_process(pod, None, ctx),
-            OnSigterm::CloseIdle => self.close_listener(pod, Interruption::CloseListener, ctx),
+            OnSigterm::CloseIdle => self.close_listener(pod, ConnectionInterruption::CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
-                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(UNBOUNDED_CONN_POOL_DRAIN_TIME);
+                let last_used =
+                    self.sample_drain_time(pod, is_last_used, ctx).min(DRAIN_TIME_FOR_UNBOUNDED_CONNECTION_POOL);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
-                let announce = Some(Interruption::AnnounceClose);
+                let announce = Some(ConnectionInterruption::AnnounceClose);
                 self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
             }
@@ -230,7 +231,7 @@ impl Traffic {
 
     /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
     /// SIGKILL.
-    pub(super) fn close_listener(&mut self, pod: PodId, interruption: Interruption, ctx: &mut Ctx<'_>) {
+    pub(super) fn close_listener(&mut self, pod: PodId, interruption: ConnectionInterruption, ctx: &mut Ctx<'_>) {
         let (process, profile) = (self.backends.pods[pod], self.backends.serving_behaviour_of(pod));
         let app = &ctx.spec.apps[profile.app];
         let (proxied, proxied_wait) = self.in_flight_proxied_requests(pod, ctx);
@@ -246,7 +247,7 @@ impl Traffic {
         let mut wait = proxied_wait;
         if rate > 0.0 {
             let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.generation()));
-            let time = ServiceTimes::new(app, process.is_at_full_speed(), timeout)
+            let time = ServiceTimeByCpuLoad::new(app, process.is_warmed_up_and_not_cpu_starved(), timeout)
                 .for_cpu_contention(self.backends.cpus_contended)
                 .slowed_by(profile.slowdown_factor);
             wait = wait.max(time.sample_last_response_delay(rate, draw.unit()));
@@ -286,7 +287,7 @@ impl Traffic {
         self.exit_process(pod, None, ctx);
     }
 
-    fn exit_process(&mut self, pod: PodId, interruption: Option<Interruption>, ctx: &mut Ctx<'_>) {
+    fn exit_process(&mut self, pod: PodId, interruption: Option<ConnectionInterruption>, ctx: &mut Ctx<'_>) {
         let silent = self.backends.pods[pod].serving == Serving::Silent;
         let serving = if silent { Serving::Silent } else { Serving::Refusing };
         self.transition_pod_process(pod, ProcessStage::None, serving, interruption, ctx);
@@ -301,7 +302,13 @@ impl Traffic {
             return;
         }
         let serving = if process.serving == Serving::Silent { Serving::Silent } else { Serving::Refusing };
-        self.transition_pod_process(pod, ProcessStage::None, serving, Some(Interruption::ResetConnections), ctx);
+        self.transition_pod_process(
+            pod,
+            ProcessStage::None,
+            serving,
+            Some(ConnectionInterruption::ResetConnections),
+            ctx,
+        );
     }
 
     /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
@@ -313,7 +320,7 @@ impl Traffic {
             (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
-                let interruption = (process.stage != ProcessStage::None).then_some(Interruption::BlackHole);
+                let interruption = (process.stage != ProcessStage::None).then_some(ConnectionInterruption::BlackHole);
                 self.transition_pod_process(pod, ProcessStage::None, Serving::Silent, interruption, ctx);
             }
         }
@@ -327,7 +334,7 @@ impl Traffic {
             return;
         }
         let all: Vec<GroupId> = self.groups.ids().collect();
-        self.count_requests_until_now(&all, ctx);
+        self.record_request_outcomes_until_now(&all, ctx);
         let pods = self.backends.pods_on(node).to_vec();
         let mut hosted = IdSet::default();
         pods.iter().for_each(|pod| hosted.set_membership(self.backends.workload_of(*pod), true));
@@ -337,11 +344,23 @@ impl Traffic {
                 let is_called = hosted.contains(group.app) || hosted.contains(group.backend_workload());
                 for pod in pods.iter().copied().filter(|_| is_called) {
                     if group.sends_requests_to(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
-                        group.interrupt_pod_requests(pod, Interruption::BlackHole, &self.backends, ledger, ctx);
+                        group.interrupt_pod_requests(
+                            pod,
+                            ConnectionInterruption::BlackHole,
+                            &self.backends,
+                            ledger,
+                            ctx,
+                        );
                     }
                 }
                 let target = LbTarget::Node(node);
-                group.interrupt_lb_target_requests(target, Interruption::BlackHole, &self.backends, ledger, ctx);
+                group.interrupt_lb_target_requests(
+                    target,
+                    ConnectionInterruption::BlackHole,
+                    &self.backends,
+                    ledger,
+                    ctx,
+                );
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
@@ -349,7 +368,9 @@ impl Traffic {
         }
         let concerned: Vec<GroupId> = all
             .into_iter()
-            .filter(|id| self.groups[*id].is_affected_by_host_change(node, &pods, &hosted, &self.backends, ctx))
+            .filter(|id| {
+                self.groups[*id].is_affected_by_node_power_or_link_change(node, &pods, &hosted, &self.backends, ctx)
+            })
             .collect();
         self.backends.set_host_state(node, now);
         if before.powered && !now.powered {
@@ -376,8 +397,10 @@ impl Traffic {
             .iter()
             .map(|id| &self.groups[*id])
             .filter(|it| includes_group(it));
-        let loads: Vec<(u64, f64)> =
-            groups.flat_map(|group| group.keep_alive_load_to_pod(pod)).filter(|(_, rate)| *rate > 0.0).collect();
+        let loads: Vec<(u64, f64)> = groups
+            .flat_map(|group| group.keep_alive_counts_and_request_rates_to(pod))
+            .filter(|(_, rate)| *rate > 0.0)
+            .collect();
         if loads.is_empty() {
             return Span::ZERO;
         }

@@ -7,7 +7,7 @@
 use super::backends::{Backends, ConnectResponse};
 use super::client::Client;
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
-use super::in_flight_outcome::{InFlightOutcome, Interruption, RequestStage};
+use super::in_flight_outcome::{ConnectionInterruption, InFlightOutcome, RequestStage};
 use super::request_shares::PodRequestFraction;
 use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::PodAndLossCause;
@@ -19,7 +19,7 @@ use crate::world::spec::RouterSpec;
 
 /// The proxying workload (an ingress controller or frontend) that client requests pass through.
 #[derive(Clone, Debug)]
-pub(super) struct ProxyInFrontOfBackend {
+pub(super) struct ReverseProxyWorkload {
     /// The backend workload that finally answers the requests.
     pub(super) backend_app: AppId,
     /// Time from sending a request until it reaches the backend pod: two network hops plus the proxying pod's latency.
@@ -32,16 +32,16 @@ pub(super) struct ProxyInFrontOfBackend {
     timeout: Span,
 }
 
-impl ProxyInFrontOfBackend {
+impl ReverseProxyWorkload {
     pub(super) fn new(
         proxy_workload: AppId,
         backend_workload: AppId,
         timeout: Span,
         ctx: &Ctx<'_>,
-    ) -> ProxyInFrontOfBackend {
+    ) -> ReverseProxyWorkload {
         let app = &ctx.spec.apps[proxy_workload];
         let delay = ctx.spec.timings.network.median();
-        ProxyInFrontOfBackend {
+        ReverseProxyWorkload {
             backend_app: backend_workload,
             delay_to_backend: delay * 2 + app.latency.median(),
             outcomes_by_proxy_pod: Vec::new(),
@@ -139,12 +139,12 @@ impl ProxyInFrontOfBackend {
     /// `proxy_next_upstream error timeout`.
     pub(super) fn outcome_of_backend_failure(
         &self,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         stage: RequestStage,
         idempotent: bool,
     ) -> InFlightOutcome {
+        use ConnectionInterruption::{AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections};
         use InFlightOutcome::{Lost, Resent, Unaffected};
-        use Interruption::{AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections};
         use RequestStage::{InTransit, ListenBacklog, Processing};
         let retries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
         let keeps_alive = self.router.as_ref().is_some_and(|router| router.keeps);
@@ -173,7 +173,7 @@ fn ingress_connect_outcomes(
     backends: &Backends,
 ) -> ConnectOutcomes {
     let mut outcomes = ConnectOutcomes::default();
-    let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].set);
+    let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].replica_set);
     if sides.is_empty() {
         outcomes.failures.push(((Some(ingress_pod), LossCause::NoEndpoint), 1.0));
     }
@@ -187,7 +187,7 @@ fn ingress_connect_outcomes(
             (of(ConnectResponse::Accept), of(ConnectResponse::Refuse), of(ConnectResponse::DropPackets));
         let left = [good.len(), refusing.len(), silent.len()];
         let (refused, timed_out) =
-            proxy_retry_loss_probabilities(left, router.next_tries.saturating_add(1), max_timeouts);
+            ingress_refusal_and_timeout_odds(left, router.next_tries.saturating_add(1), max_timeouts);
         let served = (1.0 - refused - timed_out).max(0.0);
         let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
         outcomes.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
@@ -205,7 +205,7 @@ fn ingress_connect_outcomes(
 /// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
 /// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
 /// `max_timeouts` connect timeouts.
-fn proxy_retry_loss_probabilities([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
+fn ingress_refusal_and_timeout_odds([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
     let (mut refused, mut timed_out) = (0.0, 0.0);
     // Element n is the probability that all connection attempts so far have failed, n of them by timing out.
     let mut all_failed = vec![1.0];
@@ -231,24 +231,24 @@ mod tests {
 
     #[test]
     fn a_retrying_router_loses_a_request_only_if_all_attempts_fail() {
-        assert_eq!(proxy_retry_loss_probabilities([3, 1, 0], 1, 0), (0.25, 0.0));
-        assert_eq!(proxy_retry_loss_probabilities([3, 1, 0], 2, 0), (0.0, 0.0));
-        assert_eq!(proxy_retry_loss_probabilities([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
-        assert_eq!(proxy_retry_loss_probabilities([0, 2, 0], 3, 0), (1.0, 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 1, 0], 1, 0), (0.25, 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 1, 0], 2, 0), (0.0, 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([0, 2, 0], 3, 0), (1.0, 0.0));
     }
 
     #[test]
     fn an_unresponsive_pod_costs_a_connect_timeout_and_can_time_the_client_out() {
-        assert_eq!(proxy_retry_loss_probabilities([3, 0, 1], 3, 0), (0.0, 0.25));
-        assert_eq!(proxy_retry_loss_probabilities([3, 0, 1], 3, 1), (0.0, 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 0, 1], 3, 0), (0.0, 0.25));
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 0, 1], 3, 1), (0.0, 0.0));
     }
 
     #[test]
     fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
         // A third of the 3,000 pods are healthy, so 2,000 tries almost surely reach one of them.
-        let (refused, timed_out) = proxy_retry_loss_probabilities([1_000, 1_000, 1_000], 2_000, 10_000);
+        let (refused, timed_out) = ingress_refusal_and_timeout_odds([1_000, 1_000, 1_000], 2_000, 10_000);
         assert!(refused + timed_out < 1e-9, "{refused} {timed_out}");
-        let (refused, timed_out) = proxy_retry_loss_probabilities([0, 500, 500], 1_000, 10_000);
+        let (refused, timed_out) = ingress_refusal_and_timeout_odds([0, 500, 500], 1_000, 10_000);
         assert!((refused - 0.5).abs() < 1e-9 && (timed_out - 0.5).abs() < 1e-9, "{refused} {timed_out}");
     }
 }

@@ -7,11 +7,16 @@ use super::groups::ClientGroup;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::ClientPlacement;
-use crate::world::tables::app_availability::ReplicaAvailability;
+use crate::world::tables::app_availability::ReplicatedAppServingState;
 
 impl Traffic {
     /// Updates whether a replicated workload is available to its clients, and which members they connect to directly.
-    pub(crate) fn set_workload_availability(&mut self, app: AppId, mut state: ReplicaAvailability, ctx: &mut Ctx<'_>) {
+    pub(crate) fn set_workload_availability(
+        &mut self,
+        app: AppId,
+        mut state: ReplicatedAppServingState,
+        ctx: &mut Ctx<'_>,
+    ) {
         let previous = self.backends.availability.get(&app);
         if let Some(previous) = previous.filter(|_| state.failover_pods.is_empty()) {
             // While no pod is up, clients keep retrying the pods that they last knew, so keep the previous list.
@@ -21,7 +26,7 @@ impl Traffic {
             return;
         }
         let groups = self.groups_by_target_app[app].clone();
-        self.count_requests_until_now(&groups, ctx);
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.backends.may_return_errors = true;
         self.backends.availability.insert(app, state);
         self.recompute_connect_outcomes(&groups, ctx);
@@ -59,7 +64,7 @@ impl ConnectOutcomes {
 impl ClientGroup {
     /// Whether the clients resend an interrupted request to another pod of the application, so that a pod's exit loses
     /// none.
-    pub(super) fn resends_requests_to_another_pod(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn clients_fail_over_to_another_pod(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         backends.client_failover_pods(self.app).is_some() && ctx.spec.groups[self.id].place != ClientPlacement::Outside
     }
 }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::target_classes::{ClassId, LbEntryTarget};
+use super::target_classes::{ClassId, LbNodesTraversed};
 use crate::world::ids::{NodeId, PodId};
 
 /// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PodRequestFraction {
-    pub(super) via: LbEntryTarget,
+    pub(super) via: LbNodesTraversed,
     /// The ingress controller or frontend pod that these requests pass through, if any.
     pub(super) proxy_pod: Option<PodId>,
     pub(super) pod: PodId,
@@ -47,14 +47,14 @@ impl RequestDistribution {
 pub(super) struct PackedPodRequestFraction(u128);
 
 /// In a packed load balancer target, this bit marks the id of a group of nodes instead of one node's id.
-const LB_TARGET_CLASS_FLAG_BIT: u32 = 1 << 31;
+const PACKED_LB_TARGET_IS_NODE_SET_BIT: u32 = 1 << 31;
 
 impl PackedPodRequestFraction {
-    pub(super) fn new(via: LbEntryTarget, pod: PodId, share: f64) -> PackedPodRequestFraction {
+    pub(super) fn new(via: LbNodesTraversed, pod: PodId, share: f64) -> PackedPodRequestFraction {
         let target = match via {
-            LbEntryTarget::Direct => 0,
-            LbEntryTarget::Node(node) => node.0 + 1,
-            LbEntryTarget::Class(class) => LB_TARGET_CLASS_FLAG_BIT | class.0,
+            LbNodesTraversed::Direct => 0,
+            LbNodesTraversed::Node(node) => node.0 + 1,
+            LbNodesTraversed::Class(class) => PACKED_LB_TARGET_IS_NODE_SET_BIT | class.0,
         };
         PackedPodRequestFraction(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
@@ -68,9 +68,9 @@ impl PackedPodRequestFraction {
     /// value.
     fn unpack_scaled_by(self, count: u32) -> PodRequestFraction {
         let via = match (self.0 >> 96) as u32 {
-            0 => LbEntryTarget::Direct,
-            node @ ..LB_TARGET_CLASS_FLAG_BIT => LbEntryTarget::Node(NodeId(node - 1)),
-            class => LbEntryTarget::Class(ClassId(class - LB_TARGET_CLASS_FLAG_BIT)),
+            0 => LbNodesTraversed::Direct,
+            node @ ..PACKED_LB_TARGET_IS_NODE_SET_BIT => LbNodesTraversed::Node(NodeId(node - 1)),
+            class => LbNodesTraversed::Class(ClassId(class - PACKED_LB_TARGET_IS_NODE_SET_BIT)),
         };
         PodRequestFraction {
             via,
@@ -84,13 +84,13 @@ impl PackedPodRequestFraction {
 /// Counts the clients that send the same fraction of their requests to the same pod, such as "40 clients each send a
 /// third to pod A".
 #[derive(Clone, Debug, Default)]
-pub(super) struct PodRequestFractionCounts {
+pub(super) struct ClientCountsByPodRequestFraction {
     share_counts: Vec<(PackedPodRequestFraction, u32)>,
     /// Cached result of `request_shares()`. Cleared when any client's per-pod request fractions change.
     cached_shares: Option<Arc<[PodRequestFraction]>>,
 }
 
-impl PodRequestFractionCounts {
+impl ClientCountsByPodRequestFraction {
     /// Replaces one client's per-pod request fractions; both slices must be sorted. Adding or removing an endpoint
     /// changes all of a client's fractions, so the list is rebuilt in one pass.
     pub(super) fn replace(&mut self, mut old: &[PackedPodRequestFraction], mut new: &[PackedPodRequestFraction]) {
@@ -107,9 +107,10 @@ impl PodRequestFractionCounts {
         let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
         for &(share, count) in &self.share_counts {
             while let Some(&first) = new.first().filter(|first| **first < share) {
-                all.push((first, take_leading_duplicates(&mut new, first)));
+                all.push((first, skip_and_count_leading_equal_shares(&mut new, first)));
             }
-            let count = count + take_leading_duplicates(&mut new, share) - take_leading_duplicates(&mut old, share);
+            let count = count + skip_and_count_leading_equal_shares(&mut new, share)
+                - skip_and_count_leading_equal_shares(&mut old, share);
             if count > 0 {
                 all.push((share, count));
             }
@@ -120,13 +121,17 @@ impl PodRequestFractionCounts {
 
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
     pub(super) fn request_shares(&mut self) -> Arc<[PodRequestFraction]> {
-        self.cached_shares.get_or_insert_with(|| normalized_pod_fractions(&self.share_counts)).clone()
+        self.cached_shares.get_or_insert_with(|| normalized_request_fractions_per_pod(&self.share_counts)).clone()
     }
 }
 
-fn normalized_pod_fractions(counted: &[(PackedPodRequestFraction, u32)]) -> Arc<[PodRequestFraction]> {
-    let routes =
-        || counted.chunk_by(|(one, _), (other, _)| one.lb_target_and_pod_bits() == other.lb_target_and_pod_bits());
+fn normalized_request_fractions_per_pod(
+    fractions_with_client_counts: &[(PackedPodRequestFraction, u32)],
+) -> Arc<[PodRequestFraction]> {
+    let routes = || {
+        fractions_with_client_counts
+            .chunk_by(|(one, _), (other, _)| one.lb_target_and_pod_bits() == other.lb_target_and_pod_bits())
+    };
     let part = |route: &[(PackedPodRequestFraction, u32)]| {
         route.iter().map(|(share, count)| share.unpack_scaled_by(*count).fraction).sum::<f64>()
     };
@@ -134,13 +139,16 @@ fn normalized_pod_fractions(counted: &[(PackedPodRequestFraction, u32)]) -> Arc<
     let mut routes = routes();
     // Iterating over a range has a known length, which lets `collect` fill the `Arc` without a temporary `Vec`.
     let next_share = |_: usize| {
-        let route = routes.next().unwrap_or(counted);
+        let route = routes.next().unwrap_or(fractions_with_client_counts);
         PodRequestFraction { fraction: part(route) / all, ..route[0].0.unpack_scaled_by(1) }
     };
     (0..count).map(next_share).collect()
 }
 
-fn take_leading_duplicates(shares: &mut &[PackedPodRequestFraction], share: PackedPodRequestFraction) -> u32 {
+fn skip_and_count_leading_equal_shares(
+    shares: &mut &[PackedPodRequestFraction],
+    share: PackedPodRequestFraction,
+) -> u32 {
     let count = shares.iter().take_while(|other| **other == share).count();
     *shares = &shares[count..];
     count as u32
@@ -152,13 +160,13 @@ mod tests {
 
     #[test]
     fn request_shares_reflect_only_the_current_clients() {
-        let flow = |pod, share| PackedPodRequestFraction::new(LbEntryTarget::Direct, PodId(pod), share);
+        let flow = |pod, share| PackedPodRequestFraction::new(LbNodesTraversed::Direct, PodId(pod), share);
         let (even, moved) = ([flow(1, 0.5), flow(2, 0.5)], [flow(0, 0.25), flow(0, 0.25), flow(2, 0.5)]);
-        let mut flows = PodRequestFractionCounts::default();
+        let mut flows = ClientCountsByPodRequestFraction::default();
         flows.replace(&[], &even);
         flows.replace(&[], &even);
         flows.replace(&even, &moved);
-        let parts = |flows: &mut PodRequestFractionCounts| {
+        let parts = |flows: &mut ClientCountsByPodRequestFraction| {
             flows.request_shares().iter().map(|share| (share.pod.0, share.fraction)).collect::<Vec<_>>()
         };
         assert_eq!(parts(&mut flows), [(0, 0.25), (1, 0.25), (2, 0.5)]);

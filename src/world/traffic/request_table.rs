@@ -25,17 +25,17 @@ pub(super) struct PendingRequestTable {
 #[derive(Clone, Copy, Debug)]
 struct RequestSlot {
     generation: u32,
-    request: Option<SingleRequest>,
+    request: Option<IndividualRequest>,
 }
 
 /// One individually simulated request.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct SingleRequest {
+pub(super) struct IndividualRequest {
     pub(super) sequence_number: u64,
     pub(super) location: ClientLocation,
     pub(super) started_at: Time,
     pub(super) retries_left: u32,
-    pub(super) state: SingleRequestState,
+    pub(super) state: IndividualRequestState,
     /// The proxying pod (such as an ingress controller) that the request passes through.
     pub(super) proxy_pod: Option<PodId>,
     /// The node whose kube-proxy rules selected the pod.
@@ -45,7 +45,7 @@ pub(super) struct SingleRequest {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SingleRequestState {
+pub(super) enum IndividualRequestState {
     Processing(PodId),
     Queued(PodId),
     /// The request's new connection is black-holed. It waits until another connection becomes idle or it times out.
@@ -54,15 +54,17 @@ pub(super) enum SingleRequestState {
     Failed,
 }
 
-impl SingleRequest {
+impl IndividualRequest {
     pub(super) fn goes_through_lb_target(&self, target: LbTarget) -> bool {
-        let (SingleRequestState::Processing(pod) | SingleRequestState::Queued(pod)) = self.state else { return false };
+        let (IndividualRequestState::Processing(pod) | IndividualRequestState::Queued(pod)) = self.state else {
+            return false;
+        };
         ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through_lb_target(target)
     }
 }
 
 impl PendingRequestTable {
-    pub(super) fn insert(&mut self, request: SingleRequest) -> (u32, u32) {
+    pub(super) fn insert(&mut self, request: IndividualRequest) -> (u32, u32) {
         let index = self.free_slots.pop().unwrap_or_else(|| {
             self.slots.push(RequestSlot { generation: 0, request: None });
             self.slots.len() as u32 - 1
@@ -72,13 +74,13 @@ impl PendingRequestTable {
         slot.request = Some(request);
         (index, slot.generation)
     }
-    pub(super) fn get(&self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
+    pub(super) fn get(&self, slot_index: u32, generation: u32) -> Option<IndividualRequest> {
         self.slots.get(slot_index as usize).filter(|slot| slot.generation == generation).and_then(|slot| slot.request)
     }
-    pub(super) fn take(&mut self, slot_index: u32, generation: u32) -> Option<SingleRequest> {
+    pub(super) fn take(&mut self, slot_index: u32, generation: u32) -> Option<IndividualRequest> {
         self.get(slot_index, generation).inspect(|_| self.remove(slot_index))
     }
-    pub(super) fn update(&mut self, slot_index: u32, request: SingleRequest) {
+    pub(super) fn update(&mut self, slot_index: u32, request: IndividualRequest) {
         self.slots[slot_index as usize].request = Some(request);
     }
     fn remove(&mut self, slot_index: u32) {
@@ -87,33 +89,34 @@ impl PendingRequestTable {
         slot.generation = slot.generation.wrapping_add(1);
         self.free_slots.push(slot_index);
     }
-    pub(super) fn take_where(&mut self, predicate: impl Fn(&SingleRequest) -> bool) -> Vec<SingleRequest> {
+    pub(super) fn take_where(&mut self, predicate: impl Fn(&IndividualRequest) -> bool) -> Vec<IndividualRequest> {
         let of = |slot: &RequestSlot| slot.request.filter(|request| predicate(request));
-        let found: Vec<(u32, SingleRequest)> =
+        let found: Vec<(u32, IndividualRequest)> =
             self.slots.iter().enumerate().filter_map(|(index, slot)| Some((index as u32, of(slot)?))).collect();
         found.iter().for_each(|(index, _)| self.remove(*index));
         found.into_iter().map(|(_, request)| request).collect()
     }
     pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
-        let at = |request: &SingleRequest| match request.state {
-            SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => {
+        let at = |request: &IndividualRequest| match request.state {
+            IndividualRequestState::Processing(on) | IndividualRequestState::Queued(on) => {
                 on == pod || request.proxy_pod == Some(pod)
             }
-            SingleRequestState::Connecting(on) => on == Some(pod) || request.proxy_pod == Some(pod),
-            SingleRequestState::Failed => false,
+            IndividualRequestState::Connecting(on) => on == Some(pod) || request.proxy_pod == Some(pod),
+            IndividualRequestState::Failed => false,
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(at))
     }
     /// Whether any of the client's requests holds a pooled connection.
-    pub(super) fn holds_connection(&self, location: ClientLocation) -> bool {
-        let holds = |request: &SingleRequest| {
-            request.location == location && request.path.is_some() && request.state != SingleRequestState::Failed
+    pub(super) fn client_has_connection_checked_out(&self, client: ClientLocation) -> bool {
+        let holds = |request: &IndividualRequest| {
+            request.location == client && request.path.is_some() && request.state != IndividualRequestState::Failed
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(holds))
     }
-    pub(super) fn take_oldest_awaiting_connection(&mut self, location: ClientLocation) -> Option<SingleRequest> {
+    pub(super) fn take_oldest_awaiting_connection(&mut self, location: ClientLocation) -> Option<IndividualRequest> {
         let opening = |slot: &RequestSlot| {
-            slot.request.filter(|it| it.location == location && matches!(it.state, SingleRequestState::Connecting(_)))
+            slot.request
+                .filter(|it| it.location == location && matches!(it.state, IndividualRequestState::Connecting(_)))
         };
         let found = self.slots.iter().enumerate().filter_map(|(index, slot)| Some((opening(slot)?, index as u32)));
         let (request, index) = found.min_by_key(|(request, _)| request.sequence_number)?;

@@ -14,8 +14,8 @@ use crate::world::store::{Endpoint, Revision};
 pub(super) struct RoutingTables {
     /// The tracked kube-proxy rules, by workload and then by node. Indexing by workload first improves memory locality,
     /// because all nodes apply a workload's change at about the same time.
-    rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, TrackedProxyRules>>>,
-    nodes: IdVec<NodeId, NodeProxyRuleIndex>,
+    rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, KubeProxyRulesAndSubscribers>>>,
+    nodes: IdVec<NodeId, AppsWithKubeProxyRulesOnNode>,
     pods: PodsByApp,
     /// The routing table of each router pod (such as an ingress controller) for each backend workload.
     routes: BTreeMap<(PodId, AppId), EndpointView>,
@@ -60,7 +60,7 @@ pub(super) struct ProxyRuleChanges {
 }
 
 #[derive(Clone, Debug, Default)]
-struct NodeProxyRuleIndex {
+struct AppsWithKubeProxyRulesOnNode {
     /// The workloads whose kube-proxy rules are tracked on the node.
     apps: IdSet<AppId>,
     /// Workloads for which kube-proxy has committed the iptables filter table but not yet the nat table. Entries can be
@@ -70,7 +70,7 @@ struct NodeProxyRuleIndex {
 
 /// One node's kube-proxy rules for one workload, and the client groups that use them.
 #[derive(Clone, Debug)]
-struct TrackedProxyRules {
+struct KubeProxyRulesAndSubscribers {
     view: EndpointView,
     /// The client groups that use these kube-proxy rules. A rule change affects only these groups.
     client_groups: Vec<GroupId>,
@@ -87,7 +87,7 @@ pub(super) struct EndpointView {
     /// Whether terminating endpoints are used when no endpoint is ready.
     falls_back_to_terminating: bool,
     /// Whether kube-proxy has removed the Service's reject rule but not yet added its forwarding rule
-    /// ([`NAT_COMMIT_DELAY`]).
+    /// ([`IPTABLES_FILTER_TO_NAT_COMMIT_DELAY`]).
     awaits_nat_commit: bool,
     /// A weighted (canary) traffic split: a ReplicaSet, and the percentage of new connections that its pods get.
     traffic_split: Option<(SetId, u32)>,
@@ -97,7 +97,8 @@ pub(super) struct EndpointView {
 /// committing the nat table, which adds the first endpoint. kube-proxy passes both tables to one `iptables-restore`,
 /// filter first, and each is committed separately (`pkg/proxy/iptables/proxier.go`, syncProxyRules). A connection
 /// opened in between is black-holed. Estimate: such a restore takes 10 to 20 ms.
-pub(super) const NAT_COMMIT_DELAY: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
+pub(super) const IPTABLES_FILTER_TO_NAT_COMMIT_DELAY: Dist =
+    Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
 
 impl EndpointView {
     /// Builds the workload's endpoints as an ingress controller sees them at revision `at`. It uses only ready ones.
@@ -200,7 +201,7 @@ impl EndpointView {
     }
     /// Whether kube-proxy is between its iptables filter and nat commits, so new connections are neither rejected nor
     /// forwarded.
-    pub(super) fn awaits_nat_commit(&self) -> bool {
+    pub(super) fn awaits_iptables_nat_table_commit(&self) -> bool {
         self.awaits_nat_commit
     }
     fn has_no_usable_endpoint(&self) -> bool {
@@ -241,10 +242,10 @@ impl RoutingTables {
             self.rules.push(CopyOnWrite::default());
         }
         if self.tracked_proxy_rules(node, app).is_none_or(|kept| kept.client_groups.binary_search(&group).is_err()) {
-            self.nodes.entry(node, NodeProxyRuleIndex::default()).apps.set_membership(app, true);
+            self.nodes.entry(node, AppsWithKubeProxyRulesOnNode::default()).apps.set_membership(app, true);
             let kept = self.rules[app].entry(node).or_insert_with(|| {
                 let view = EndpointView::for_node(node, app, ctx.rules.revision(node), &mut self.pods, ctx);
-                TrackedProxyRules { view, client_groups: Vec::new(), last_sync_kept_destinations: false }
+                KubeProxyRulesAndSubscribers { view, client_groups: Vec::new(), last_sync_kept_destinations: false }
             });
             kept.client_groups.insert(kept.client_groups.partition_point(|other| *other < group), group);
         }
@@ -265,7 +266,7 @@ impl RoutingTables {
             .entry((ingress_pod, app))
             .or_insert_with(|| EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx));
     }
-    pub(super) fn client_groups_through(&self, ingress_pod: PodId) -> Vec<GroupId> {
+    pub(super) fn client_groups_using_ingress_pod(&self, ingress_pod: PodId) -> Vec<GroupId> {
         let all = self.groups_by_route.range((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX)));
         let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
         groups.sort_unstable();
@@ -289,7 +290,7 @@ impl RoutingTables {
     }
     /// Discards the kube-proxy rules of a node that has lost power. They are rebuilt when next needed.
     pub(super) fn forget_kube_proxy_rules_of(&mut self, node: NodeId) {
-        for app in std::mem::take(self.nodes.entry(node, NodeProxyRuleIndex::default())).apps.iter() {
+        for app in std::mem::take(self.nodes.entry(node, AppsWithKubeProxyRulesOnNode::default())).apps.iter() {
             self.rules[app].remove(&node);
         }
     }
@@ -339,7 +340,7 @@ impl RoutingTables {
         let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, uses_terminating_endpoints(node, ctx));
         let mut gains_first = false;
         for &app in &changes.apps {
-            let Some(TrackedProxyRules { view, last_sync_kept_destinations: same_pods, .. }) =
+            let Some(KubeProxyRulesAndSubscribers { view, last_sync_kept_destinations: same_pods, .. }) =
                 self.rules[app].get_mut(&node)
             else {
                 continue;
@@ -378,18 +379,20 @@ impl RoutingTables {
     /// filter table but not yet the nat table.
     pub(super) fn changes_awaiting_nat_commit(&self, node: NodeId) -> ProxyRuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.awaiting_nat_commit.clone());
-        apps.retain(|app| self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
+        apps.retain(|app| {
+            self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_iptables_nat_table_commit)
+        });
         let mut changes = ProxyRuleChanges { apps, ..ProxyRuleChanges::default() };
         self.fill_affected_client_groups(node, &mut changes);
         changes
     }
     /// Records that kube-proxy has committed the node's iptables nat table, so connections are forwarded.
     pub(super) fn commit_nat_table(&mut self, node: NodeId) {
-        for app in self.nodes.entry(node, NodeProxyRuleIndex::default()).awaiting_nat_commit.drain(..) {
+        for app in self.nodes.entry(node, AppsWithKubeProxyRulesOnNode::default()).awaiting_nat_commit.drain(..) {
             self.rules[app].entry(node).and_modify(|kept| kept.view.awaits_nat_commit = false);
         }
     }
-    fn tracked_proxy_rules(&self, node: NodeId, app: AppId) -> Option<&TrackedProxyRules> {
+    fn tracked_proxy_rules(&self, node: NodeId, app: AppId) -> Option<&KubeProxyRulesAndSubscribers> {
         self.rules.get(app)?.get(&node)
     }
 }

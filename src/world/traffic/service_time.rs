@@ -6,7 +6,7 @@ use crate::engine::Dist;
 use crate::world::spec::AppSpec;
 
 /// Tail probability at which unbounded service time distributions are truncated.
-const TRUNCATION_TAIL_PROBABILITY: f64 = 1e-12;
+const SERVICE_TIME_CUTOFF_TAIL_PROBABILITY: f64 = 1e-12;
 const P99_Z_SCORE: f64 = 2.326_347_874_040_841;
 /// The z-score at which service time distributions are truncated: a tail probability of 1e-12.
 const TAIL_TRUNCATION_Z_SCORE: f64 = 7.034_484_090_4;
@@ -99,25 +99,25 @@ impl ServiceTime {
 
 /// A workload's two service time distributions: the normal one, and the one during CPU contention.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ServiceTimes([ServiceTime; 2]);
+pub(super) struct ServiceTimeByCpuLoad([ServiceTime; 2]);
 
-impl ServiceTimes {
-    pub(super) fn new(app: &AppSpec, warm: bool, timeout: Span) -> ServiceTimes {
+impl ServiceTimeByCpuLoad {
+    pub(super) fn new(app: &AppSpec, warm: bool, timeout: Span) -> ServiceTimeByCpuLoad {
         let of = |works| ServiceTime::new(service_time_dist(app, works), warm, timeout);
-        ServiceTimes([of(false), of(true)])
+        ServiceTimeByCpuLoad([of(false), of(true)])
     }
     pub(super) fn for_cpu_contention(self, is_contended: bool) -> ServiceTime {
         self.0[usize::from(is_contended)]
     }
-    pub(super) fn slowed_by(self, factor: u32) -> ServiceTimes {
-        ServiceTimes(self.0.map(|time| time.slowed_by(factor)))
+    pub(super) fn slowed_by(self, factor: u32) -> ServiceTimeByCpuLoad {
+        ServiceTimeByCpuLoad(self.0.map(|time| time.slowed_by(factor)))
     }
     /// Returns the service time distributions with an added fixed delay, such as an ingress controller's latency.
-    pub(super) fn with_added_delay(self, delay: Span) -> ServiceTimes {
-        ServiceTimes(self.0.map(|time| time.with_added_delay(delay)))
+    pub(super) fn with_added_delay(self, delay: Span) -> ServiceTimeByCpuLoad {
+        ServiceTimeByCpuLoad(self.0.map(|time| time.with_added_delay(delay)))
     }
-    pub(super) fn with_timeout_reduced_by(self, waited: Span) -> ServiceTimes {
-        ServiceTimes(self.0.map(|time| time.with_timeout_reduced_by(waited)))
+    pub(super) fn with_timeout_reduced_by(self, waited: Span) -> ServiceTimeByCpuLoad {
+        ServiceTimeByCpuLoad(self.0.map(|time| time.with_timeout_reduced_by(waited)))
     }
     pub(super) fn max_time_in_flight(self) -> Span {
         self.0[0].max_time_in_flight().max(self.0[1].max_time_in_flight())
@@ -134,14 +134,15 @@ pub(super) fn longest_modeled_duration(dist: Dist) -> Span {
         Dist::Fixed(span) => span,
         Dist::Uniform { high, .. } => high,
         Dist::Exponential { base, mean } => {
-            base + span_from_secs(-libm::log(TRUNCATION_TAIL_PROBABILITY) * mean.as_secs_f64())
+            base + span_from_secs(-libm::log(SERVICE_TIME_CUTOFF_TAIL_PROBABILITY) * mean.as_secs_f64())
         }
         Dist::LogNormal { median, p99 } => {
             let sigma = lognormal_sigma(median, p99);
             span_from_secs(median.as_secs_f64() * libm::exp(sigma * TAIL_TRUNCATION_Z_SCORE))
         }
         Dist::Weibull { scale, shape_milli } => span_from_secs(
-            scale.as_secs_f64() * libm::pow(-libm::log(TRUNCATION_TAIL_PROBABILITY), 1.0 / weibull_shape(shape_milli)),
+            scale.as_secs_f64()
+                * libm::pow(-libm::log(SERVICE_TIME_CUTOFF_TAIL_PROBABILITY), 1.0 / weibull_shape(shape_milli)),
         ),
     }
 }
@@ -257,7 +258,7 @@ fn weibull_shape(thousandths: u32) -> f64 {
 mod tests {
     use super::*;
 
-    const SAMPLE_LATENCY_DISTRIBUTIONS: [Dist; 5] = [
+    const TEST_LATENCY_DISTRIBUTIONS: [Dist; 5] = [
         Dist::Fixed(Span::millis(5)),
         Dist::Uniform { low: Span::millis(2), high: Span::millis(9) },
         Dist::Exponential { base: Span::millis(1), mean: Span::millis(4) },
@@ -267,7 +268,7 @@ mod tests {
 
     #[test]
     fn expected_time_beyond_a_threshold_is_the_integral_of_the_survival_function() {
-        for law in SAMPLE_LATENCY_DISTRIBUTIONS {
+        for law in TEST_LATENCY_DISTRIBUTIONS {
             let (step, mut sum) = (1e-5, 0.0);
             for i in 0..5_000 {
                 sum += probability_longer_than(law, 1e-3 + (f64::from(i) + 0.5) * step) * step;
@@ -289,14 +290,14 @@ mod tests {
 
     #[test]
     fn a_warming_pod_takes_twice_as_long() {
-        let time = ServiceTime::new(SAMPLE_LATENCY_DISTRIBUTIONS[0], false, Span::secs(1));
+        let time = ServiceTime::new(TEST_LATENCY_DISTRIBUTIONS[0], false, Span::secs(1));
         assert_eq!((time.max_time_in_flight(), time.median()), (Span::millis(10), Span::millis(10)));
         assert!((time.mean_secs_in_flight_between(Span::ZERO, Span::secs(1)) - 0.01).abs() < 1e-12);
     }
 
     #[test]
     fn the_last_response_comes_later_with_more_requests_in_flight() {
-        let time = ServiceTime::new(SAMPLE_LATENCY_DISTRIBUTIONS[2], true, Span::secs(1));
+        let time = ServiceTime::new(TEST_LATENCY_DISTRIBUTIONS[2], true, Span::secs(1));
         let at = |rate| time.sample_last_response_delay(rate, 0.5);
         assert_eq!(at(0.0), Span::ZERO);
         assert!(at(1_000.0) < at(100_000.0) && at(100_000.0) < time.max_time_in_flight());

@@ -7,14 +7,14 @@ use super::TrafficEvent;
 use super::backends::Backends;
 use super::client::ClientLocation;
 use super::connect_outcomes::ConnectionPath;
-use super::connections::CheckoutResult;
+use super::connections::ConnectionCheckoutResult;
 use super::groups::ClientGroup;
 use super::in_flight_outcome::{
-    InFlightOutcome, Interruption, RequestStage, failure_detection_delay, in_flight_outcome,
+    ConnectionInterruption, InFlightOutcome, RequestStage, failure_detection_delay, in_flight_outcome,
 };
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
-use super::request_table::{SingleRequest, SingleRequestState};
+use super::request_table::{IndividualRequest, IndividualRequestState};
 use super::service_time::service_time_dist;
 use super::time_at_risk::PodAndLossCause;
 use crate::base::{Ratio, Span};
@@ -29,20 +29,20 @@ use crate::world::tables::targets::LbTarget;
 
 /// The connection that a request uses and the pod that finally serves it.
 #[derive(Clone, Copy)]
-struct RequestRoute {
+struct ConnectionAndServingPod {
     path: ConnectionPath,
     /// The pod that serves the request. Differs from `path.pod` if that pod proxies the request to a backend.
-    pod: PodId,
+    serving_pod: PodId,
 }
 
 /// Identifies an unfinished request by its client group, its index in that group's `PendingRequestTable`, and a counter that
 /// tells it apart from later requests that reuse the index.
-pub(super) type SingleRequestId = (GroupId, u32, u32);
+pub(super) type IndividualRequestId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodRequestQueue {
     pub(super) busy_workers: u32,
-    pub(super) waiting: VecDeque<SingleRequestId>,
+    pub(super) waiting: VecDeque<IndividualRequestId>,
 }
 
 /// The request queues of all pods with a concurrency limit.
@@ -115,17 +115,17 @@ impl ClientGroup {
         let connects = self.connects_per_client_per_sec(ctx);
         let client = &mut self.clients[index];
         let outcomes = client
-            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_HIT_AVERAGING_WINDOW, backends)
-            .with_path_per_lb_target(backends)
+            .connect_outcomes_between(ctx.now, ctx.now + STALE_CONNTRACK_ODDS_AVERAGING_WINDOW, backends)
+            .expanded_to_individual_lb_target_nodes(backends)
             .into_owned();
         let location = client.location;
         // Only requests on unbounded connection pools hold a connection, so skip the search for other pools.
         let is_unbounded = ctx.spec.groups[self.id].connections == Connections::LastUsed;
-        let holds = is_unbounded && self.single_requests.holds_connection(location);
+        let holds = is_unbounded && self.single_requests.client_has_connection_checked_out(location);
         let (checkout, chance) = client.pool.send_one_request(&outcomes, backends, idempotent, holds, &mut draw);
         // Only attempts that the current rules send to an unreachable pod create a conntrack entry. An attempt that a
         // stale entry misroutes reuses that entry.
-        if let CheckoutResult::Failed(failure) | CheckoutResult::WaitsForIdle(failure) = checkout
+        if let ConnectionCheckoutResult::Failed(failure) | ConnectionCheckoutResult::WaitsForIdle(failure) = checkout
             && let (Some(pod), LossCause::BlackHole) = failure
             && location.node().is_some()
             && client.black_holed_pods.iter().any(|(black_holed, _)| *black_holed == pod)
@@ -137,25 +137,35 @@ impl ClientGroup {
         if retries_left == 0 {
             ledger.expected_lost += chance + (1.0 - chance) * self.post_connect_loss_fraction();
         }
-        let call = SingleRequest {
+        let call = IndividualRequest {
             sequence_number: request_number,
             location,
             started_at: ctx.now,
             retries_left,
-            state: SingleRequestState::Failed,
+            state: IndividualRequestState::Failed,
             proxy_pod: None,
             routing_node: None,
             path: None,
         };
         match checkout {
-            CheckoutResult::Failed(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
-            CheckoutResult::Acquired(path) => match self.sample_answering_pod(path.pod, backends, &mut draw) {
-                Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
-                Ok(pod) => self.process_or_enqueue(RequestRoute { path, pod }, call, backends, queues, ledger, ctx),
-            },
-            CheckoutResult::WaitsForIdle((pod, _)) => {
-                let (index, generation) =
-                    self.single_requests.insert(SingleRequest { state: SingleRequestState::Connecting(pod), ..call });
+            ConnectionCheckoutResult::Failed(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
+            ConnectionCheckoutResult::Acquired(path) => {
+                match self.sample_answering_pod(path.pod, backends, &mut draw) {
+                    Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
+                    Ok(pod) => self.process_or_enqueue(
+                        ConnectionAndServingPod { path, serving_pod: pod },
+                        call,
+                        backends,
+                        queues,
+                        ledger,
+                        ctx,
+                    ),
+                }
+            }
+            ConnectionCheckoutResult::WaitsForIdle((pod, _)) => {
+                let (index, generation) = self
+                    .single_requests
+                    .insert(IndividualRequest { state: IndividualRequestState::Connecting(pod), ..call });
                 let timeout = ctx.spec.groups[self.id].timeout;
                 let gives_up = TrafficEvent::GivesUp { group: self.id, call: index, generation };
                 ctx.after(timeout, Event::Traffic(gives_up));
@@ -174,19 +184,19 @@ impl ClientGroup {
 
     fn process_or_enqueue(
         &mut self,
-        route: RequestRoute,
-        request: SingleRequest,
+        route: ConnectionAndServingPod,
+        request: IndividualRequest,
         backends: &Backends,
         queues: &mut PodQueues,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let RequestRoute { path, pod } = route;
+        let ConnectionAndServingPod { path, serving_pod: pod } = route;
         let spec = &ctx.spec.groups[self.id];
         let timeout = spec.timeout;
         let front = self.proxy_tier.is_some().then_some(path.pod);
         let held = (spec.connections == Connections::LastUsed).then_some(path);
-        let request = SingleRequest { path: held, proxy_pod: front, routing_node: path.via, ..request };
+        let request = IndividualRequest { path: held, proxy_pod: front, routing_node: path.via, ..request };
         let Some(limit) = ctx.spec.apps[self.backend_workload()].concurrency else {
             let lasting = self.sample_service_time(pod, request, backends, ctx) + self.proxy_pod_latency(ctx);
             if lasting > timeout {
@@ -194,13 +204,14 @@ impl ClientGroup {
                 ledger.abandoned += 1;
                 return;
             }
-            let (index, generation) =
-                self.single_requests.insert(SingleRequest { state: SingleRequestState::Processing(pod), ..request });
+            let (index, generation) = self
+                .single_requests
+                .insert(IndividualRequest { state: IndividualRequestState::Processing(pod), ..request });
             let answered = TrafficEvent::Answered { group: self.id, call: index, generation };
             return ctx.after(lasting + ClientGroup::network_delay(ctx), Event::Traffic(answered));
         };
         let (index, generation) =
-            self.single_requests.insert(SingleRequest { state: SingleRequestState::Queued(pod), ..request });
+            self.single_requests.insert(IndividualRequest { state: IndividualRequestState::Queued(pod), ..request });
         ctx.after(timeout, Event::Traffic(TrafficEvent::GivesUp { group: self.id, call: index, generation }));
         let queue = queues.entry(pod).or_default();
         if queue.busy_workers < limit.max(1) {
@@ -210,12 +221,12 @@ impl ClientGroup {
             queue.waiting.push_back((self.id, index, generation));
         }
     }
-    fn sample_service_time(&self, pod: PodId, request: SingleRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
+    fn sample_service_time(&self, pod: PodId, request: IndividualRequest, backends: &Backends, ctx: &Ctx<'_>) -> Span {
         let name = self.name.part(u64::from(request.retries_left));
         let mut draw = ctx.draw(Purpose::ServiceTime, name, request.sequence_number);
         let lasting =
             service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.cpus_contended).sample(&mut draw);
-        let warm_up_factor = if backends.pods[pod].is_at_full_speed() { 1 } else { 2 };
+        let warm_up_factor = if backends.pods[pod].is_warmed_up_and_not_cpu_starved() { 1 } else { 2 };
         lasting * (u64::from(backends.serving_behaviour_of(pod).slowdown_factor) * warm_up_factor)
     }
     /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
@@ -234,7 +245,7 @@ impl ClientGroup {
         let in_time = ctx.now + answered_in <= gives_up_at;
         if in_time || call.started_at == ctx.now {
             self.single_requests
-                .update(slot_index, SingleRequest { state: SingleRequestState::Processing(pod), ..call });
+                .update(slot_index, IndividualRequest { state: IndividualRequestState::Processing(pod), ..call });
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: slot_index, generation };
@@ -270,7 +281,14 @@ impl ClientGroup {
             let name = self.name.part(u64::from(waiting.retries_left)).part(1);
             let mut draw = ctx.draw(Purpose::Outcomes, name, waiting.sequence_number);
             return match self.sample_answering_pod(path.pod, backends, &mut draw) {
-                Ok(pod) => self.process_or_enqueue(RequestRoute { path, pod }, waiting, backends, queues, ledger, ctx),
+                Ok(pod) => self.process_or_enqueue(
+                    ConnectionAndServingPod { path, serving_pod: pod },
+                    waiting,
+                    backends,
+                    queues,
+                    ledger,
+                    ctx,
+                ),
                 Err(risk) => self.on_attempt_failed(risk, waiting, ledger, ctx),
             };
         }
@@ -286,7 +304,7 @@ impl ClientGroup {
     ) {
         let Some(call) = self.single_requests.take(slot_index, generation) else { return };
         match call.state {
-            SingleRequestState::Queued(pod) => {
+            IndividualRequestState::Queued(pod) => {
                 // Only the time that this request waited in the pod's queue counts as time at risk of dropping
                 // requests.
                 self.time_at_risk.add_request_loss_window(call.started_at, ctx.now);
@@ -294,10 +312,10 @@ impl ClientGroup {
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: LossCause::Overload, lasting });
                 self.on_attempt_interrupted((Some(pod), LossCause::Overload), call, ledger, ctx);
             }
-            SingleRequestState::Connecting(pod) => {
+            IndividualRequestState::Connecting(pod) => {
                 self.on_attempt_interrupted((pod, LossCause::BlackHole), call, ledger, ctx);
             }
-            SingleRequestState::Processing(_) | SingleRequestState::Failed => {
+            IndividualRequestState::Processing(_) | IndividualRequestState::Failed => {
                 ledger.in_flight -= 1;
                 ledger.abandoned += 1;
             }
@@ -324,7 +342,7 @@ impl ClientGroup {
     fn on_attempt_interrupted(
         &mut self,
         risk: PodAndLossCause,
-        request: SingleRequest,
+        request: IndividualRequest,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
@@ -338,7 +356,7 @@ impl ClientGroup {
     fn on_attempt_failed(
         &mut self,
         risk: PodAndLossCause,
-        request: SingleRequest,
+        request: IndividualRequest,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
@@ -353,8 +371,11 @@ impl ClientGroup {
             let time_to_notice =
                 if loss == LossCause::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
             let wait = time_to_notice + spec.retry_backoff;
-            let again =
-                SingleRequest { retries_left: request.retries_left - 1, state: SingleRequestState::Failed, ..request };
+            let again = IndividualRequest {
+                retries_left: request.retries_left - 1,
+                state: IndividualRequestState::Failed,
+                ..request
+            };
             let (index, generation) = self.single_requests.insert(again);
             let retries = TrafficEvent::Retries { group: self.id, call: index, generation };
             return ctx.after(wait, Event::Traffic(retries));
@@ -369,16 +390,16 @@ impl ClientGroup {
 
     /// Applies a pod's shutdown or failure to the requests to it that are simulated one by one. Each lost request also
     /// adds 1 to `expected_lost`, the statistical mean of lost requests.
-    pub(super) fn interrupt_single_requests_to(
+    pub(super) fn interrupt_individual_requests_to_pod(
         &mut self,
         pod: PodId,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now, tier) = (ClientGroup::network_delay(ctx), ctx.now, self.proxy_tier.clone());
-        let outcome_of = |request: &SingleRequest| {
+        let outcome_of = |request: &IndividualRequest| {
             let stage = |delay| {
                 if now.since(request.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing }
             };
@@ -389,29 +410,30 @@ impl ClientGroup {
                 Some(_) | None => in_flight_outcome(interruption, stage(delay), spec.connections, spec.idempotent),
             }
         };
-        let is_via_pod =
-            |request: &SingleRequest| request.proxy_pod == Some(pod) && request.state != SingleRequestState::Failed;
-        let is_at_pod = |request: &SingleRequest| match request.state {
-            SingleRequestState::Processing(on) | SingleRequestState::Queued(on) => on == pod,
-            SingleRequestState::Connecting(_) | SingleRequestState::Failed => false,
+        let is_via_pod = |request: &IndividualRequest| {
+            request.proxy_pod == Some(pod) && request.state != IndividualRequestState::Failed
+        };
+        let is_at_pod = |request: &IndividualRequest| match request.state {
+            IndividualRequestState::Processing(on) | IndividualRequestState::Queued(on) => on == pod,
+            IndividualRequestState::Connecting(_) | IndividualRequestState::Failed => false,
         };
         let hit = self.single_requests.take_where(|request| {
             (is_at_pod(request) || is_via_pod(request)) && outcome_of(request) != InFlightOutcome::Unaffected
         });
         let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
-        self.apply_single_request_outcomes(Some(pod), hit, ledger, ctx);
+        self.resend_or_fail_interrupted_requests(Some(pod), hit, ledger, ctx);
     }
     /// Applies a load balancer target's failure to the individually simulated requests that went through it.
-    pub(super) fn interrupt_single_requests_via(
+    pub(super) fn interrupt_individual_requests_via_lb(
         &mut self,
         target: LbTarget,
-        interruption: Interruption,
+        interruption: ConnectionInterruption,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now) = (ClientGroup::network_delay(ctx), ctx.now);
-        let outcome_of = |request: &SingleRequest| {
+        let outcome_of = |request: &IndividualRequest| {
             let stage =
                 if now.since(request.started_at) < delay { RequestStage::InTransit } else { RequestStage::Processing };
             in_flight_outcome(interruption, stage, spec.connections, spec.idempotent)
@@ -420,12 +442,12 @@ impl ClientGroup {
             request.location == ClientLocation::Outside && request.goes_through_lb_target(target)
         });
         let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
-        self.apply_single_request_outcomes(None, hit, ledger, ctx);
+        self.resend_or_fail_interrupted_requests(None, hit, ledger, ctx);
     }
-    fn apply_single_request_outcomes(
+    fn resend_or_fail_interrupted_requests(
         &mut self,
         pod: Option<PodId>,
-        interrupted_requests: Vec<(InFlightOutcome, SingleRequest)>,
+        interrupted_requests: Vec<(InFlightOutcome, IndividualRequest)>,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
@@ -433,8 +455,9 @@ impl ClientGroup {
             match outcome {
                 InFlightOutcome::Unaffected => {}
                 InFlightOutcome::Resent => {
-                    let (index, generation) =
-                        self.single_requests.insert(SingleRequest { state: SingleRequestState::Failed, ..call });
+                    let (index, generation) = self
+                        .single_requests
+                        .insert(IndividualRequest { state: IndividualRequestState::Failed, ..call });
                     ledger.attempts -= 1;
                     let again = TrafficEvent::Retries { group: self.id, call: index, generation };
                     ctx.after(Span::ZERO, Event::Traffic(again));
@@ -446,14 +469,15 @@ impl ClientGroup {
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
-    pub(super) fn fail_single_requests_from_node(
+    pub(super) fn fail_individual_requests_from_node(
         &mut self,
         node: NodeId,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let is_from_node =
-            |call: &SingleRequest| call.location.node() == Some(node) && call.state != SingleRequestState::Failed;
+        let is_from_node = |call: &IndividualRequest| {
+            call.location.node() == Some(node) && call.state != IndividualRequestState::Failed
+        };
         for call in self.single_requests.take_where(is_from_node) {
             self.on_attempt_interrupted((None, LossCause::BlackHole), call, ledger, ctx);
         }
@@ -462,7 +486,7 @@ impl ClientGroup {
 
 /// To find one request's chance of hitting a stale conntrack entry, that chance is averaged over this long after the
 /// request is sent.
-const CONNTRACK_HIT_AVERAGING_WINDOW: Span = Span::millis(10);
+const STALE_CONNTRACK_ODDS_AVERAGING_WINDOW: Span = Span::millis(10);
 
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
     budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))

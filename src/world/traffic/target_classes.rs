@@ -28,14 +28,14 @@ pub(super) enum LbNodeForwarding {
 
 /// The load balancer's target nodes that forward connections in the same way.
 #[derive(Clone, Debug)]
-pub(super) struct LbForwardingClass {
+pub(super) struct EquivalentLbNodeSet {
     pub(super) forwarding: LbNodeForwarding,
     pub(super) node_count: u32,
 }
 
 /// A group of load balancer target nodes that forwarded to the same pods when connection outcomes were last computed.
 #[derive(Clone, Debug)]
-pub(super) struct ForwardingClassSnapshot {
+pub(super) struct EquivalentLbNodeSetSnapshot {
     pub(super) id: ClassId,
     pub(super) node_count: u32,
     /// The indices in `ConnectOutcomes::successes` of the connections that go through these target nodes.
@@ -44,7 +44,7 @@ pub(super) struct ForwardingClassSnapshot {
 
 /// The load balancer target node, if any, through which some requests enter the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LbEntryTarget {
+pub(super) enum LbNodesTraversed {
     /// The requests pass through no load balancer target node: they start in the cluster, or the pod itself is the
     /// target.
     Direct,
@@ -64,7 +64,7 @@ struct LbTargetNodeState {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct ForwardingClassChange {
+struct LbNodeSetMembershipChange {
     at: Time,
     node: NodeId,
     previous_class: Option<ClassId>,
@@ -74,10 +74,10 @@ struct ForwardingClassChange {
 #[derive(Clone, Debug)]
 pub(super) struct BalancerTargets {
     targets: Vec<LbTarget>,
-    classes: IdVec<ClassId, LbForwardingClass>,
+    classes: IdVec<ClassId, EquivalentLbNodeSet>,
     nodes: IdVec<NodeId, LbTargetNodeState>,
     /// The recent times at which target nodes changed how they forward load balancer traffic, oldest first.
-    class_changes: VecDeque<ForwardingClassChange>,
+    class_changes: VecDeque<LbNodeSetMembershipChange>,
     /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
     /// are older than this affect no request.
     max_time_in_flight: Span,
@@ -86,20 +86,20 @@ pub(super) struct BalancerTargets {
 /// The recent history of how one load balancer target node forwarded connections. It reaches back as far as any request
 /// may still be in flight.
 #[derive(Debug, Default)]
-pub(super) struct LbForwardingHistory {
+pub(super) struct LbNodeForwardingHistory {
     membership: LbTargetNodeState,
     /// The times at which the node changed how it forwards load balancer traffic, newest first.
-    class_changes: Vec<ForwardingClassChange>,
+    class_changes: Vec<LbNodeSetMembershipChange>,
 }
 
-impl LbForwardingHistory {
+impl LbNodeForwardingHistory {
     /// Returns the id shared by the load balancer target nodes that forwarded to the same pods as this one at time
-    /// `sent`. `None` if the node was not a target then, or if the requests sent then have been interrupted already.
-    pub(super) fn forwarding_class_at(&self, sent: Time) -> Option<ClassId> {
-        let next_move = self.class_changes.iter().take_while(|change| change.at > sent).last();
+    /// `sent_at`. `None` if the node was not a target then, or if the requests sent then have been interrupted already.
+    pub(super) fn equivalent_node_set_at(&self, sent_at: Time) -> Option<ClassId> {
+        let next_move = self.class_changes.iter().take_while(|change| change.at > sent_at).last();
         next_move
             .map_or(self.membership.class, |change| change.previous_class)
-            .filter(|_| sent >= self.membership.last_interrupted_at)
+            .filter(|_| sent_at >= self.membership.last_interrupted_at)
     }
 }
 
@@ -128,13 +128,13 @@ impl BalancerTargets {
     }
 
     /// The load balancer's target nodes, grouped by the pods that they forward to. Empty groups are left out.
-    pub(super) fn lb_forwarding_classes(&self) -> impl Iterator<Item = (ClassId, &LbForwardingClass)> {
+    pub(super) fn equivalent_lb_node_sets(&self) -> impl Iterator<Item = (ClassId, &EquivalentLbNodeSet)> {
         self.classes.entries().filter(|(_, class)| class.node_count > 0)
     }
 
     /// Returns the id that the node shares with the targets that forward to the same pods. `None` if it is not a
     /// target.
-    pub(super) fn node_forwarding_class(&self, node: NodeId) -> Option<ClassId> {
+    pub(super) fn equivalent_node_set_of(&self, node: NodeId) -> Option<ClassId> {
         self.nodes.get(node)?.class
     }
 
@@ -144,26 +144,26 @@ impl BalancerTargets {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
             if let LbTarget::Node(node) = target {
-                self.move_to_forwarding_class(node, None, now);
+                self.move_to_equivalent_node_set(node, None, now);
             }
         }
     }
 
     /// Records where a load balancer target node forwards connections, and groups it with the nodes that do the same.
     pub(super) fn set_lb_node_forwarding(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
-        let known = self.lb_forwarding_classes().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
+        let known = self.equivalent_lb_node_sets().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
         let id = known.unwrap_or_else(|| {
-            let class = LbForwardingClass { forwarding, node_count: 0 };
+            let class = EquivalentLbNodeSet { forwarding, node_count: 0 };
             let Some(unused) = self.classes.ids().find(|id| self.classes[*id].node_count == 0) else {
                 return self.classes.push(class);
             };
             self.classes[unused] = class;
             unused
         });
-        self.move_to_forwarding_class(node, Some(id), now);
+        self.move_to_equivalent_node_set(node, Some(id), now);
     }
 
-    fn move_to_forwarding_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
+    fn move_to_equivalent_node_set(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
         let from = std::mem::replace(&mut self.nodes.entry(node, LbTargetNodeState::default()).class, to);
         if from == to {
             return;
@@ -173,7 +173,7 @@ impl BalancerTargets {
         while self.class_changes.front().is_some_and(|change| change.at + self.max_time_in_flight <= now) {
             self.class_changes.pop_front();
         }
-        self.class_changes.push_back(ForwardingClassChange { at: now, node, previous_class: from });
+        self.class_changes.push_back(LbNodeSetMembershipChange { at: now, node, previous_class: from });
     }
 
     /// Records that no request sent through this load balancer target node before `now` is in flight any more.
@@ -183,10 +183,10 @@ impl BalancerTargets {
 
     /// Returns the recent changes in where a load balancer target node forwards connections. They reach back as far as
     /// a request that is still in flight at `now` may have been sent.
-    pub(super) fn forwarding_history(&self, node: NodeId, now: Time) -> LbForwardingHistory {
+    pub(super) fn forwarding_history(&self, node: NodeId, now: Time) -> LbNodeForwardingHistory {
         let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();
-        LbForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
+        LbNodeForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
     }
 }
 
@@ -207,7 +207,7 @@ mod tests {
         classes.splice_targets(&TargetListChange { removed: 0..0, added_count: 2 }, &targets, at_ms(0));
         classes.set_lb_node_forwarding(node, to_pod(), at_ms(0));
         classes.set_lb_node_forwarding(other, to_pod(), at_ms(0));
-        assert_eq!(classes.lb_forwarding_classes().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
+        assert_eq!(classes.equivalent_lb_node_sets().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
 
         classes.set_lb_node_forwarding(node, LbNodeForwarding::Fails(LossCause::NoEndpoint), at_ms(100));
         classes.splice_targets(
@@ -217,12 +217,12 @@ mod tests {
         );
         let history = classes.forwarding_history(node, at_ms(300));
         assert_eq!(
-            [99, 100, 200].map(|sent| history.forwarding_class_at(at_ms(sent))),
+            [99, 100, 200].map(|sent| history.equivalent_node_set_at(at_ms(sent))),
             [Some(ClassId(0)), Some(ClassId(1)), None]
         );
 
         classes.mark_requests_interrupted(other, at_ms(300));
         let history = classes.forwarding_history(other, at_ms(400));
-        assert_eq!([299, 300].map(|sent| history.forwarding_class_at(at_ms(sent))), [None, Some(ClassId(0))]);
+        assert_eq!([299, 300].map(|sent| history.equivalent_node_set_at(at_ms(sent))), [None, Some(ClassId(0))]);
     }
 }

@@ -14,7 +14,7 @@ pub(super) fn pod_and_loss_cause_sort_key((pod, loss): &PodAndLossCause) -> u64 
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct RequestLossWindows {
+pub(super) struct PeriodsAtRiskOfRequestLoss {
     /// The ways in which a request can currently be lost, sorted.
     current_risks: Vec<PodAndLossCause>,
     at_risk_since: Time,
@@ -22,7 +22,7 @@ pub(super) struct RequestLossWindows {
     past_periods: Vec<(Time, Time)>,
 }
 
-impl RequestLossWindows {
+impl PeriodsAtRiskOfRequestLoss {
     /// Sets the ways in which requests can be lost from `at` on, and emits a trace event for each that began or ended.
     pub(super) fn set_possible_loss_causes(
         &mut self,
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn overlapping_periods_of_possible_request_loss_count_once() {
-        let mut exposure = RequestLossWindows::default();
+        let mut exposure = PeriodsAtRiskOfRequestLoss::default();
         for (from, to) in [(10, 12), (20, 25), (11, 14), (30, 31), (13, 21), (40, 40)] {
             exposure.add_request_loss_window(at_secs(from), at_secs(to));
         }
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn requests_can_be_lost_from_the_first_loss_cause_until_the_last_one_ends() {
-        let mut exposure = RequestLossWindows::default();
+        let mut exposure = PeriodsAtRiskOfRequestLoss::default();
         let mut facts = Vec::new();
         let (refused, hole) = ((Some(PodId(1)), LossCause::Refused), (Some(PodId(1)), LossCause::BlackHole));
         exposure.set_possible_loss_causes(GroupId(0), vec![refused], at_secs(5), &mut facts);

@@ -17,7 +17,7 @@ use crate::cli::input::stdin::stdin_read_failure;
 const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
 
 /// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.
-const NEXT_WORD_COMPLETIONS: [(&str, &str); 19] = [
+const TAB_COMPLETIONS_BY_PREVIOUS_WORD: [(&str, &str); 19] = [
     (
         "",
         "kubectl kops ssh sudo kubeadm apt-get apt-mark apt-cache systemctl reboot etcdctl sleep fault \
@@ -112,7 +112,9 @@ impl TabCompleter {
     /// The words that can follow `previous_words` and start like `word`.
     fn completions_for_word(&self, previous_words: &[&str], word: &str) -> Vec<String> {
         let words = |list: &str| list.split(' ').map(str::to_owned).collect_vec();
-        let next = |last: &str| NEXT_WORD_COMPLETIONS.iter().find(|(of, _)| *of == last).map(|(_, list)| words(list));
+        let next = |last: &str| {
+            TAB_COMPLETIONS_BY_PREVIOUS_WORD.iter().find(|(of, _)| *of == last).map(|(_, list)| words(list))
+        };
         let all = match previous_words {
             _ if word.starts_with('-') => FLAG_COMPLETIONS_BY_COMMAND
                 .iter()

@@ -46,7 +46,7 @@ pub(crate) struct InteractiveShellOptions {
 }
 
 /// Runs the shell on the cluster of a scenario.
-pub(crate) fn run_shell_command(
+pub(crate) fn run_interactive_shell_subcommand(
     args: &Args,
     flags: &args::ShellArgs,
     terminal: &mut Terminal,
@@ -94,7 +94,7 @@ pub(crate) fn run_interactive_shell(
                 return Err(failure);
             }
             Err(failure) => {
-                shell.terminal.interrupt().flag().store(false, Ordering::Relaxed);
+                shell.terminal.ctrl_c_flag().flag().store(false, Ordering::Relaxed);
                 shell.terminal.print_stderr(failure.to_string().trim_end());
                 exit = if shell.reads_commands_from_pipe() { failure.exit_code() } else { exit };
             }
@@ -133,7 +133,7 @@ impl Shell<'_> {
         self.file.clone_from(&self.options.file);
         if let Some(file) = self.file.as_deref().and_then(|path| runbook::read_runbook_from_file_or_builtin(path).ok())
         {
-            let loaded = self.session.load(&file.name, &file.text, self.terminal.interrupt().flag());
+            let loaded = self.session.load(&file.name, &file.text, self.terminal.ctrl_c_flag().flag());
             loaded.map_err(|error| match error {
                 SessionError::Invalid(refused) => refused.into(),
                 other => self.session_error_to_failure(other),
@@ -218,7 +218,7 @@ impl Shell<'_> {
 
     fn simulate_command(&mut self, command: &str) -> Result<SessionReply, Failure> {
         self.session
-            .enter(command, self.terminal.interrupt().flag())
+            .enter(command, self.terminal.ctrl_c_flag().flag())
             .map_err(|error| self.session_error_to_failure(error))
     }
 
@@ -289,7 +289,7 @@ impl Shell<'_> {
     /// Simulates the session's runbook to the end, as `rollproof run` does.
     fn simulate_whole_runbook(&self) -> Result<FinishedRun, Failure> {
         let scenario = self.session.scenario(&self.runbook_display_name())?;
-        let run_options = RunOptions { trace: true, stop: Some(self.terminal.interrupt().flag()), progress: None };
+        let run_options = RunOptions { trace: true, stop: Some(self.terminal.ctrl_c_flag().flag()), progress: None };
         review::run(&scenario, self.options.seed, run_options)
             .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
     }
@@ -363,6 +363,6 @@ fn parse_output_file_argument(
 }
 
 fn write_text_file(path: &Path, text: &str) -> Result<(), Failure> {
-    let name = path.file_name().ok_or_else(|| Failure::write_failed(path, &"it is not a file name"))?;
+    let name = path.file_name().ok_or_else(|| Failure::from_output_write_error(path, &"it is not a file name"))?;
     OutputDir::from_path_unchecked(parent_dir(path)).write(&name.to_string_lossy(), text.as_bytes())
 }

@@ -10,7 +10,7 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::YamlRef;
 
 /// The length of the random suffix of a generated pod name. Source: kubernetes `k8s.io/apiserver/pkg/storage/names`.
-const POD_NAME_SUFFIX_LENGTH: usize = 5;
+const POD_NAME_RANDOM_SUFFIX_LENGTH: usize = 5;
 
 /// A `Killing` or `FailedPreStopHook` Event.
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +53,7 @@ impl<'a> PreStopHookEvents<'a> {
         let concerns = |stop: &&ContainerStopEvent<'_>| {
             (stop.container.is_none() || stop.container == name)
                 && is_pod_of_workload(app, stop.pod)
-                && !had_different_pre_stop_hook(app, stop.pod, container, lookup)
+                && !pod_has_outdated_pre_stop_hook(app, stop.pod, container, lookup)
         };
         let stops = self.stops_by_namespace.get(app.object.namespace)?.iter().filter(concerns).collect_vec();
         let latest = stops.iter().filter(|stop| stop.failed).max_by_key(|stop| stop.unix_seconds)?;
@@ -85,7 +85,7 @@ fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
     let Some(rest) = pod_name.strip_prefix(app.object.name) else { return false };
     // Generated pod name suffixes have no vowels. This distinguishes `web-x7k2p` from a pod of `web-api`.
     let is_generated = |part: &str| !part.is_empty() && !part.contains(['a', 'e', 'i', 'o', 'u', '-']);
-    let is_suffix = |part: &str| part.len() == POD_NAME_SUFFIX_LENGTH && is_generated(part);
+    let is_suffix = |part: &str| part.len() == POD_NAME_RANDOM_SUFFIX_LENGTH && is_generated(part);
     let Some(rest) = rest.strip_prefix('-') else { return rest.is_empty() && app.workload_kind == WorkloadKind::Pod };
     match app.workload_kind {
         WorkloadKind::Deployment => {
@@ -98,8 +98,13 @@ fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
 }
 
 /// Whether the pod came from a ReplicaSet whose preStop hook differs from the current one.
-fn had_different_pre_stop_hook(app: &App<'_>, pod: &str, container: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> bool {
-    let set = pod.rsplit_once('-').and_then(|(set, _)| lookup.get("ReplicaSet", app.object.namespace, set));
+fn pod_has_outdated_pre_stop_hook(
+    app: &App<'_>,
+    pod_name: &str,
+    container: YamlRef<'_>,
+    lookup: &ObjectIndex<'_>,
+) -> bool {
+    let set = pod_name.rsplit_once('-').and_then(|(set, _)| lookup.get("ReplicaSet", app.object.namespace, set));
     let containers = set.into_iter().flat_map(|set| set.yaml.items_at("spec.template.spec.containers"));
     let mut earlier = containers.filter(|earlier| earlier.text_at("name") == container.text_at("name"));
     earlier.any(|earlier| {

@@ -27,7 +27,7 @@ const UNKNOWN_DURATION_HOOK: PreStopEffect = PreStopEffect::Estimated {
     millis: 5_000,
     reason: "estimate; the manifest does not show how long the preStop hook takes",
 };
-const ONE_REQUEST_PRE_STOP_ESTIMATE: PreStopEffect =
+const HTTP_CALL_PRE_STOP_DURATION_ESTIMATE: PreStopEffect =
     PreStopEffect::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
 pub(crate) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
@@ -47,7 +47,7 @@ pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
         return PreStopEffect::Sleeps { millis: seconds.saturating_mul(1000), is_sleep_action: true };
     }
     if hook.field("httpGet").is_some() {
-        return ONE_REQUEST_PRE_STOP_ESTIMATE;
+        return HTTP_CALL_PRE_STOP_DURATION_ESTIMATE;
     }
     if hook.field("tcpSocket").is_some() {
         return PreStopEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
@@ -177,7 +177,7 @@ fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
         "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
         "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
         "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
-        "curl" | "wget" => HookCommandEffect::EstimatedWork(ONE_REQUEST_PRE_STOP_ESTIMATE),
+        "curl" | "wget" => HookCommandEffect::EstimatedWork(HTTP_CALL_PRE_STOP_DURATION_ESTIMATE),
         name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => HookCommandEffect::ReturnsImmediately,
         _ => sleep_call_millis(command)
             .map_or(HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK), HookCommandEffect::Sleep),
@@ -211,16 +211,16 @@ mod tests {
     use crate::import::syntax::tree::YamlNode;
     use crate::import::syntax::yaml::parse_documents;
 
-    fn parse_hook(text: &str) -> YamlNode {
+    fn parse_pre_stop_hook_yaml(text: &str) -> YamlNode {
         parse_documents(text, 1, &mut Vec::new()).expect("the YAML is valid").remove(0)
     }
 
-    fn analyze_hook(text: &str) -> PreStopEffect {
-        analyze_pre_stop_hook(parse_hook(text).root())
+    fn effect_of_pre_stop_hook_yaml(text: &str) -> PreStopEffect {
+        analyze_pre_stop_hook(parse_pre_stop_hook_yaml(text).root())
     }
 
     fn analyze_exec_hook(command: &str) -> PreStopEffect {
-        analyze_hook(&format!("exec: {{command: [{command}]}}"))
+        effect_of_pre_stop_hook_yaml(&format!("exec: {{command: [{command}]}}"))
     }
 
     #[test]
@@ -239,7 +239,7 @@ mod tests {
             assert_eq!(analyze_exec_hook(command), expected, "{command}");
         }
         assert_eq!(
-            analyze_hook("sleep: {seconds: 20}"),
+            effect_of_pre_stop_hook_yaml("sleep: {seconds: 20}"),
             PreStopEffect::Sleeps { millis: 20_000, is_sleep_action: true }
         );
     }
@@ -258,7 +258,7 @@ mod tests {
         ] {
             assert!(matches!(analyze_exec_hook(command), PreStopEffect::NoDelay { .. }), "{command}");
         }
-        assert!(matches!(analyze_hook("tcpSocket: {port: 80}"), PreStopEffect::NoDelay { .. }));
+        assert!(matches!(effect_of_pre_stop_hook_yaml("tcpSocket: {port: 80}"), PreStopEffect::NoDelay { .. }));
     }
 
     #[test]
@@ -271,7 +271,7 @@ mod tests {
 
     #[test]
     fn sleep_only_hooks_are_distinguished_from_hooks_that_do_other_work() {
-        let waits = |text: &str| hook_only_sleeps(parse_hook(text).root());
+        let waits = |text: &str| hook_only_sleeps(parse_pre_stop_hook_yaml(text).root());
         let hooks =
             ["sleep: {seconds: 5}", "exec: {command: [/bin/sh, -c, sleep 5s]}", "exec: {command: [sleep, '15']}"];
         assert!(hooks.into_iter().all(waits));

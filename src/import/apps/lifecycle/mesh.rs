@@ -12,7 +12,7 @@ use crate::import::syntax::yaml::parse_documents;
 /// The pod annotation that overrides Istio's proxy configuration.
 pub(crate) const ISTIO_PROXY_CONFIG_ANNOTATION: &str = "proxy.istio.io/config";
 
-struct MeshProxyConventions {
+struct ServiceMeshSidecarSpec {
     container_name: &'static str,
     /// The annotations and labels that enable injection, in order of precedence: the pod's, then the namespace's.
     injection_markers: &'static [&'static str],
@@ -25,10 +25,10 @@ struct MeshProxyConventions {
     exit_delay_annotation: Option<&'static str>,
 }
 
-const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
+const KNOWN_SERVICE_MESHES: [ServiceMeshSidecarSpec; 2] = [
     // Istio. Sources: istio `pkg/envoy/agent.go` terminate (terminationDrainDuration, 5 s); upgrade notes of Istio
     // 1.27.
-    MeshProxyConventions {
+    ServiceMeshSidecarSpec {
         container_name: ISTIO_PROXY_CONTAINER,
         injection_markers: &["sidecar.istio.io/inject", "istio-injection", "istio.io/rev"],
         native_sidecar_annotations: &["sidecar.istio.io/nativeSidecar"],
@@ -37,7 +37,7 @@ const KNOWN_SERVICE_MESHES: [MeshProxyConventions; 2] = [
         exit_delay_annotation: None,
     },
     // Linkerd's sidecar proxy. Source: linkerd.io, proxy configuration reference.
-    MeshProxyConventions {
+    ServiceMeshSidecarSpec {
         container_name: LINKERD_PROXY_CONTAINER,
         injection_markers: &["linkerd.io/inject"],
         native_sidecar_annotations: &[
@@ -82,7 +82,7 @@ fn sidecar_toml_value(is_native: bool, pre_stop_seconds: u64) -> String {
 }
 
 /// Returns the scenario's `sidecar` setting for a service mesh proxy that is already in the pod spec.
-fn existing_sidecar_toml_value(app: &App<'_>, mesh: &MeshProxyConventions) -> Option<(String, Origin)> {
+fn existing_sidecar_toml_value(app: &App<'_>, mesh: &ServiceMeshSidecarSpec) -> Option<(String, Origin)> {
     let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.container_name))?;
     let waits =
         proxy.get("lifecycle.preStop").map_or(0, |at| analyze_pre_stop_hook(at).sigterm_delay_millis().div_ceil(1000));
@@ -100,10 +100,10 @@ fn pod_or_namespace_metadata_value<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, 
 }
 
 /// The annotation or label that makes the mesh inject its proxy into the workload's pods.
-fn sidecar_injection_marker<'a>(
+fn label_or_annotation_injecting_sidecar<'a>(
     app: &App<'a>,
     lookup: &ObjectIndex<'a>,
-    mesh: &MeshProxyConventions,
+    mesh: &ServiceMeshSidecarSpec,
 ) -> Option<&'static str> {
     let mut markers = mesh.injection_markers.iter();
     let (marker, value) =
@@ -115,10 +115,10 @@ fn sidecar_injection_marker<'a>(
 fn injected_sidecar_toml_value<'a>(
     app: &App<'a>,
     lookup: &ObjectIndex<'a>,
-    mesh: &MeshProxyConventions,
+    mesh: &ServiceMeshSidecarSpec,
     version: Option<Version>,
 ) -> Option<(String, Origin)> {
-    let mark = sidecar_injection_marker(app, lookup, mesh)?;
+    let mark = label_or_annotation_injecting_sidecar(app, lookup, mesh)?;
     let by_version =
         || mesh.native_since_k8s_minor.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
     let native = mesh
@@ -158,7 +158,8 @@ pub(crate) fn mesh_proxy_annotation_names<'a>(
     lookup: &ObjectIndex<'a>,
 ) -> Option<MeshProxyAnnotationNames> {
     let mesh = KNOWN_SERVICE_MESHES.iter().find(|mesh| {
-        existing_sidecar_toml_value(app, mesh).is_none() && sidecar_injection_marker(app, lookup, mesh).is_some()
+        existing_sidecar_toml_value(app, mesh).is_none()
+            && label_or_annotation_injecting_sidecar(app, lookup, mesh).is_some()
     })?;
     // Prefer the native-sidecar annotation that the pods already use. Otherwise use the last in the list, which is the
     // oldest, so that most versions of the mesh support it.

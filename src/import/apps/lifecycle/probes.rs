@@ -3,13 +3,13 @@
 use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::toml_seconds;
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Live pods that took longer than this many seconds to become Ready, on top of their probes' delays, are ignored when
 /// estimating start-up time. Such a pod probably recovered from a failure. An estimate.
-const START_UP_OUTLIER_SECONDS: u64 = 600;
+const MAX_PLAUSIBLE_POD_STARTUP_SECONDS: u64 = 600;
 /// The container start-up time to assume if it is unknown, as TOML; an estimate for a small web server.
 const ASSUMED_START_UP_TIME_TOML: &str = "{ uniform = [\"500ms\", \"2s\"] }";
 
@@ -92,7 +92,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         // If the simulated startup or liveness probe would kill a container that starts as slowly as the live pods did,
         // raise its initial delay: the real probe let those pods start.
         match measured.filter(|start_up| key == killing_probe && start_up.max_seconds > probe.seconds_until_failure()) {
-            Some(start_up) => app.table.add_assumed(
+            Some(start_up) => app.table.add_line_with_assumed_value(
                 key,
                 Probe { initial_delay_seconds: start_up.max_seconds, ..probe }.to_toml(),
                 "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
@@ -107,7 +107,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         }
         None if app.has_clients() => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
-            app.table.add_assumed("start_up", ASSUMED_START_UP_TIME_TOML, reason);
+            app.table.add_line_with_assumed_value("start_up", ASSUMED_START_UP_TIME_TOML, reason);
         }
         None => {}
     }
@@ -117,7 +117,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
 /// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
 ///
 /// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
-fn undefined_probe_port_report(app: &App<'_>) -> Option<Gap> {
+fn undefined_probe_port_report(app: &App<'_>) -> Option<UnsimulatedInput> {
     const PROBE_PORT_PATHS: [&str; 4] = [
         "readinessProbe.httpGet.port",
         "readinessProbe.tcpSocket.port",
@@ -141,7 +141,7 @@ fn undefined_probe_port_report(app: &App<'_>) -> Option<Gap> {
         port.text()?
     );
     let fix = "give one of the container's `ports` that name, or use the port number in the probe";
-    Some(Gap::for_field("port", &app.object, message, fix).with_location(port.location()))
+    Some(UnsimulatedInput::for_unsupported_field("port", &app.object, message, fix).with_location(port.location()))
 }
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
@@ -155,7 +155,7 @@ fn estimate_start_up_from_pods(
     let allowed = probe.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
     let probed_pods = pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod));
     let mut samples = probed_pods.filter_map(seconds_to_ready).collect_vec();
-    samples.retain(|(time, _)| *time <= START_UP_OUTLIER_SECONDS + allowed);
+    samples.retain(|(time, _)| *time <= MAX_PLAUSIBLE_POD_STARTUP_SECONDS + allowed);
     samples.dyn_sort();
     let (time, location) = *samples.get(samples.len() / 2)?;
     // The container was serving by the first of the `successThreshold` probes that made it Ready, which gives the upper

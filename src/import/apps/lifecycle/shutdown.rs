@@ -87,19 +87,19 @@ fn configured_shutdown_duration<'a>(
         mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config)).map(|text| ("", text)),
     );
     let duration = |(name, at): (&str, YamlRef<'a>)| {
-        Some((shortest_duration_of_setting(&format!("{name} {}", at.text()?), setting)?, at.location()))
+        Some((shortest_duration_in_config_text(&format!("{name} {}", at.text()?), setting)?, at.location()))
     };
     texts.into_iter().filter_map(duration).min()
 }
 
-/// The shortest duration that follows `setting` in `text`, outside comments and ignoring case. A number means seconds.
-fn shortest_duration_of_setting(text: &str, setting: &str) -> Option<Span> {
-    let (text, setting) = (text.to_ascii_lowercase(), setting.to_ascii_lowercase());
+/// The shortest duration that follows `setting_name` in `config_text`, outside comments and ignoring case. A number means seconds.
+fn shortest_duration_in_config_text(config_text: &str, setting_name: &str) -> Option<Span> {
+    let (config_text, setting_name) = (config_text.to_ascii_lowercase(), setting_name.to_ascii_lowercase());
     let duration = |line: &str| {
-        let (_, rest) = line.split('#').next()?.split_once(&setting)?;
+        let (_, rest) = line.split('#').next()?.split_once(&setting_name)?;
         let value = rest.trim_start_matches([' ', '\t', '=', ':', '"', '\'']);
         let value = value.split(|c: char| !c.is_ascii_alphanumeric() && c != '.').next()?;
         span(value).or_else(|_| span(&format!("{value}s"))).ok()
     };
-    text.lines().filter_map(duration).min()
+    config_text.lines().filter_map(duration).min()
 }

@@ -24,28 +24,28 @@ enum SigtermReaction {
 struct AssumedSigtermReaction(SigtermReaction, &'static str);
 
 impl SigtermReaction {
-    const fn because(self, reason: &'static str) -> AssumedSigtermReaction {
+    const fn assumed_with_reason(self, reason: &'static str) -> AssumedSigtermReaction {
         AssumedSigtermReaction(self, reason)
     }
 }
 
-const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction =
-    SigtermReaction::Unknown.because("manifests do not specify SIGTERM handling; see `rollproof guide facts`");
+const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction = SigtermReaction::Unknown
+    .assumed_with_reason("manifests do not specify SIGTERM handling; see `rollproof guide facts`");
 
 /// A server that shuts down gracefully on only one specific signal.
-struct GracefulShutdownServer {
+struct ServerGracefulStopSignal {
     /// The names of the server's program and of its official images.
-    names: &'static [&'static str],
+    program_names: &'static [&'static str],
     signal: &'static str,
 }
 
 /// Known servers and their graceful stop signals. Source: the STOPSIGNAL of the official images' Dockerfiles, which is
 /// SIGTERM if they have none.
-const GRACEFUL_SHUTDOWN_SERVERS: [GracefulShutdownServer; 4] = [
-    GracefulShutdownServer { names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
-    GracefulShutdownServer { names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
-    GracefulShutdownServer { names: &["haproxy"], signal: "SIGUSR1" },
-    GracefulShutdownServer { names: &["caddy", "traefik"], signal: SIGTERM },
+const GRACEFUL_SHUTDOWN_SERVERS: [ServerGracefulStopSignal; 4] = [
+    ServerGracefulStopSignal { program_names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
+    ServerGracefulStopSignal { program_names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
+    ServerGracefulStopSignal { program_names: &["haproxy"], signal: "SIGUSR1" },
+    ServerGracefulStopSignal { program_names: &["caddy", "traefik"], signal: SIGTERM },
 ];
 const SIGTERM: &str = "SIGTERM";
 /// Programs that stay PID 1 and forward signals to their child.
@@ -86,7 +86,7 @@ pub(crate) fn import_sigterm_reaction(app: &mut App<'_>, serving_containers: &[Y
         SigtermReaction::Drain => "drain",
         SigtermReaction::Ignore => "ignore",
     };
-    app.table.add_assumed("on_sigterm", toml_string(name), reason);
+    app.table.add_line_with_assumed_value("on_sigterm", toml_string(name), reason);
 }
 
 impl ContainerProcess<'_> {
@@ -94,7 +94,7 @@ impl ContainerProcess<'_> {
     fn infer_sigterm_reaction(mut self, mut command: &[&str]) -> AssumedSigtermReaction {
         let stop_signal = self.container.text_at("lifecycle.stopSignal");
         if stop_signal == Some("SIGKILL") {
-            return SigtermReaction::Exit.because("`lifecycle.stopSignal` is SIGKILL");
+            return SigtermReaction::Exit.assumed_with_reason("`lifecycle.stopSignal` is SIGKILL");
         }
         while let [first, rest @ ..] = command {
             let (is_init, is_option) =
@@ -113,16 +113,15 @@ impl ContainerProcess<'_> {
         let is_sigterm = stop_signal.is_none_or(|signal| signal == SIGTERM);
         match program {
             shell if SHELLS.contains(&shell) => self.shell_sigterm_reaction(shell, arguments),
-            "node" | "nodejs" if self.is_pid_1 && is_sigterm => {
-                SigtermReaction::Ignore.because("Node.js as PID 1 ignores SIGTERM unless the program handles it")
-            }
+            "node" | "nodejs" if self.is_pid_1 && is_sigterm => SigtermReaction::Ignore
+                .assumed_with_reason("Node.js as PID 1 ignores SIGTERM unless the program handles it"),
             "npm" | "npx" | "yarn" | "pnpm" => {
-                SigtermReaction::Exit.because("a package manager exits without waiting for its script")
+                SigtermReaction::Exit.assumed_with_reason("a package manager exits without waiting for its script")
             }
             "gunicorn" if is_sigterm && uses_gthread_workers(arguments) => SigtermReaction::Drain
-                .because("gunicorn's threaded workers answer with `Connection: close` after SIGTERM"),
+                .assumed_with_reason("gunicorn's threaded workers answer with `Connection: close` after SIGTERM"),
             "gunicorn" | "uvicorn" if is_sigterm => {
-                SigtermReaction::CloseIdle.because("this server finishes its requests on SIGTERM")
+                SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM")
             }
             program => self.known_server_sigterm_reaction(program, stop_signal),
         }
@@ -130,18 +129,16 @@ impl ContainerProcess<'_> {
 
     /// Infers the SIGTERM reaction of a server that shuts down gracefully on only one signal, such as nginx.
     fn known_server_sigterm_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
-        let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.names.contains(&name));
+        let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.program_names.contains(&name));
         let image = find(image_name(self.container));
         let Some(server) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };
         match stop_signal.or(image.map(|image| image.signal)) {
-            signal if signal.unwrap_or(SIGTERM) == server.signal => {
-                SigtermReaction::CloseIdle.because("this server finishes its requests on the container's stop signal")
-            }
-            Some(_) => {
-                SigtermReaction::Exit.because("this server does not finish its requests on the container's stop signal")
-            }
+            signal if signal.unwrap_or(SIGTERM) == server.signal => SigtermReaction::CloseIdle
+                .assumed_with_reason("this server finishes its requests on the container's stop signal"),
+            Some(_) => SigtermReaction::Exit
+                .assumed_with_reason("this server does not finish its requests on the container's stop signal"),
             None => SigtermReaction::Exit
-                .because("this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown"),
+                .assumed_with_reason("this server exits at once on SIGTERM, and the image's STOPSIGNAL is unknown"),
         }
     }
 
@@ -175,7 +172,8 @@ impl ContainerProcess<'_> {
         } else if is_simple && (last[0] == "exec" || !is_dash) {
             self.infer_sigterm_reaction(last)
         } else if self.is_pid_1 && !mentions("exec") {
-            SigtermReaction::Ignore.because("a shell without `exec` stays PID 1 and does not pass the stop signal on")
+            SigtermReaction::Ignore
+                .assumed_with_reason("a shell without `exec` stays PID 1 and does not pass the stop signal on")
         } else {
             DEFAULT_SIGTERM_REACTION
         }

@@ -18,7 +18,7 @@ pub(crate) const SLEEP_ACTION_SINCE_K8S_MINOR: u16 = 30;
 pub(crate) const DEFAULT_GRACE_PERIOD_SECONDS: u64 = 30;
 
 /// The inputs needed to decide whether a preStop hook works, and to report one that does not.
-pub(crate) struct TerminationContext<'c, 'a> {
+pub(crate) struct PreStopHookCheckContext<'c, 'a> {
     pub(crate) object_index: &'c ObjectIndex<'a>,
     pub(crate) profiles: &'c ProductProfiles,
     /// The Kubernetes version before the upgrade.
@@ -39,7 +39,7 @@ struct PreStopHook<'a> {
 pub(crate) fn import_pod_termination<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
-    context: &TerminationContext<'_, 'a>,
+    context: &PreStopHookCheckContext<'_, 'a>,
 ) -> Vec<Message> {
     let events = PreStopHookEvents::new(context.object_index);
     let ports = client_ports_by_workload(services, apps.len());
@@ -91,7 +91,7 @@ fn effective_pre_stop<'a>(
     app: &App<'a>,
     container: YamlRef<'a>,
     events: &PreStopHookEvents<'a>,
-    context: &TerminationContext<'_, 'a>,
+    context: &PreStopHookCheckContext<'_, 'a>,
 ) -> Option<PreStopHook<'a>> {
     let at = container.get("lifecycle.preStop")?;
     // An object from a live cluster proves that the `sleep` action is enabled: otherwise the API server drops the
@@ -153,7 +153,7 @@ fn write_pre_stop_settings(app: &mut App<'_>, pre_stop: PreStopHook<'_>, grace_s
 fn ineffective_hook_warning(
     app: &App<'_>,
     pre_stop: PreStopHook<'_>,
-    context: &TerminationContext<'_, '_>,
+    context: &PreStopHookCheckContext<'_, '_>,
 ) -> Option<Message> {
     let PreStopEffect::NoDelay { reason } = pre_stop.effect else { return None };
     let workload = app.kind_and_namespaced_name();

@@ -36,11 +36,11 @@ pub(crate) fn mark_network_addon_workloads<'a>(
 ) {
     let replacement = apps
         .iter()
-        .position(|app| is_cni_plugin(app) && kube_proxy_replacement_setting(app, lookup, profiles).is_some());
+        .position(|app| is_cni_plugin(app) && locate_enabled_kube_proxy_replacement(app, lookup, profiles).is_some());
     for (index, app) in apps.iter_mut().enumerate() {
         let location = app.object.yaml.get("metadata.name").unwrap_or(app.object.yaml).location();
         if replacement == Some(index) {
-            let setting = kube_proxy_replacement_setting(app, lookup, profiles);
+            let setting = locate_enabled_kube_proxy_replacement(app, lookup, profiles);
             app.table.add_from_input("addon", "\"cni-proxy\"", setting.unwrap_or(location));
         } else if is_cni_plugin(app) {
             app.table.add_from_input("addon", "\"cni\"", location);
@@ -69,7 +69,7 @@ fn is_cni_plugin(app: &App<'_>) -> bool {
 }
 
 /// The location of the setting that makes a CNI plugin replace kube-proxy, if it is turned on.
-fn kube_proxy_replacement_setting(
+fn locate_enabled_kube_proxy_replacement(
     app: &App<'_>,
     lookup: &ObjectIndex<'_>,
     profiles: &ProductProfiles,

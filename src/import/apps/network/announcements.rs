@@ -7,7 +7,9 @@ use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::output::tables::{ScenarioTable, toml_string};
-use crate::import::profiles::network::{L2Announcer, LeaderElectionLeaseSettings, LeaseTiming, NetworkRole};
+use crate::import::profiles::network::{
+    ConfigMapDurationKeyWithDefault, L2Announcer, LeaderElectionLeaseSettings, NetworkRole,
+};
 use crate::import::profiles::{ProductProfile, ProductProfiles};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -121,8 +123,10 @@ fn add_l2_failover_time_setting(
     lookup: &ObjectIndex<'_>,
 ) {
     let config = lookup.get_cluster_scoped("ConfigMap", &lease.config_map).and_then(|config| config.yaml.field("data"));
-    let given = |timing: &LeaseTiming| config?.field(&timing.key);
-    let value = |timing: &LeaseTiming| given(timing).and_then(|at| span(at.text()?).ok()).unwrap_or(timing.default);
+    let given = |timing: &ConfigMapDurationKeyWithDefault| config?.field(&timing.key);
+    let value = |timing: &ConfigMapDurationKeyWithDefault| {
+        given(timing).and_then(|at| span(at.text()?).ok()).unwrap_or(timing.default)
+    };
     if let Some(at) = given(&lease.duration).or_else(|| given(&lease.renew_deadline)) {
         let (duration, renewal) = (value(&lease.duration), value(&lease.renew_deadline));
         let range = format!("{{ uniform = [\"{}\", \"{}\"] }}", duration.saturating_sub(renewal), duration + renewal);

@@ -8,14 +8,14 @@ use super::services::Service;
 use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::tables::{Origin, ScenarioTable, Sourced, toml_seconds, toml_string};
+use crate::import::output::tables::{Origin, ScenarioTable, ValueWithOrigin, toml_seconds, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
 pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
 pub(crate) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
 pub(crate) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
 /// Prefixes of the Service annotations that only one cloud understands.
-const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
+const CLOUD_BY_SERVICE_ANNOTATION_PREFIX: [(&str, Cloud); 5] = [
     (AWS_LB_ANNOTATION_PREFIX, Cloud::Aws),
     (AZURE_LB_ANNOTATION_PREFIX, Cloud::Azure),
     ("networking.gke.io/load-balancer-type", Cloud::Google),
@@ -79,7 +79,7 @@ impl LoadBalancer {
         LoadBalancer::new("generic", BalancerTargetType::Unknown, Origin::assumed(reason), source_location)
     }
 
-    pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&Sourced<Cloud>>) -> LoadBalancer {
+    pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&ValueWithOrigin<Cloud>>) -> LoadBalancer {
         let object = &service.object;
         let location = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
         let mut balancer = match cloud_of_service(object, cloud) {
@@ -91,14 +91,14 @@ impl LoadBalancer {
                 "the input does not show which load balancer implements this Service",
                 location,
             ),
-            Some(cloud @ Sourced { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
+            Some(cloud @ ValueWithOrigin { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
                 LoadBalancer::aws_for_service(service, cloud, location)
             }
-            Some(Sourced { value: Cloud::Google, origin }) => {
+            Some(ValueWithOrigin { value: Cloud::Google, origin }) => {
                 let preset = if local_traffic_policy(service).is_some() { "google-local" } else { "google" };
                 LoadBalancer::new(preset, BalancerTargetType::Nodes, origin, location)
             }
-            Some(Sourced { value: Cloud::Azure, origin }) => {
+            Some(ValueWithOrigin { value: Cloud::Azure, origin }) => {
                 let mut balancer = LoadBalancer::new("azure", BalancerTargetType::Nodes, origin, location);
                 let probes = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-num-of-probe");
                 let interval = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval");
@@ -112,7 +112,11 @@ impl LoadBalancer {
 
     /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
     /// aws-load-balancer-controller `pkg/service`.
-    fn aws_for_service(service: &Service<'_>, cloud: Sourced<Cloud>, source_location: Location) -> LoadBalancer {
+    fn aws_for_service(
+        service: &Service<'_>,
+        cloud: ValueWithOrigin<Cloud>,
+        source_location: Location,
+    ) -> LoadBalancer {
         let find = |name: &str| prefixed_annotation(&service.object, AWS_LB_ANNOTATION_PREFIX, name);
         let (class, kind) = (service.object.yaml.get("spec.loadBalancerClass"), find("type"));
         let kind_text = kind.and_then(YamlRef::text);
@@ -288,7 +292,9 @@ pub(crate) fn write_load_balancer_settings(app: &mut App<'_>, balancers: &[LoadB
     let demands =
         |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
     let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
-    if let Some(at) = aws_readiness_gate_source(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip")) {
+    if let Some(at) =
+        find_field_enabling_aws_readiness_gate(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip"))
+    {
         chosen.set_setting_from_manifest("readiness_gate", true.to_string(), at.location());
     }
     if let Some(other) =
@@ -303,7 +309,7 @@ pub(crate) fn write_load_balancer_settings(app: &mut App<'_>, balancers: &[LoadB
 }
 
 /// The cloud that implements a Service. A chart may set annotations for several clouds, so the cluster's cloud wins.
-fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> Option<Sourced<Cloud>> {
+fn cloud_of_service(service: &Object<'_>, cluster: Option<&ValueWithOrigin<Cloud>>) -> Option<ValueWithOrigin<Cloud>> {
     if let Some(class) = service.yaml.get("spec.loadBalancerClass") {
         let cloud = match class.text()? {
             "service.k8s.aws/nlb" => Cloud::Aws,
@@ -311,16 +317,16 @@ fn cloud_of_service(service: &Object<'_>, cluster: Option<&Sourced<Cloud>>) -> O
             name if name.starts_with("networking.gke.io/") => Cloud::Google,
             _ => return None,
         };
-        return Some(Sourced::from_input(cloud, class.location()));
+        return Some(ValueWithOrigin::from_input(cloud, class.location()));
     }
     let annotated = || {
         service.yaml.get("metadata.annotations")?.map_entries().find_map(|(key, at)| {
-            let (_, cloud) = CLOUD_ANNOTATION_PREFIXES.iter().find(|(prefix, _)| key.starts_with(prefix))?;
-            Some(Sourced::from_input(*cloud, at.location()))
+            let (_, cloud) = CLOUD_BY_SERVICE_ANNOTATION_PREFIX.iter().find(|(prefix, _)| key.starts_with(prefix))?;
+            Some(ValueWithOrigin::from_input(*cloud, at.location()))
         })
     };
     match cluster {
-        Some(Sourced { origin: Origin::Taken(_), .. }) => cluster.cloned(),
+        Some(ValueWithOrigin { origin: Origin::Taken(_), .. }) => cluster.cloned(),
         Some(_) | None => annotated().or_else(|| cluster.cloned()),
     }
 }
@@ -342,7 +348,7 @@ pub(crate) fn find_gke_backend_config<'a>(service: &Object<'_>, lookup: &ObjectI
 }
 
 /// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
-fn aws_readiness_gate_source<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
+fn find_field_enabling_aws_readiness_gate<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
     let labels =
         lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.get("metadata.labels"));
     let label =

@@ -33,8 +33,8 @@ pub(crate) fn find_caller_callee_pairs(
             for service in mentioned.filter(|service| refers_to_service(name, text, app.object.namespace, service)) {
                 let is_called = |called: &&usize| {
                     **called != caller
-                        && !client_exemptions::reason_for_no_clients(&apps[**called], service)
-                            .is_some_and(|it| it.also_excludes_workload_callers())
+                        && !client_exemptions::reason_to_simulate_no_client_traffic(&apps[**called], service)
+                            .is_some_and(|it| it.also_skips_calls_from_other_workloads())
                 };
                 for called in service.apps.iter().filter(is_called) {
                     let path = found.entry((caller, *called)).or_insert(CalleeAddressing::Service);

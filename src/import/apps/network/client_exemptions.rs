@@ -49,12 +49,12 @@ impl NoClientsReason {
 
     /// Whether a workload that gets no simulated clients for this reason also gets no simulated calls from other
     /// workloads.
-    pub(crate) const fn also_excludes_workload_callers(self) -> bool {
+    pub(crate) const fn also_skips_calls_from_other_workloads(self) -> bool {
         !matches!(self, NoClientsReason::AddOn | NoClientsReason::ReplicatedStore)
     }
 }
 
-pub(crate) fn reason_for_no_clients(app: &App<'_>, service: &Service<'_>) -> Option<NoClientsReason> {
+pub(crate) fn reason_to_simulate_no_client_traffic(app: &App<'_>, service: &Service<'_>) -> Option<NoClientsReason> {
     let by_purpose = match service.purpose {
         PortPurpose::Clients => None,
         PortPurpose::Webhook => Some(NoClientsReason::Webhook),

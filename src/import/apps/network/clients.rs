@@ -17,7 +17,7 @@ use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{ScenarioTable, Sourced, toml_string};
+use crate::import::output::tables::{ScenarioTable, ValueWithOrigin, toml_string};
 use crate::import::profiles::ProductProfiles;
 
 /// The assumed requests per second of a group of simulated clients. The rate affects how many requests fail, but not
@@ -28,7 +28,7 @@ pub(crate) struct ClientImportContext<'c, 'a> {
     pub(crate) objects: &'c [Object<'a>],
     pub(crate) object_index: &'c ObjectIndex<'a>,
     pub(crate) profiles: &'c ProductProfiles,
-    pub(crate) cloud: Option<Sourced<Cloud>>,
+    pub(crate) cloud: Option<ValueWithOrigin<Cloud>>,
 }
 
 /// The scenario settings that make simulated clients act as gRPC clients of a headless Service.
@@ -106,7 +106,9 @@ pub(crate) fn import_clients_and_balancers<'a>(
     add_dns_clients(apps, services, profiles, &mut entries);
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
     let served = pairs()
-        .filter(|(service, index)| client_exemptions::reason_for_no_clients(&apps[*index], service).is_none())
+        .filter(|(service, index)| {
+            client_exemptions::reason_to_simulate_no_client_traffic(&apps[*index], service).is_none()
+        })
         .collect_vec();
     // Process the most exposed Services first. Add simulated clients to a NodePort Service only if its workload has no
     // external clients yet, and to a ClusterIP Service only if its workload has no clients at all.
@@ -124,7 +126,7 @@ pub(crate) fn import_clients_and_balancers<'a>(
         }
     }
     for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
-        if let Some(exemption) = client_exemptions::reason_for_no_clients(&apps[index], service) {
+        if let Some(exemption) = client_exemptions::reason_to_simulate_no_client_traffic(&apps[index], service) {
             let reason = format!("No clients are simulated: {}. To add a caller:", exemption.explanation());
             apps[index].table.hint =
                 Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {ASSUMED_CLIENT_RPS} }}")));
@@ -210,7 +212,7 @@ fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, 
     let mut names = UniqueNameAllocator::default();
     let mut group = |name: &str, from: String, rps: u32, reason: &str| {
         let key = format!("traffic.{}", names.allocate_first_unused(&[name]));
-        app.table.add_assumed(&key, format!("{{ from = {from}, rps = {rps} }}"), reason);
+        app.table.add_line_with_assumed_value(&key, format!("{{ from = {from}, rps = {rps} }}"), reason);
     };
     let unknown_rate = "manifests do not specify request rates";
     if let Some(rps) = traffic_sources.external_rps {

@@ -3,7 +3,7 @@
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::tables::{Origin, Sourced};
+use crate::import::output::tables::{Origin, ValueWithOrigin};
 
 /// A cloud provider for whose load balancers the simulator has built-in models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,20 +32,23 @@ const CLOUD_BY_TERRAFORM_RESOURCE_TYPE: [(&str, Cloud); 3] =
     [(EKS_NODE_GROUP_TF_TYPE, Cloud::Aws), (GKE_CLUSTER_TF_TYPE, Cloud::Google), (AKS_CLUSTER_TF_TYPE, Cloud::Azure)];
 
 /// Returns the cloud provider that the input names, or else the one that `--strategy` implies.
-pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> Option<Sourced<Cloud>> {
+pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> Option<ValueWithOrigin<Cloud>> {
     let of_kops = |cluster: Object<'_>| {
         let at = cluster.yaml.get("spec.cloudProvider")?;
-        Some(Sourced::from_input(cloud_by_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?, at.location()))
+        Some(ValueWithOrigin::from_input(
+            find_cloud_by_matching_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?,
+            at.location(),
+        ))
     };
     let of_eksctl = |it: Object<'_>| {
-        it.api_version.starts_with("eksctl.io").then(|| Sourced::from_input(Cloud::Aws, it.yaml.location()))
+        it.api_version.starts_with("eksctl.io").then(|| ValueWithOrigin::from_input(Cloud::Aws, it.yaml.location()))
     };
     let of_terraform = |(kind, cloud): (&str, Cloud)| {
-        lookup.all_of_kind(kind).next().map(|it| Sourced::from_input(cloud, it.yaml.location()))
+        lookup.all_of_kind(kind).next().map(|it| ValueWithOrigin::from_input(cloud, it.yaml.location()))
     };
     let of_strategy = || {
-        let value = cloud_by_prefix(&CLOUD_BY_STRATEGY_PREFIX, strategy?)?;
-        Some(Sourced { value, origin: Origin::Asked("--strategy") })
+        let value = find_cloud_by_matching_prefix(&CLOUD_BY_STRATEGY_PREFIX, strategy?)?;
+        Some(ValueWithOrigin { value, origin: Origin::Asked("--strategy") })
     };
     let nodes = lookup.all_of_kind("Node").filter_map(cloud_of_node);
     nodes
@@ -56,23 +59,27 @@ pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> 
         .or_else(of_strategy)
 }
 
-fn cloud_of_node(node: Object<'_>) -> Option<Sourced<Cloud>> {
+fn cloud_of_node(node: Object<'_>) -> Option<ValueWithOrigin<Cloud>> {
     let mut labels = node.yaml.entries_at("metadata.labels");
     if let Some((_, at)) =
         labels.clone().find(|it| it.0 == "eks.amazonaws.com/compute-type" && it.1.text() == Some("auto"))
     {
-        return Some(Sourced::from_input(Cloud::AwsAutoMode, at.location()));
+        return Some(ValueWithOrigin::from_input(Cloud::AwsAutoMode, at.location()));
     }
     match node.yaml.get("spec.providerID") {
-        Some(at) => {
-            Some(Sourced::from_input(cloud_by_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?, at.location()))
-        }
+        Some(at) => Some(ValueWithOrigin::from_input(
+            find_cloud_by_matching_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?,
+            at.location(),
+        )),
         None => labels.find_map(|(key, at)| {
-            Some(Sourced::from_input(cloud_by_prefix(&CLOUD_BY_NODE_LABEL_PREFIX, key)?, at.location()))
+            Some(ValueWithOrigin::from_input(
+                find_cloud_by_matching_prefix(&CLOUD_BY_NODE_LABEL_PREFIX, key)?,
+                at.location(),
+            ))
         }),
     }
 }
 
-fn cloud_by_prefix(table: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
-    table.iter().find(|(prefix, _)| text.starts_with(prefix)).map(|(_, cloud)| *cloud)
+fn find_cloud_by_matching_prefix(clouds_by_prefix: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
+    clouds_by_prefix.iter().find(|(prefix, _)| text.starts_with(prefix)).map(|(_, cloud)| *cloud)
 }

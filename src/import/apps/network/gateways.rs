@@ -10,14 +10,14 @@ use crate::import::apps::workloads::find_workloads;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::profiles::network::{DataPlane, GatewayController, NetworkRole};
+use crate::import::profiles::network::{GatewayController, GatewayDataPlaneKind, NetworkRole};
 use crate::import::profiles::{ProductProfile, ProductProfiles};
 use crate::import::syntax::parse;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
 /// The kinds that a Gateway controller creates for a Gateway's proxies only when it is explicitly configured to.
-const OPT_IN_GATEWAY_PROXY_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
+const KINDS_GATEWAY_CREATES_ONLY_IF_CONFIGURED: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
 /// A Gateway API Gateway, with its class and controller as far as they are known.
 #[derive(Clone, Copy, Debug)]
@@ -54,7 +54,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
         self.class?.yaml.text_at("spec.controllerName")
     }
 
-    pub(crate) fn data_plane(&self) -> Option<DataPlane> {
+    pub(crate) fn data_plane(&self) -> Option<GatewayDataPlaneKind> {
         self.controller.map(|(_, controller)| controller.data_plane)
     }
 
@@ -127,7 +127,8 @@ impl<'p, 'a> Gateway<'p, 'a> {
             }
         }
         nodes.retain(|node| {
-            !OPT_IN_GATEWAY_PROXY_KINDS.contains(&manifest_kind(node)) || configured.contains(manifest_kind(node))
+            !KINDS_GATEWAY_CREATES_ONLY_IF_CONFIGURED.contains(&manifest_kind(node))
+                || configured.contains(manifest_kind(node))
         });
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {

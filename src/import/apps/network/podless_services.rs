@@ -6,7 +6,7 @@ use super::services::{PortPurpose, Service};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
-use crate::import::output::gaps::{Gap, UnsimulatedSubject};
+use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::output::tables::ScenarioTable;
 
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
@@ -51,7 +51,7 @@ impl<'a> PodlessServiceReporter<'a> {
 
     /// Whether the object comes from a live cluster export that includes pods. If so, a Service that selects no pods
     /// already had no endpoints before the upgrade.
-    fn is_from_export_with_pods(&self, object: &Object<'_>) -> bool {
+    fn is_from_cluster_dump_that_includes_pods(&self, object: &Object<'_>) -> bool {
         self.has_live_pods && object.is_exported_from_cluster()
     }
 
@@ -64,10 +64,10 @@ impl<'a> PodlessServiceReporter<'a> {
     ) {
         let PodlessBackend { namespace, name, object, is_exposed } = backend;
         let (problem, is_unknown) = match object {
-            None => ("is not in the input", !self.is_from_export_with_pods(route)),
+            None => ("is not in the input", !self.is_from_cluster_dump_that_includes_pods(route)),
             Some(it) if it.yaml.text_at("spec.type") == Some("ExternalName") => ("is an ExternalName Service", false),
             Some(it) if it.yaml.get("spec.selector").is_none() => ("has no selector", true),
-            Some(it) => ("selects no pod in the input", !self.is_from_export_with_pods(&it)),
+            Some(it) => ("selects no pod in the input", !self.is_from_cluster_dump_that_includes_pods(&it)),
         };
         if !is_unknown || !is_exposed {
             let reason = format!("the backend Service `{name}` {problem}");
@@ -78,8 +78,13 @@ impl<'a> PodlessServiceReporter<'a> {
                 "{} reaches no pod through Service {name}, which {problem}; its requests are not simulated",
                 route.display_name()
             );
-            let subject = UnsimulatedSubject::PodlessService { namespace, service: name };
-            cluster.unsimulated_inputs.push(Gap::for_object(subject, route, message, MISSING_PODS_FIX_HINT));
+            let subject = UnsimulatedInputKind::PodlessService { namespace, service: name };
+            cluster.unsimulated_inputs.push(UnsimulatedInput::for_object(
+                subject,
+                route,
+                message,
+                MISSING_PODS_FIX_HINT,
+            ));
         }
     }
 
@@ -94,14 +99,19 @@ impl<'a> PodlessServiceReporter<'a> {
             {
                 continue;
             }
-            if self.is_from_export_with_pods(object) {
+            if self.is_from_cluster_dump_that_includes_pods(object) {
                 let reason = "it selects no pod, so it has no endpoints";
                 cluster.add_unsupported_field(&object.display_name(), reason, object.yaml.location());
             } else {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
-                let topic = UnsimulatedSubject::PodlessService { namespace: object.namespace, service: object.name };
-                cluster.unsimulated_inputs.push(Gap::for_object(topic, object, message, MISSING_PODS_FIX_HINT));
+                let topic = UnsimulatedInputKind::PodlessService { namespace: object.namespace, service: object.name };
+                cluster.unsimulated_inputs.push(UnsimulatedInput::for_object(
+                    topic,
+                    object,
+                    message,
+                    MISSING_PODS_FIX_HINT,
+                ));
             }
         }
     }

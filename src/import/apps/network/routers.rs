@@ -7,7 +7,7 @@ use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::selector::Selector;
 use crate::import::profiles::ProductProfiles;
-use crate::import::profiles::network::{DataPlane, ProxyPreset};
+use crate::import::profiles::network::{GatewayDataPlaneKind, ProxyPreset};
 use crate::import::syntax::tree::YamlRef;
 
 /// An ingress controller or gateway proxy that is recognized by its name or image.
@@ -39,7 +39,7 @@ static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
     ENVOY_PROXY_PRODUCT,
 ];
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
-const NON_PROXY_NAME_KEYWORDS: [&str; 8] =
+const NON_PROXY_WORKLOAD_NAME_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
 /// Describes a Gateway API proxy that a profile file declares to behave like nginx (`router = "nginx"`).
 static NGINX_LIKE_GATEWAY_PROXY: KnownProxyProduct =
@@ -70,7 +70,7 @@ impl ProxyWorkload {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
         };
-        app.table.add_assumed("router", format!("\"{}\"", self.product.preset), reason);
+        app.table.add_line_with_assumed_value("router", format!("\"{}\"", self.product.preset), reason);
     }
 }
 
@@ -135,7 +135,7 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         // proxy probably serves it. Istio and Envoy Gateway are excluded, because they create a proxy for each Gateway.
         let is_shared_by_name = |router: &&ProxyWorkload| {
             let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
-            gateway.data_plane() != Some(DataPlane::Deployment)
+            gateway.data_plane() != Some(GatewayDataPlaneKind::Deployment)
                 && !router.is_istio_or_envoy()
                 && names.iter().flatten().any(|name| name.contains(class))
         };
@@ -166,7 +166,7 @@ fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     // Skip a proxy's control plane and auxiliary workloads, such as ingress-nginx's default backend. Do not apply the
     // name check to a proxy that was created for a Gateway, because a Gateway may be named `default`.
     if client_exemptions::is_proxy_control_plane(app)
-        || gateway_name(app).is_none() && NON_PROXY_NAME_KEYWORDS.iter().any(|word| name.contains(word))
+        || gateway_name(app).is_none() && NON_PROXY_WORKLOAD_NAME_KEYWORDS.iter().any(|word| name.contains(word))
     {
         return None;
     }

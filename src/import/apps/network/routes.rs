@@ -11,13 +11,13 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::gaps::{Gap, UnsimulatedSubject};
+use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::output::tables::ScenarioTable;
 use crate::import::profiles::ProductProfiles;
-use crate::import::profiles::network::DataPlane;
+use crate::import::profiles::network::GatewayDataPlaneKind;
 use crate::import::syntax::tree::YamlRef;
 
-const DEFAULT_INGRESS_CLASS_MARKER: &str = "ingressclass.kubernetes.io/is-default-class";
+const DEFAULT_INGRESS_CLASS_ANNOTATION: &str = "ingressclass.kubernetes.io/is-default-class";
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RouteFrontend<'a> {
@@ -110,7 +110,7 @@ impl<'a> RouteResolver<'_, 'a> {
         let named = ingress.yaml.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
         let class = match named {
             Some(name) => self.object_index.get_cluster_scoped("IngressClass", name),
-            None => self.object_index.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS_MARKER]),
+            None => self.object_index.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS_ANNOTATION]),
         };
         let name = named.or(class.map(|class| class.name));
         let controller = class.and_then(|class| class.yaml.text_at("spec.controller"));
@@ -147,14 +147,14 @@ impl<'a> RouteResolver<'_, 'a> {
             return router.map_or(RouteFrontend::Unknown, RouteFrontend::Proxy);
         };
         match gateway.data_plane() {
-            Some(DataPlane::GoogleHttpLoadBalancer) => RouteFrontend::GoogleHttp,
-            Some(DataPlane::Alb) => RouteFrontend::Alb { auto_mode: false },
-            Some(DataPlane::Nlb) => RouteFrontend::Nlb,
-            Some(DataPlane::External) => RouteFrontend::Unknown,
-            Some(DataPlane::AnyNode) => gateway
+            Some(GatewayDataPlaneKind::GoogleHttpLoadBalancer) => RouteFrontend::GoogleHttp,
+            Some(GatewayDataPlaneKind::Alb) => RouteFrontend::Alb { auto_mode: false },
+            Some(GatewayDataPlaneKind::Nlb) => RouteFrontend::Nlb,
+            Some(GatewayDataPlaneKind::External) => RouteFrontend::Unknown,
+            Some(GatewayDataPlaneKind::AnyNode) => gateway
                 .service_exposed_on_every_node(self.object_index)
                 .map_or(RouteFrontend::Unknown, RouteFrontend::PerNodeProxy),
-            Some(DataPlane::Deployment) | None => {
+            Some(GatewayDataPlaneKind::Deployment) | None => {
                 self.proxies.find_gateway_proxy(&gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             }
         }
@@ -167,17 +167,17 @@ impl<'a> RouteResolver<'_, 'a> {
         let parents = route.yaml.items_at("spec.parentRefs").filter(is_unknown);
         let gateways = parents
             .filter_map(|it| Gateway::from_route_parent_ref(it, route.namespace, self.object_index, self.profiles));
-        gateways.filter(|it| it.data_plane() != Some(DataPlane::External)).map(|it| it.object).collect_vec()
+        gateways.filter(|it| it.data_plane() != Some(GatewayDataPlaneKind::External)).map(|it| it.object).collect_vec()
     }
 }
 
-fn missing_gateway_proxy_report(gateway: &Object<'_>) -> Gap {
+fn missing_gateway_proxy_report(gateway: &Object<'_>) -> UnsimulatedInput {
     let message = format!(
         "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
         gateway.display_name()
     );
     let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
-    Gap::for_object(UnsimulatedSubject::GatewayProxies, gateway, message, fix)
+    UnsimulatedInput::for_object(UnsimulatedInputKind::GatewayProxies, gateway, message, fix)
 }
 
 /// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,

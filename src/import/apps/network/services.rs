@@ -9,7 +9,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::syntax::tree::YamlRef;
 
 /// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
@@ -21,7 +21,7 @@ const MONITORING_PORT_NAME_KEYWORDS: [&str; 7] =
     ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
 /// Port name suffixes that mark an application port, even if the name contains one of
 /// [`MONITORING_PORT_NAME_KEYWORDS`], as in `health-api`.
-const APPLICATION_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
+const NON_MONITORING_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
 const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
 
@@ -114,13 +114,13 @@ pub(crate) fn client_ports_by_workload<'a>(services: &[Service<'a>], workload_co
 }
 
 /// Reports as not simulated a Service that selects only `selected_pod_count` of a workload's pods, such as its leader.
-fn partial_pod_selection_report(service: &Object<'_>, selected_pod_count: usize) -> Gap {
+fn partial_pod_selection_report(service: &Object<'_>, selected_pod_count: usize) -> UnsimulatedInput {
     let message = format!(
         "{} selects only {selected_pod_count} of its workload's pods, but is simulated as selecting all of them",
         service.display_name()
     );
     let fix = "check that the clients tolerate a failover when a selected pod is evicted";
-    Gap::for_field("selector", service, message, fix)
+    UnsimulatedInput::for_unsupported_field("selector", service, message, fix)
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -161,7 +161,7 @@ fn classify_service_port(service: &Object<'_>, port: YamlRef<'_>, calls: &[PortC
     let is_monitoring = |word: &str| word.contains("metrics") || MONITORING_PORT_NAME_KEYWORDS.contains(&word);
     let is_monitoring_port = |name: &str| {
         name.split('-').any(is_monitoring)
-            && !APPLICATION_PORT_NAME_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+            && !NON_MONITORING_PORT_NAME_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
     };
     if names.clone().any(is_monitoring_port)
         || MONITORING_SERVICE_NAME_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))

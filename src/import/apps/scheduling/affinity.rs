@@ -14,7 +14,7 @@ use crate::import::apps::scheduling::node_sizing::ASSUMED_POOL_ZONE_COUNT;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Labels, Object};
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -24,7 +24,7 @@ const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDu
 const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
 /// A pod affinity term or a topology spread constraint.
-struct TopologyTerm<'a> {
+struct PodAffinityOrSpreadTerm<'a> {
     yaml: YamlRef<'a>,
     /// Indices of the workloads whose pods the term's label selector matches.
     matched_workloads: Vec<usize>,
@@ -74,7 +74,7 @@ impl<'a> AffinityResolver<'_, 'a> {
             let message =
                 format!("the required pod affinity of {} matches no pod in the input", app.object.display_name());
             let fix = "add the workload that it refers to";
-            let gap = Gap::for_field("podAffinity", &app.object, message, fix);
+            let gap = UnsimulatedInput::for_unsupported_field("podAffinity", &app.object, message, fix);
             table.unsimulated_inputs.push(gap.with_location(term.yaml.location()));
             affinity.clear();
         }
@@ -84,12 +84,12 @@ impl<'a> AffinityResolver<'_, 'a> {
         }
         anti.retain(|term| !term.matched_workloads.is_empty());
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
-        let gap = anti.iter().chain(counts_domains).find_map(|term| self.report_unknown_topology_domains(app, term));
+        let gap = anti.iter().chain(counts_domains).find_map(|term| self.warn_if_topology_domains_unknown(app, term));
         table.unsimulated_inputs.extend(gap);
-        let is_own = |term: &TopologyTerm<'_>| {
+        let is_own = |term: &PodAffinityOrSpreadTerm<'_>| {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
         };
-        let on_own_host = |term: &TopologyTerm<'_>| is_own(term) && term.topology_key == HOSTNAME_LABEL;
+        let on_own_host = |term: &PodAffinityOrSpreadTerm<'_>| is_own(term) && term.topology_key == HOSTNAME_LABEL;
         if let Some(at) = anti.iter().position(on_own_host) {
             table.add_from_input("spread", "\"one-per-host\"", anti.remove(at).yaml.location());
         } else if let Some(at) =
@@ -115,7 +115,11 @@ impl<'a> AffinityResolver<'_, 'a> {
 
     /// Reports an affinity term or spread constraint as not simulated if the input has no Node labels, and the real
     /// cluster may have fewer topology domains (such as zones) for it than the simulated cluster.
-    fn report_unknown_topology_domains(&self, app: &App<'a>, term: &TopologyTerm<'a>) -> Option<Gap> {
+    fn warn_if_topology_domains_unknown(
+        &self,
+        app: &App<'a>,
+        term: &PodAffinityOrSpreadTerm<'a>,
+    ) -> Option<UnsimulatedInput> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
         if self.inventory.has_real_labels
@@ -135,25 +139,25 @@ impl<'a> AffinityResolver<'_, 'a> {
         let message =
             format!("{} may have too few topology domains for its pods: {problem}", app.object.display_name());
         let fix = "add the Node objects to the input";
-        let gap = Gap::for_field("topologyKey", &app.object, message, fix);
+        let gap = UnsimulatedInput::for_unsupported_field("topologyKey", &app.object, message, fix);
         Some(gap.with_location(term.yaml.location()))
     }
 
-    fn is_simple_host_or_zone_spread(&self, term: &TopologyTerm<'_>) -> bool {
+    fn is_simple_host_or_zone_spread(&self, term: &PodAffinityOrSpreadTerm<'_>) -> bool {
         let is_plain = term.yaml.u64_at("minDomains").is_none_or(|domains| domains <= 1)
             && term.yaml.text_at("nodeAffinityPolicy") != Some("Ignore");
         is_plain
             && (term.topology_key == HOSTNAME_LABEL || term.topology_key == ZONE_LABEL && self.inventory.all_have_zones)
     }
 
-    fn resolve_topology_term(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> TopologyTerm<'a> {
+    fn resolve_topology_term(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> PodAffinityOrSpreadTerm<'a> {
         let key = term_yaml.text_at("topologyKey").unwrap_or_default();
         let (topology, unknown_key) = match key {
             _ if key == HOSTNAME_LABEL || self.inventory.has_real_labels => (key, None),
             _ if key.ends_with("/zone") => (ZONE_LABEL, None),
             _ => (HOSTNAME_LABEL, Some(key)),
         };
-        TopologyTerm {
+        PodAffinityOrSpreadTerm {
             yaml: term_yaml,
             matched_workloads: self.workload_indices_matching_term(app, term_yaml),
             topology_key: topology,
@@ -193,9 +197,9 @@ impl<'a> AffinityResolver<'_, 'a> {
         candidates.filter(matches).collect_vec()
     }
 
-    fn add_affinity_terms(&self, table: &mut ScenarioTable, key: &str, terms: &[TopologyTerm<'_>]) {
+    fn add_affinity_terms(&self, table: &mut ScenarioTable, key: &str, terms: &[PodAffinityOrSpreadTerm<'_>]) {
         let Some(first) = terms.first() else { return };
-        let inline = |term: &TopologyTerm<'_>| {
+        let inline = |term: &PodAffinityOrSpreadTerm<'_>| {
             let apps = toml_array(term.matched_workloads.iter().map(|index| toml_string(&self.apps[*index].name)));
             let mut text = format!("{{ apps = {apps}, topology = {}", toml_string(term.topology_key));
             for (field, key) in [("maxSkew", "max_skew"), ("minDomains", "min_domains")] {
@@ -232,7 +236,7 @@ fn may_restrict_pods_to_few_zones(app: &App<'_>) -> bool {
     (1..ASSUMED_POOL_ZONE_COUNT as usize).contains(&named.len())
 }
 
-fn add_topology_spread_settings(table: &mut ScenarioTable, term: &TopologyTerm<'_>) {
+fn add_topology_spread_settings(table: &mut ScenarioTable, term: &PodAffinityOrSpreadTerm<'_>) {
     let location = term.yaml.location();
     table.add_from_input(
         "spread",

@@ -26,12 +26,12 @@ pub(crate) struct NodeInventory {
     pub(crate) taints: BTreeSet<Taint>,
     /// The label keys that some workload's constraints refer to. Only these labels are written to the scenario.
     used_keys: BTreeSet<String>,
-    pools: Vec<PoolLabelsAndTaints>,
+    pools: Vec<NodePoolLabelsAndTaints>,
     /// The control plane's version before the upgrade.
     version: Version,
 }
 
-struct PoolLabelsAndTaints {
+struct NodePoolLabelsAndTaints {
     labels: Vec<(String, String)>,
     taints: Vec<Taint>,
 }
@@ -53,7 +53,7 @@ impl NodeInventory {
             used_keys.extend(workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));
         }
-        let labels_and_taints = |pool: &NodePool| PoolLabelsAndTaints {
+        let labels_and_taints = |pool: &NodePool| NodePoolLabelsAndTaints {
             labels: pool.labels.clone().unwrap_or_default(),
             taints: pool.taints.clone(),
         };
@@ -78,7 +78,7 @@ impl NodeInventory {
     /// Whether the labels and taints of some node pool allow a pod with these node selector terms and tolerations. True
     /// if there are no node pools, because the control-plane nodes then run the pods.
     pub(crate) fn any_pool_admits_pod(&self, node_selector_terms: &[Selector], tolerations: &[Toleration]) -> bool {
-        let admits = |PoolLabelsAndTaints { labels, taints }: &PoolLabelsAndTaints| {
+        let admits = |NodePoolLabelsAndTaints { labels, taints }: &NodePoolLabelsAndTaints| {
             let labels = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect_vec();
             (node_selector_terms.is_empty() || node_selector_terms.iter().any(|term| term.fits(&labels)))
                 && taints.iter().all(|taint| taint.allows_scheduling(tolerations))
@@ -91,7 +91,7 @@ impl NodeInventory {
         let origin = || pool.defined_at.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
         let labels = pool.labels.as_deref().unwrap_or_default();
         let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME_LABEL && key != ZONE_LABEL;
-        self.used_labels_to_inline_toml(labels, is_shared)
+        self.referenced_node_labels_to_inline_toml(labels, is_shared)
             .into_iter()
             .for_each(|labels| table.add_line("labels", labels, origin()));
         extra_taints_to_toml_array(&pool.taints, &[])
@@ -104,9 +104,9 @@ impl NodeInventory {
     }
 
     /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
-    pub(crate) fn write_control_plane_node_info(&self, cluster: &Cluster, table: &mut ScenarioTable) {
+    pub(crate) fn write_control_plane_names_and_taints(&self, cluster: &Cluster, table: &mut ScenarioTable) {
         if cluster.control_plane.is_none() {
-            table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
+            table.add_line_with_assumed_value("control_plane.hidden", true, "the input has no control-plane nodes");
         }
         let nodes = &cluster.control_plane_nodes[..cluster.control_plane_nodes.len().min(MAX_CONTROL_PLANE_NODES)];
         let Some(first) = nodes.first() else { return };
@@ -131,7 +131,9 @@ impl NodeInventory {
             ZONE_LABEL => false,
             _ => !shared.iter().any(|(name, _)| name == key),
         };
-        parts.extend(self.used_labels_to_inline_toml(&node.labels, is_own).map(|labels| format!("labels = {labels}")));
+        parts.extend(
+            self.referenced_node_labels_to_inline_toml(&node.labels, is_own).map(|labels| format!("labels = {labels}")),
+        );
         parts.extend(
             extra_taints_to_toml_array(&node.taints, pool.map_or(&[], |pool| &pool.taints))
                 .map(|it| format!("taints = {it}")),
@@ -149,9 +151,13 @@ impl NodeInventory {
         format!("{{ {} }}", parts.join(", "))
     }
 
-    /// Formats node labels as a TOML inline table. Keeps only those that a workload refers to and `is_wanted` accepts.
-    fn used_labels_to_inline_toml(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
-        let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
+    /// Formats node labels as a TOML inline table. Keeps only those that a workload refers to and `include_label` accepts.
+    fn referenced_node_labels_to_inline_toml(
+        &self,
+        labels: &Labels,
+        include_label: impl Fn(&str, &str) -> bool,
+    ) -> Option<String> {
+        let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && include_label(key, value));
         let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
         let pairs =
             unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), toml_string(value))).collect_vec();

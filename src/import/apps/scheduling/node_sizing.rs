@@ -4,7 +4,7 @@ use super::constraints::REQUIRED_ANTI_AFFINITY_PATH;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::cluster::NodePool;
 use crate::import::cluster::instance_types::TYPICAL_NODE_SIZE;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 
 /// The number of zones assumed for a node pool; an estimate for a regional cluster. Also the minimum node count when a
 /// pool's size is estimated.
@@ -32,7 +32,7 @@ impl ResourceDemand {
     fn of_workloads(apps: &[App<'_>], key: &str) -> ResourceDemand {
         let mut demand = ResourceDemand::default();
         for app in apps {
-            let request: u32 = app.table.line(key).and_then(|line| line.value.parse().ok()).unwrap_or(0);
+            let request: u32 = app.table.find_line_by_key(key).and_then(|line| line.value.parse().ok()).unwrap_or(0);
             if app.workload_kind == WorkloadKind::DaemonSet {
                 demand.daemon_sets = demand.daemon_sets.saturating_add(request);
             } else {
@@ -44,10 +44,10 @@ impl ResourceDemand {
     }
 
     /// Estimates a node's CPU or memory capacity: room for the DaemonSet pods plus twice the largest pod's request, and
-    /// at least `typical`.
-    fn node_capacity(&self, typical: u32) -> Sourced<u32> {
-        let capacity = self.largest_pod.saturating_mul(2).saturating_add(self.daemon_sets).max(typical);
-        Sourced::assumed(capacity, ESTIMATED_NODE_SIZE_REASON)
+    /// at least `min_capacity`.
+    fn estimate_node_capacity(&self, min_capacity: u32) -> ValueWithOrigin<u32> {
+        let capacity = self.largest_pod.saturating_mul(2).saturating_add(self.daemon_sets).max(min_capacity);
+        ValueWithOrigin::assumed(capacity, ESTIMATED_NODE_SIZE_REASON)
     }
 }
 
@@ -71,13 +71,14 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
     let separate_nodes = replicated().filter(|app| needs_a_node_per_pod(app)).map(|app| app.replicas.value).max();
     if pools.is_empty() && !control_plane_runs_workloads {
         let mut pool = NodePool::new("workers", None);
-        pool.zone_count = Some(Sourced::assumed(ASSUMED_POOL_ZONE_COUNT, "no Nodes found in the input"));
+        pool.zone_count = Some(ValueWithOrigin::assumed(ASSUMED_POOL_ZONE_COUNT, "no Nodes found in the input"));
         pools.push(pool);
     }
     let untainted_pools = pools.iter().filter(|pool| !pool.is_tainted()).count().max(1) as u64;
     for pool in pools {
-        let millicores = pool.cpu.get_or_insert_with(|| cpu.node_capacity(TYPICAL_NODE_SIZE.millicores)).value;
-        let memory_mib = pool.memory.get_or_insert_with(|| memory.node_capacity(TYPICAL_NODE_SIZE.memory_mib)).value;
+        let millicores = pool.cpu.get_or_insert_with(|| cpu.estimate_node_capacity(TYPICAL_NODE_SIZE.millicores)).value;
+        let memory_mib =
+            pool.memory.get_or_insert_with(|| memory.estimate_node_capacity(TYPICAL_NODE_SIZE.memory_mib)).value;
         if pool.count.is_some() {
             continue;
         }
@@ -86,6 +87,6 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
             .max(nodes_needed(pod_count, 110, 10));
         let min_count = ASSUMED_POOL_ZONE_COUNT.max(separate_nodes.unwrap_or(0) + 1);
         let count = needed.div_ceil(untainted_pools).min(MAX_ESTIMATED_POOL_SIZE).max(min_count.into()) as u32;
-        pool.count = Some(Sourced::assumed(count.max(pool.nodes.len() as u32), ESTIMATED_NODE_COUNT_REASON));
+        pool.count = Some(ValueWithOrigin::assumed(count.max(pool.nodes.len() as u32), ESTIMATED_NODE_COUNT_REASON));
     }
 }

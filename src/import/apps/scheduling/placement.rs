@@ -8,7 +8,7 @@ use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::NODE_AFFINITY_PATH;
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
@@ -21,7 +21,7 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     let location = pinned_node.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
         app.table.add_from_input("tolerate_all", true, location);
-    } else if tolerations_have_effect(&tolerations, app.workload_kind, inventory) {
+    } else if tolerations_match_any_node_taint(&tolerations, app.workload_kind, inventory) {
         let value = toml_array(tolerations.iter().map(|it| toml_string(&it.to_string())));
         app.table.add_from_input("tolerations", value, location);
     }
@@ -80,12 +80,12 @@ fn import_node_selector(
         } else {
             let message = format!("{} is simulated as fitting any node: {problem}", app.object.display_name());
             let fix = "add the Node objects to the input";
-            let gap = Gap::for_field("nodeSelector", &app.object, message, fix);
+            let gap = UnsimulatedInput::for_unsupported_field("nodeSelector", &app.object, message, fix);
             app.table.unsimulated_inputs.push(gap.with_location(location));
         }
     } else if let Some(key) = unknown {
         let reason = format!("the input has no Nodes, so the selector on `{key}` is ignored");
-        app.table.add_assumed("node_selector", value, reason);
+        app.table.add_line_with_assumed_value("node_selector", value, reason);
     } else if !terms.is_empty() {
         app.table.add_from_input("node_selector", value, location);
     }
@@ -108,7 +108,7 @@ fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
 
 /// Whether the tolerations match a taint of some node, or an unschedulable, not-ready or unreachable taint. Those three
 /// are ignored for a DaemonSet.
-fn tolerations_have_effect(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
+fn tolerations_match_any_node_taint(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
     let conditions = [
         Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),
         Taint::new("node.kubernetes.io/not-ready", "NoSchedule"),

@@ -6,7 +6,7 @@ use crate::import::apps::App;
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::Gap;
+use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
@@ -57,7 +57,7 @@ impl QuotaResource {
         match self {
             QuotaResource::Pods => Some(1),
             QuotaResource::Requests(resource) => {
-                let row = app.table.line(resource);
+                let row = app.table.find_line_by_key(resource);
                 let is_declared =
                     app.pod_spec.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
                 is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
@@ -75,7 +75,7 @@ impl QuotaResource {
 pub(crate) fn quota_tables_by_namespace<'a>(
     objects: &[Object<'a>],
     apps: &[App<'_>],
-    gaps: &mut Vec<Gap>,
+    gaps: &mut Vec<UnsimulatedInput>,
 ) -> Vec<(&'a str, ScenarioTable)> {
     let (mut tables, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
     // Objects are sorted by namespace, so each chunk holds one whole namespace.
@@ -85,8 +85,11 @@ pub(crate) fn quota_tables_by_namespace<'a>(
         let apps =
             labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect_vec();
         let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect_vec() };
-        let mut own =
-            namespace.limit_ranges.iter().filter_map(|range| namespace.limit_range_as_quota_table(range)).collect_vec();
+        let mut own = namespace
+            .limit_ranges
+            .iter()
+            .filter_map(|range| namespace.limit_range_rejections_as_zero_quota(range))
+            .collect_vec();
         of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
@@ -100,7 +103,7 @@ struct NamespaceWorkloadsAndLimits<'n, 'a> {
 
 impl NamespaceWorkloadsAndLimits<'_, '_> {
     /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
-    fn limit_range_as_quota_table(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
+    fn limit_range_rejections_as_zero_quota(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
         let rejected = self
             .apps
             .iter()
@@ -111,7 +114,7 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
         Some(table)
     }
 
-    fn resource_quota_tables(&self, quota: &Object<'_>, gaps: &mut Vec<Gap>) -> Vec<ScenarioTable> {
+    fn resource_quota_tables(&self, quota: &Object<'_>, gaps: &mut Vec<UnsimulatedInput>) -> Vec<ScenarioTable> {
         let mut tables = Vec::new();
         let is_scoped =
             quota.yaml.items_at("spec.scopes").next().is_some() || quota.yaml.get("spec.scopeSelector").is_some();
@@ -133,7 +136,9 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
             } else if hard > 0 && used.is_some_and(|used| used >= hard) {
                 let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
                 let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
-                gaps.push(Gap::for_field("scopes", quota, message, fix).with_location(at.location()));
+                gaps.push(
+                    UnsimulatedInput::for_unsupported_field("scopes", quota, message, fix).with_location(at.location()),
+                );
             }
         }
         tables

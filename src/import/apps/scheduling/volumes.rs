@@ -4,7 +4,7 @@ use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::tables::Sourced;
+use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::tree::YamlRef;
 
 const DEFAULT_STORAGE_CLASS_ANNOTATIONS: [&str; 2] =
@@ -35,7 +35,7 @@ pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_
     if app.workload_kind == WorkloadKind::DaemonSet {
         return;
     }
-    if let Some(Sourced { value, origin }) =
+    if let Some(ValueWithOrigin { value, origin }) =
         placements_of_claims(app, lookup).into_iter().max_by_key(|binding| binding.value)
     {
         let volume = match value {
@@ -60,7 +60,7 @@ pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_
     }
 }
 
-fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<Sourced<VolumePlacement>> {
+fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWithOrigin<VolumePlacement>> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
     for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
@@ -73,37 +73,40 @@ fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<Sourced<
     for name in app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName"))
     {
         let missing = || {
-            Sourced::assumed(VolumePlacement::SameZone, "zonal disk (the PersistentVolumeClaim is not in the input)")
+            ValueWithOrigin::assumed(
+                VolumePlacement::SameZone,
+                "zonal disk (the PersistentVolumeClaim is not in the input)",
+            )
         };
         found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.yaml, lookup)));
     }
     found
 }
 
-fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Sourced<VolumePlacement> {
+fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWithOrigin<VolumePlacement> {
     let is_many = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
     let is_shared = claim.items_at("spec.accessModes").any(is_many);
     if let Some(volume) =
         claim.text_at("spec.volumeName").and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name))
     {
-        return Sourced::from_input(placement_of_bound_volume(&volume, is_shared), volume.yaml.location());
+        return ValueWithOrigin::from_input(placement_of_bound_volume(&volume, is_shared), volume.yaml.location());
     }
     let (name, class) = storage_class_of(claim, lookup);
     let provisioner = class.and_then(|class| class.yaml.field("provisioner"));
     let text = provisioner.and_then(YamlRef::text).or(name).unwrap_or_default();
     let binding = match text {
         _ if contains_any_substring(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
-        _ if is_shared => return Sourced::from_input(VolumePlacement::Anywhere, claim.location()),
+        _ if is_shared => return ValueWithOrigin::from_input(VolumePlacement::Anywhere, claim.location()),
         _ if contains_any_substring(text, &SHARED_FS_PROVISIONERS) => VolumePlacement::Anywhere,
         _ => VolumePlacement::SameZone,
     };
     match provisioner {
-        Some(at) => Sourced::from_input(binding, at.location()),
-        None if binding == VolumePlacement::SameZone => Sourced::assumed(
+        Some(at) => ValueWithOrigin::from_input(binding, at.location()),
+        None if binding == VolumePlacement::SameZone => ValueWithOrigin::assumed(
             binding,
             "each pod has a zonal disk with default timings (the StorageClass is not in the input)",
         ),
-        None => Sourced::assumed(binding, "based on the name of the StorageClass, which is not in the input"),
+        None => ValueWithOrigin::assumed(binding, "based on the name of the StorageClass, which is not in the input"),
     }
 }
 

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use super::{NodePoolReader, NodePoolSize, TerraformClusterOrPool};
-use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, AddressesPerNode, NodeGroupSubnet};
+use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, IpAddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::{Cluster, NodePool, Taint};
-use crate::import::output::tables::{Origin, Sourced, TomlLine, toml_int_or_percent, toml_string};
+use crate::import::output::tables::{Origin, TomlLine, ValueWithOrigin, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 const AKS_UPGRADE_STRATEGY_NAME: &str = "aks-rolling";
@@ -82,7 +82,7 @@ fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resour
     let pods_share_subnet = is_flat && !has_pod_subnet;
     let max_pods = pool.max_pods.as_ref().map(|max_pods| max_pods.value);
     if pods_share_subnet && max_pods.is_none() {
-        pool.max_pods = Some(Sourced::assumed(AZURE_CNI_MAX_PODS, "the default of Azure CNI"));
+        pool.max_pods = Some(ValueWithOrigin::assumed(AZURE_CNI_MAX_PODS, "the default of Azure CNI"));
     }
     let subnet = resource.0.yaml.field("subnet");
     let nodes =
@@ -96,8 +96,9 @@ fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resour
         reader.cluster.unsupported_fields.push(resource.unsupported_field("pod_subnet_id", reason));
     }
     let pods = network("pod_cidr").filter(|_| !is_flat).and_then(|at| AddressRange::from_cidr_blocks("pods", at));
-    let per_node = if pods_share_subnet { AddressesPerNode::NodeAndPods(max_pods) } else { AddressesPerNode::Fixed(1) };
-    for (range, per_node) in [(nodes, per_node), (pods, AddressesPerNode::Fixed(POD_CIDR_ADDRESSES_PER_NODE))] {
+    let per_node =
+        if pods_share_subnet { IpAddressesPerNode::NodeAndPods(max_pods) } else { IpAddressesPerNode::Fixed(1) };
+    for (range, per_node) in [(nodes, per_node), (pods, IpAddressesPerNode::Fixed(POD_CIDR_ADDRESSES_PER_NODE))] {
         let group = resource.name_or_terraform_name("name").to_owned();
         reader.cluster.subnet_uses.extend(range.map(|range| NodeGroupSubnet { range, group, per_node }));
     }

@@ -2,10 +2,10 @@
 
 use super::{NodePoolReader, NodePoolSize, TerraformClusterOrPool};
 use crate::base::DynSort;
-use crate::import::cluster::subnets::{AddressRange, AddressesPerNode, NodeGroupSubnet};
+use crate::import::cluster::subnets::{AddressRange, IpAddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
 use crate::import::cluster::{Cluster, NodePool};
-use crate::import::output::tables::{Sourced, toml_int_or_percent, toml_string};
+use crate::import::output::tables::{ValueWithOrigin, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 /// The number of zones in which a regional GKE cluster has nodes by default.
@@ -69,7 +69,10 @@ fn is_positive_number(value: YamlRef<'_>) -> bool {
 }
 
 /// The number of zones of a node pool. GKE's node counts apply to each of them.
-fn node_pool_zone_count(pool: TerraformClusterOrPool<'_>, cluster: Option<TerraformClusterOrPool<'_>>) -> Sourced<u32> {
+fn node_pool_zone_count(
+    pool: TerraformClusterOrPool<'_>,
+    cluster: Option<TerraformClusterOrPool<'_>>,
+) -> ValueWithOrigin<u32> {
     if let Some(count) = pool.zone_count("node_locations") {
         return pool.with_source_location(count);
     }
@@ -83,9 +86,9 @@ fn node_pool_zone_count(pool: TerraformClusterOrPool<'_>, cluster: Option<Terraf
         }
         (None, Some(true)) => pool.with_source_location(1),
         (None, Some(false)) => {
-            Sourced::assumed(REGIONAL_CLUSTER_ZONE_COUNT, "a regional GKE cluster has three zones by default")
+            ValueWithOrigin::assumed(REGIONAL_CLUSTER_ZONE_COUNT, "a regional GKE cluster has three zones by default")
         }
-        (None, None) => Sourced::assumed(1, "the input does not say whether the GKE cluster is regional"),
+        (None, None) => ValueWithOrigin::assumed(1, "the input does not say whether the GKE cluster is regional"),
     }
 }
 
@@ -133,5 +136,5 @@ fn read_pod_ip_range(
     let addresses = (u64::from(max_pods) * if is_exact { 1 } else { 2 }).next_power_of_two();
     let range = AddressRange::from_cidr_blocks("pods", block)?;
     let group = pool.name_or_terraform_name("name").to_owned();
-    Some(NodeGroupSubnet { range, group, per_node: AddressesPerNode::Fixed(addresses) })
+    Some(NodeGroupSubnet { range, group, per_node: IpAddressesPerNode::Fixed(addresses) })
 }

@@ -15,7 +15,7 @@ use crate::import::objects::kinds::{
     GKE_NODE_POOL_TF_TYPE, Kind,
 };
 use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{Sourced, UnsupportedField};
+use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_with_optional_patch;
 
@@ -58,15 +58,15 @@ impl<'a> TerraformClusterOrPool<'a> {
         Some(self.items_at(path).take(MAX_ZONES_PER_POOL as usize).count() as u32).filter(|count| *count > 0)
     }
 
-    fn with_source_location<T>(self, value: T) -> Sourced<T> {
-        Sourced::from_input(value, self.0.yaml.location())
+    fn with_source_location<T>(self, value: T) -> ValueWithOrigin<T> {
+        ValueWithOrigin::from_input(value, self.0.yaml.location())
     }
 
     fn upgrade_tool(self, name: &'static str) -> UpgradeTool {
         UpgradeTool { name: self.with_source_location(name), setting_lines: Vec::new() }
     }
 
-    fn max_pods(self, path: &str) -> Option<Sourced<u32>> {
+    fn max_pods(self, path: &str) -> Option<ValueWithOrigin<u32>> {
         self.positive_u32_at(path).map(|count| self.with_source_location(count.min(MAX_PODS_PER_NODE_LIMIT)))
     }
 

@@ -9,7 +9,7 @@ use crate::import::objects::kinds::{
 
 /// The Terraform resource types and attributes that describe the clusters and node pools of EKS, GKE or AKS. Attribute
 /// lists are dotted paths, separated by spaces.
-pub(super) struct ManagedServiceSchema {
+pub(super) struct ManagedKubernetesTerraformSchema {
     pub(super) cluster_type: &'static str,
     pub(super) cluster_attributes: &'static str,
     pub(super) pool_type: &'static str,
@@ -20,8 +20,8 @@ pub(super) struct ManagedServiceSchema {
     pub(super) inline_pools: Option<&'static str>,
 }
 
-pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
-    ManagedServiceSchema {
+pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedKubernetesTerraformSchema; 3] = [
+    ManagedKubernetesTerraformSchema {
         cluster_type: EKS_CLUSTER_TF_TYPE,
         cluster_attributes: "name compute_config.enabled",
         pool_type: EKS_NODE_GROUP_TF_TYPE,
@@ -31,7 +31,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
         cluster_reference: "cluster_name",
         inline_pools: None,
     },
-    ManagedServiceSchema {
+    ManagedKubernetesTerraformSchema {
         cluster_type: GKE_CLUSTER_TF_TYPE,
         cluster_attributes: "name location node_locations enable_autopilot default_max_pods_per_node cluster_ipv4_cidr \
              ip_allocation_policy.cluster_ipv4_cidr_block ip_allocation_policy.auto_ipam_config.enabled \
@@ -49,7 +49,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
         cluster_reference: "cluster",
         inline_pools: Some("node_pool"),
     },
-    ManagedServiceSchema {
+    ManagedKubernetesTerraformSchema {
         cluster_type: AKS_CLUSTER_TF_TYPE,
         cluster_attributes: "name upgrade_override.force_upgrade_enabled node_provisioning_profile.mode \
              network_profile.network_plugin network_profile.network_plugin_mode network_profile.pod_cidr",
@@ -67,9 +67,9 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedServiceSchema; 3] = [
 pub(super) const AZURE_SUBNET_ATTRIBUTES: &str = "name address_prefixes";
 
 /// The attributes that hold the Kubernetes version that a cluster or node pool runs, most exact first.
-pub(super) const RUNNING_VERSION_ATTRIBUTES: &str =
+pub(super) const RUNNING_K8S_VERSION_TERRAFORM_ATTRIBUTES: &str =
     "master_version current_kubernetes_version version kubernetes_version orchestrator_version min_master_version";
 
 /// The Terraform attributes with which a configuration requests a Kubernetes version.
-pub(super) const REQUESTED_VERSION_ATTRIBUTES: &str =
+pub(super) const DESIRED_K8S_VERSION_TERRAFORM_ATTRIBUTES: &str =
     "version min_master_version kubernetes_version orchestrator_version";

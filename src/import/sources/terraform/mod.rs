@@ -33,7 +33,7 @@ const CLUSTER_TF_RESOURCE_SUFFIXES: [&str; 12] = [
 ];
 
 /// Substrings of the `source` (registry or Git) of public Terraform modules that create a cluster.
-const CLUSTER_TF_MODULE_SOURCES: [&str; 6] = [
+const K8S_CLUSTER_TERRAFORM_MODULE_ADDRESSES: [&str; 6] = [
     "terraform-aws-modules/eks/aws",
     "terraform-aws-modules/terraform-aws-eks",
     "/kubernetes-engine/google",
@@ -50,8 +50,8 @@ pub(crate) fn has_terraform_extension(path: &Path) -> bool {
 /// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
 pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
     /// `terraform show -json` prints `terraform_version` within this many characters of the start; an estimate.
-    const TERRAFORM_JSON_HEADER_CHARS: usize = 100;
-    let header: String = text.chars().take(TERRAFORM_JSON_HEADER_CHARS).collect();
+    const TERRAFORM_VERSION_KEY_SEARCH_CHARS: usize = 100;
+    let header: String = text.chars().take(TERRAFORM_VERSION_KEY_SEARCH_CHARS).collect();
     has_terraform_extension(Path::new(file_name))
         || header.starts_with('{') && header.contains("\"terraform_version\"")
         || is_terraform_show_json(text)
@@ -78,13 +78,13 @@ impl InputFiles {
         let file = self.file_names.len() as u32 - 1;
         self.documents.extend(shown.documents.into_iter().map(|node| Document { file_index: file, node }));
         self.messages.extend(shown.messages.into_iter().chain(unread));
-        self.drop_unread_tf_file_warnings();
+        self.drop_superseded_terraform_file_warnings();
         describes_a_cluster
     }
 
     /// Drops the warnings about unread Terraform configuration and state files if the output of `terraform show -json`
     /// was read instead.
-    fn drop_unread_tf_file_warnings(&mut self) {
+    fn drop_superseded_terraform_file_warnings(&mut self) {
         let resources = self.documents.iter().filter(|document| show::is_terraform_resource(&document.node));
         let read = resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect_set();
         let is_unread = |file: &str| has_terraform_extension(Path::new(file)) && !read.contains(file);
@@ -111,7 +111,7 @@ fn declares_cluster_or_node_pool(line: &str) -> bool {
     let mut strings = line.split('"').skip(1).step_by(2);
     if line.starts_with("source") {
         let is_access_only = ["aws-auth", "workload-identity", "modules/auth"].iter().any(|name| line.contains(name));
-        return !is_access_only && CLUSTER_TF_MODULE_SOURCES.iter().any(|module| line.contains(module));
+        return !is_access_only && K8S_CLUSTER_TERRAFORM_MODULE_ADDRESSES.iter().any(|module| line.contains(module));
     }
     (line.starts_with("resource") || line.starts_with(['{', '"']))
         && strings

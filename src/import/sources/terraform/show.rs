@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::attributes::{
-    AZURE_SUBNET_ATTRIBUTES, MANAGED_KUBERNETES_SERVICES, ManagedServiceSchema, REQUESTED_VERSION_ATTRIBUTES,
-    RUNNING_VERSION_ATTRIBUTES,
+    AZURE_SUBNET_ATTRIBUTES, DESIRED_K8S_VERSION_TERRAFORM_ATTRIBUTES, MANAGED_KUBERNETES_SERVICES,
+    ManagedKubernetesTerraformSchema, RUNNING_K8S_VERSION_TERRAFORM_ATTRIBUTES,
 };
 use super::sensitive::{JsonWithSensitiveMasks, SensitiveStrings};
 use crate::base::Collect;
@@ -158,7 +158,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
 /// own Terraform resources but which a GKE cluster lists as well.
 fn inline_node_pools_of_cluster<'j>(
     cluster: &TerraformResource<'j>,
-    service: &'j ManagedServiceSchema,
+    service: &'j ManagedKubernetesTerraformSchema,
     standalone_pools: &[&TerraformResource<'j>],
 ) -> Vec<TerraformResource<'j>> {
     let Some(block) = service.inline_pools.filter(|_| !cluster.is_true_at("enable_autopilot")) else {
@@ -194,7 +194,7 @@ fn inline_node_pools_of_cluster<'j>(
 /// whose Terraform address shares the longest prefix with the pool's.
 fn find_cluster_of_pool<'r, 'j>(
     pool: &TerraformResource<'j>,
-    service: &ManagedServiceSchema,
+    service: &ManagedKubernetesTerraformSchema,
     clusters: &[&'r TerraformResource<'j>],
 ) -> Option<&'r TerraformResource<'j>> {
     let reference = pool.unredacted_text(service.cluster_reference);
@@ -230,7 +230,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         self.output.messages.push(warning.with_help(help));
     }
 
-    fn read_clusters_and_pools(&mut self, service: &'static ManagedServiceSchema) {
+    fn read_clusters_and_pools(&mut self, service: &'static ManagedKubernetesTerraformSchema) {
         let (clusters, pools) =
             (self.managed_resources_of_type(service.cluster_type), self.managed_resources_of_type(service.pool_type));
         let owner =
@@ -277,7 +277,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     /// simulated as one cluster.
     fn warn_if_pools_span_clusters(
         &mut self,
-        service: &ManagedServiceSchema,
+        service: &ManagedKubernetesTerraformSchema,
         pools: &[&TerraformResource<'j>],
         cluster_count: usize,
     ) {
@@ -317,12 +317,13 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             values.get(path).filter(|it| it.raw.is_string() && *it.raw != "")
         };
         let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
-        let running = RUNNING_VERSION_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
+        let running =
+            RUNNING_K8S_VERSION_TERRAFORM_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
         let changed = |path| {
             let new = text_at(&resource.values, path)?;
             text_at(old, path).is_none_or(|old| old.raw != new.raw).then_some((path, new))
         };
-        let target = REQUESTED_VERSION_ATTRIBUTES.split(' ').find_map(changed);
+        let target = DESIRED_K8S_VERSION_TERRAFORM_ATTRIBUTES.split(' ').find_map(changed);
         let mut entries = YamlMapEntries::new();
         for (key, found) in [("version", running), ("target", target)] {
             let Some((path, value)) = found else { continue };
@@ -342,7 +343,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     }
 
     /// Warns about each cluster and node pool that a plan deletes or replaces, which no rolling upgrade does.
-    fn warn_about_planned_deletions(&mut self, root: &Value, service: &ManagedServiceSchema) {
+    fn warn_about_planned_deletions(&mut self, root: &Value, service: &ManagedKubernetesTerraformSchema) {
         for change in json_array_items(&root["resource_changes"]) {
             let is_ours = change["type"] == service.cluster_type || change["type"] == service.pool_type;
             let has_action = |action: &str| json_array_items(&change["change"]["actions"]).any(|it| it == action);

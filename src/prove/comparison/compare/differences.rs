@@ -13,7 +13,7 @@ use crate::scenario::{self, Scenario};
 /// The top-level tables of a scenario's TOML file that describe the cluster, its node pools and its workloads.
 const INFRASTRUCTURE_TOML_TABLES: [&str; 3] = ["cluster", "node_pool", "app"];
 /// The keys that mark a table as a probability distribution, which is compared as a single value.
-const DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
+const PROBABILITY_DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 /// Why a setting differs between variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -153,7 +153,7 @@ fn infrastructure_settings(root: &Table) -> SettingsByPath {
 
 fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByPath) {
     if let ValueKind::Table(table) = &value.kind
-        && !table.names().any(|key| DISTRIBUTION_TOML_KEYS.contains(&key))
+        && !table.names().any(|key| PROBABILITY_DISTRIBUTION_TOML_KEYS.contains(&key))
     {
         // Skip `strategy` keys, which configure the upgrade, not the cluster. Directly under `app`, it names a
         // workload.

@@ -131,7 +131,7 @@ pub struct PairedComparison {
 }
 
 /// The number of seeds that are simulated before their results are saved, so that an interrupted comparison can resume.
-const SEEDS_PER_SAVED_BATCH: usize = 64;
+const SEEDS_BETWEEN_PROGRESS_SAVES: usize = 64;
 
 /// Simulates every variant on seeds 1 to `seeds`, and ranks the variants. Runs that [`ExecOptions::journal`] has stored
 /// are not repeated.
@@ -251,7 +251,7 @@ pub fn run_shard(
     part: Shard,
     exec: &mut ExecOptions<'_>,
 ) -> Result<u64, SearchFailure> {
-    let own = (1..=seeds).filter(|seed| part.shard_contains_seed(*seed)).collect_vec();
+    let own = (1..=seeds).filter(|seed| part.owns_seed(*seed)).collect_vec();
     let (_, variants) = &review_variant_assumptions(variants, exec.stop)?;
     let all_runs = simulate_variants_on_seeds(variants, &own, &mut BatchRunner::new(exec)?)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
@@ -266,10 +266,10 @@ fn review_variant_assumptions(
     // The order in which the variants were given must not affect the result.
     let mut scenarios = variants.iter().map(|variant| &variant.plan).collect_vec();
     scenarios.dyn_sort_by_key(|&scenario| &scenario.hash);
-    let mut review = AssumptionReview::keeping_assumed_values(ENUMERATED_SEED);
+    let mut review = AssumptionReview::with_no_assumption_blamed(ENUMERATED_SEED);
     for scenario in scenarios {
         review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
-        if review.uses_favorable_infrastructure() {
+        if review.blames_failure_on_guessed_infrastructure() {
             break;
         }
     }
@@ -297,7 +297,7 @@ fn simulate_variants_on_seeds(
     let total = (seeds.len() * variants.len()) as u64;
     let stage = format!("simulating {} variants", variants.len());
     let mut all_runs: Vec<Vec<RunMetrics>> = vec![Vec::new(); variants.len()];
-    for round in seeds.chunks(SEEDS_PER_SAVED_BATCH) {
+    for round in seeds.chunks(SEEDS_BETWEEN_PROGRESS_SAVES) {
         runner.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
         let job = |(variant, seed): (usize, u64)| {
             let name = format!("{}/{seed}", variant + 1);

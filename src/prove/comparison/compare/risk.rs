@@ -6,7 +6,7 @@ use super::Variant;
 use crate::prove::Proof;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk};
-use crate::prove::proof::stages::{FaultAnalysisDepth, SearchMode, search_for_violation};
+use crate::prove::proof::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
 use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure};
 use crate::sim::outcome::Verdict;
 
@@ -45,8 +45,8 @@ pub(super) fn measure_single_fault_risk(
     let ExecOptions { jobs, progress, stop, over, .. } = *outer;
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
-    let prove_options = options.proof.for_nested_search();
-    let mode = SearchMode::with_depth(FaultAnalysisDepth::VulnerableWindows);
+    let prove_options = options.proof.with_single_fault_and_no_static_checks();
+    let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::VulnerableWindows);
     let Proof { mut risks, stages, verdict, .. } =
         search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
     risks.assume(options.failure_rate);

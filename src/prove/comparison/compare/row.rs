@@ -195,7 +195,7 @@ impl VariantRuns<'_> {
             endings: sum_by_key(runs.iter().map(|run| (run.ending, 1))),
             skips_upgrade: self.skips_upgrade,
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
-            faults_missed: self.seed_counts_by_unfired_fault(),
+            faults_missed: self.count_seeds_where_each_fault_never_fired(),
             lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
             exposed_s: percentiles(runs.iter().map(|run| run.exposed), nanos_to_seconds),
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
@@ -206,7 +206,7 @@ impl VariantRuns<'_> {
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
             extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
-            extra_cost: runs.iter().map(RunMetrics::extra_cost).sum::<Option<f64>>().map(mean),
+            extra_cost: runs.iter().map(RunMetrics::cost_of_extra_node_hours).sum::<Option<f64>>().map(mean),
             no_return_s: no_return.map(nanos_to_seconds).filter(|_| !is_managed),
             risk: None,
             final_state: self.final_state_of_first_incomplete_run(stop)?,
@@ -222,7 +222,7 @@ impl VariantRuns<'_> {
 
     /// Counts the seeds on which each scheduled fault did not fire during the upgrade. A fault that fires after the
     /// upgrade in every variant is not counted, because it treats all variants equally.
-    fn seed_counts_by_unfired_fault(&self) -> BTreeMap<String, u64> {
+    fn count_seeds_where_each_fault_never_fired(&self) -> BTreeMap<String, u64> {
         let mut missed = Vec::new();
         for run in self.runs {
             let late = run.late.iter().filter(|fault| self.faults_fired_in_any_variant.contains(fault.as_str()));

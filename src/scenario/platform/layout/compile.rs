@@ -12,11 +12,11 @@ use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::spec::{
     AffinityTerm, ClusterLayout, ControllerLimits, InitialNode, InitialPod, NodeCapacity, NodeEligibility,
     NodeGroupLayout, NodeSchedulingProfile, PodHealth, PodSchedulingRules, QuotaLimit, Spec, SpreadConstraint,
-    TopologyKey, WorkloadLayout,
+    TopologyKey, WorkloadSchedulingProfile,
 };
 
 /// The parsed keys for node labels, taints, scheduling constraints and quotas, collected from the whole scenario.
-pub(in crate::scenario) struct ParsedLayout<'k> {
+pub(in crate::scenario) struct ParsedSchedulingConfig<'k> {
     pub(in crate::scenario) control_plane: &'k ParsedNodeGroup,
     pub(in crate::scenario) hides_control_plane: bool,
     pub(in crate::scenario) pools: Vec<&'k ParsedNodeGroup>,
@@ -26,7 +26,7 @@ pub(in crate::scenario) struct ParsedLayout<'k> {
     pub(in crate::scenario) controller_limits: ControllerLimits,
 }
 
-impl ParsedLayout<'_> {
+impl ParsedSchedulingConfig<'_> {
     /// The node groups in node id order: the control plane first, then the pools.
     fn node_groups(&self) -> impl Iterator<Item = (Option<PoolId>, &ParsedNodeGroup)> {
         let pools = self.pools.iter().enumerate().map(|(index, keys)| (Some(PoolId::from_index(index)), *keys));
@@ -37,7 +37,7 @@ impl ParsedLayout<'_> {
 /// Resolves node labels, taints and scheduling constraints into a `ClusterLayout`. Also updates the DaemonSet replica
 /// counts and the number of zones in `spec`.
 pub(in crate::scenario) fn compile_cluster_layout(
-    parsed_layout: ParsedLayout<'_>,
+    parsed_layout: ParsedSchedulingConfig<'_>,
     spec: &mut Spec,
     problems: &Diagnostics,
 ) -> ClusterLayout {
@@ -96,7 +96,7 @@ struct LayoutCompiler<'k> {
 }
 
 impl<'k> LayoutCompiler<'k> {
-    fn new(keys: &'k ParsedLayout<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> LayoutCompiler<'k> {
+    fn new(keys: &'k ParsedSchedulingConfig<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> LayoutCompiler<'k> {
         let nodes = keys.node_groups().flat_map(|(_, group)| &group.nodes);
         let zones = nodes.filter_map(|node| node.zone.as_deref()).collect_set();
         let topologies =
@@ -212,7 +212,7 @@ impl<'k> LayoutCompiler<'k> {
         }
     }
 
-    fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement]) -> Vec<WorkloadLayout> {
+    fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement]) -> Vec<WorkloadSchedulingProfile> {
         let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
         let mut apps = self
             .spec
@@ -245,7 +245,7 @@ impl<'k> LayoutCompiler<'k> {
         id: AppId,
         placement: &'k ParsedPodPlacement,
         app_ids_by_name: &BTreeMap<&str, AppId>,
-    ) -> WorkloadLayout {
+    ) -> WorkloadSchedulingProfile {
         let term = |term: &ParsedTopologyTerm| {
             let apps = term.apps.iter().filter_map(|app| app.resolve(app_ids_by_name, "workload", self.problems));
             let label = self.topologies.iter().position(|(key, _)| *key == term.topology);
@@ -268,7 +268,7 @@ impl<'k> LayoutCompiler<'k> {
             affinity: terms.iter().map(|term| AffinityTerm { apps: matching_all.clone(), key: term.key }).collect_vec(),
         };
         let tolerates = |key: &str, effect: &str| Taint::new(key, effect).allows_scheduling(&placement.tolerations);
-        WorkloadLayout {
+        WorkloadSchedulingProfile {
             eligibility_class: self.classes.binary_search(&selectors_and_tolerations(placement)).unwrap_or_default(),
             tolerates_cordon: tolerates("node.kubernetes.io/unschedulable", "NoSchedule"),
             tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),

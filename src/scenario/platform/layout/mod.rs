@@ -14,7 +14,7 @@ mod subnet;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-pub(in crate::scenario) use compile::{ParsedLayout, compile_cluster_layout};
+pub(in crate::scenario) use compile::{ParsedSchedulingConfig, compile_cluster_layout};
 pub(in crate::scenario) use nodes::ParsedNodeGroup;
 pub(in crate::scenario) use pods::ParsedPodPlacement;
 pub(in crate::scenario) use quota::read_quotas;
@@ -25,12 +25,12 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code, nearest};
 
 /// A `Reader` that also records each optional key that it finds as a line of TOML.
-struct KeyRecordingReader<'r, 'a> {
+struct TomlLineRecordingReader<'r, 'a> {
     reader: &'r mut Reader<'a>,
     toml_lines: Vec<String>,
 }
 
-impl<'a> KeyRecordingReader<'_, 'a> {
+impl<'a> TomlLineRecordingReader<'_, 'a> {
     fn read_optional_and_record(&mut self, key: &'static str) -> Item<'a> {
         let item = self.reader.optional(key);
         self.toml_lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{KeyRecordingReader, NameReference, parse_string_or_array};
+use super::{NameReference, TomlLineRecordingReader, parse_string_or_array};
 use crate::base::{Collect, Version};
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
@@ -41,7 +41,7 @@ pub(super) struct ParsedNode {
 
 impl ParsedNodeGroup {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedNodeGroup {
-        let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
+        let mut keys = TomlLineRecordingReader { reader, toml_lines: Vec::new() };
         let labels = read_labels(&keys.read_optional_and_record("labels"));
         let taints = Some(keys.read_optional_and_record("taints"))
             .filter(Item::is_given)

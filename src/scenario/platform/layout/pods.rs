@@ -1,6 +1,6 @@
 //! Reads a workload's scheduling constraints and initial pods.
 
-use super::{KeyRecordingReader, NameReference, parse_string_or_array};
+use super::{NameReference, TomlLineRecordingReader, parse_string_or_array};
 use crate::base::Collect;
 use crate::config::selector::Selector;
 use crate::config::taint::Toleration;
@@ -62,7 +62,7 @@ pub(super) struct ParsedInitialPod {
 
 impl ParsedPodPlacement {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedPodPlacement {
-        let mut keys = KeyRecordingReader { reader, toml_lines: Vec::new() };
+        let mut keys = TomlLineRecordingReader { reader, toml_lines: Vec::new() };
         let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect_vec();
         let pods = keys.read_optional_and_record("pods");
         ParsedPodPlacement {

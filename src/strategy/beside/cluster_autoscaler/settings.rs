@@ -20,12 +20,12 @@ pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry 
          unneeded. Its timers start at the beginning of the run.",
     settings: &CLUSTER_AUTOSCALER_SETTINGS,
     sources: &[
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
         "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup",
     ],
 };
 
-const AUTOSCALER_FAQ_SOURCE: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
+const AUTOSCALER_FAQ_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
 static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
@@ -34,14 +34,14 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
         DURATION_SETTING_KIND,
         "\"10s\"",
         "How often the autoscaler checks whether to scale up or down (--scan-interval).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "scale_down",
         SettingKind::Bool,
         "true",
         "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "utilization_threshold",
@@ -49,42 +49,42 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
         "0.5",
         "A node can be scaled down when both its CPU and its memory requests are below this fraction of its capacity \
          (--scale-down-utilization-threshold).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "unneeded_time",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "unready_time",
         DURATION_SETTING_KIND,
         "\"20m\"",
         "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "delay_after_add",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "delay_after_failure",
         DURATION_SETTING_KIND,
         "\"3m\"",
         "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "max_graceful_termination",
         DURATION_SETTING_KIND,
         "\"600s\"",
         "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "max_pod_eviction_time",
@@ -99,7 +99,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
         DURATION_SETTING_KIND,
         "\"15m\"",
         "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "skip_critical",
@@ -107,7 +107,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
         "true",
         "Whether kube-system pods without a PodDisruptionBudget block scale-down of their node \
          (--skip-nodes-with-system-pods). Workloads marked `critical` count as kube-system pods.",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "system_pod_timeout",
@@ -115,7 +115,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
         "\"1h\"",
         "How long after its creation a kube-system pod blocks scale-down of its node \
          (--blocking-system-pod-distruption-timeout).",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
     setting(
         "expander",
@@ -123,6 +123,6 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
         "\"least-waste\"",
         "How to choose the node group to scale up when several would fit (--expander). The default was `random` up to \
          1.32.",
-        AUTOSCALER_FAQ_SOURCE,
+        AUTOSCALER_FAQ_CITATION,
     ),
 ];

@@ -3,9 +3,9 @@
 
 use std::cell::LazyCell;
 
-use super::GroupUpgrade;
+use super::NodeGroupUpgrade;
 use crate::base::{Collect, Span, Time};
-use crate::strategy::checks::annotations::HonoredDisruptionAnnotations;
+use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
 use crate::strategy::machinery::order::reboot_lock_poll_schedule;
@@ -15,9 +15,9 @@ use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::NodeId;
 use crate::world::messages::reported::WatchedState;
 
-impl GroupUpgrade {
+impl NodeGroupUpgrade {
     pub(super) fn startable_node_upgrade_count(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> usize {
-        let under_way = self.running.len();
+        let under_way = self.running_node_upgrades.len();
         if pdb_check_schedule(stage).is_some_and(|poll| !poll.ticks_at(turn.now())) {
             return 0;
         }
@@ -28,20 +28,20 @@ impl GroupUpgrade {
                     false => 0,
                 };
                 let most = if self.lacks_surge_capacity { 1 } else { most.of(self.initial_size).max(1) };
-                most.saturating_sub(under_way + unready).min(self.pending.len())
+                most.saturating_sub(under_way + unready).min(self.pending_nodes.len())
             }
             Concurrency::Surge { surge, unavailable } => {
                 let most = (surge.of(self.initial_size) + unavailable.of(self.initial_size)).max(1);
-                most.saturating_sub(under_way).min(self.pending.len())
+                most.saturating_sub(under_way).min(self.pending_nodes.len())
             }
             Concurrency::Batches { size, .. } if under_way == 0 => {
-                size.of(self.initial_size).max(1).min(self.pending.len())
+                size.of(self.initial_size).max(1).min(self.pending_nodes.len())
             }
             Concurrency::Batches { .. } => 0,
             Concurrency::Budget { most, during } => {
                 let unready = self.unready_node_count(turn);
                 let allowed = allowed_node_disruptions(most, during, self.initial_size, turn.now());
-                allowed.saturating_sub(under_way + unready).min(self.pending.len())
+                allowed.saturating_sub(under_way + unready).min(self.pending_nodes.len())
             }
             Concurrency::Lock { capacity, ttl, .. } => {
                 let free = self.reboot_lock_holder_count(ttl, turn.now()) < capacity.max(1) as usize;
@@ -52,13 +52,17 @@ impl GroupUpgrade {
 
     /// Counts the nodes that hold kured's reboot lock: those being upgraded, unless they started `ttl` or more ago.
     fn reboot_lock_holder_count(&self, ttl: Option<Span>, now: Time) -> usize {
-        self.running.iter().filter(|unit| ttl.is_none_or(|ttl| now < unit.started_at() + ttl)).count()
+        self.running_node_upgrades.iter().filter(|unit| ttl.is_none_or(|ttl| now < unit.started_at() + ttl)).count()
     }
 
     /// Counts the group's nodes that are not Ready, excluding those being upgraded.
     fn unready_node_count(&self, turn: &ActorTurn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
-            let mut own = self.running.iter().flat_map(|unit| unit.original_and_replacement_nodes(turn)).collect_vec();
+            let mut own = self
+                .running_node_upgrades
+                .iter()
+                .flat_map(|unit| unit.original_and_replacement_nodes(turn))
+                .collect_vec();
             own.sort_unstable();
             own
         });
@@ -74,42 +78,47 @@ impl GroupUpgrade {
                 NodeAdmission::Any => true,
                 NodeAdmission::Evictable(_) => pdb_checks::first_pdb_blocked_eviction(*node, turn.seen).is_none(),
             };
-            is_evictable && self.drain_options.honored_annotations.protection_blocking_node(*node, turn.seen).is_none()
+            is_evictable
+                && self
+                    .drain_options
+                    .honored_annotations
+                    .annotation_blocking_node_replacement(*node, turn.seen)
+                    .is_none()
         };
         match (stage.pace, stage.order) {
             (Concurrency::Lock { .. }, _) => self
-                .pending
+                .pending_nodes
                 .iter()
                 .position(|node| reboot_lock_poll_schedule(*node, stage, turn).is_some_and(|poll| poll.ticks_at(now))),
             (_, Order::EmptyFirst) => {
                 let empty = |node: &NodeId| turn.seen.pods_to_move(*node) == 0 && admitted(node);
-                self.pending.iter().position(empty).or_else(|| self.pending.iter().position(admitted))
+                self.pending_nodes.iter().position(empty).or_else(|| self.pending_nodes.iter().position(admitted))
             }
             (_, Order::List | Order::Reverse | Order::Random | Order::Hash | Order::Zones) => {
-                self.pending.iter().position(admitted)
+                self.pending_nodes.iter().position(admitted)
             }
         }
     }
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
     fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        if self.drain_options.honored_annotations == HonoredDisruptionAnnotations::Nothing
-            || self.pending.is_empty()
+        if self.drain_options.honored_annotations == DoNotDisruptAnnotationPolicy::Nothing
+            || self.pending_nodes.is_empty()
             || self.next_pending_node_index(stage, turn).is_some()
         {
             return;
         }
         let seen = turn.seen;
         let mut protections = self
-            .pending
+            .pending_nodes
             .iter()
-            .filter_map(|node| self.drain_options.honored_annotations.protection_blocking_node(*node, seen))
+            .filter_map(|node| self.drain_options.honored_annotations.annotation_blocking_node_replacement(*node, seen))
             .peekable();
         if protections.peek().is_some() {
-            turn.poll(Poll { phase: turn.now(), period: BLOCKING_NODE_RECHECK_INTERVAL }, WatchedState::Anything);
+            turn.poll(Poll { phase: turn.now(), period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Anything);
         }
         for protection in protections {
-            turn.until(protection.until);
+            turn.until(protection.expires_at);
             turn.blocked(protection.wait_reason(seen));
         }
     }
@@ -119,44 +128,47 @@ impl GroupUpgrade {
     pub(super) fn register_pending_node_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         self.wake_when_node_protection_ends(stage, turn);
-        if let Some(poll) = pdb_check_schedule(stage).filter(|_| !self.pending.is_empty()) {
+        if let Some(poll) = pdb_check_schedule(stage).filter(|_| !self.pending_nodes.is_empty()) {
             turn.poll(poll, WatchedState::Anything);
             match self.next_pending_node_index(stage, turn) {
                 Some(_) if !poll.ticks_at(now) => turn.until(poll.after(now)),
                 Some(_) => {}
                 None => {
                     let seen = turn.seen;
-                    let kept =
-                        self.pending.iter().filter_map(|node| pdb_checks::first_pdb_blocked_eviction(*node, seen));
+                    let kept = self
+                        .pending_nodes
+                        .iter()
+                        .filter_map(|node| pdb_checks::first_pdb_blocked_eviction(*node, seen));
                     kept.for_each(|why| turn.blocked(why));
                 }
             }
         }
         match stage.pace {
             Concurrency::Lock { capacity, ttl, .. } => {
-                let expires = self.running.iter().filter_map(|unit| ttl.map(|ttl| unit.started_at() + ttl));
+                let expires =
+                    self.running_node_upgrades.iter().filter_map(|unit| ttl.map(|ttl| unit.started_at() + ttl));
                 expires.filter(|at| *at > now).for_each(|at| turn.until(at));
                 if self.reboot_lock_holder_count(ttl, now) >= capacity.max(1) as usize {
                     return;
                 }
-                let looks = self.pending.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
+                let looks = self.pending_nodes.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
                 if let Some(next) = looks.map(|poll| poll.after(now)).min() {
                     turn.pause_until(next);
                 }
             }
-            Concurrency::Window { brake: true, .. } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, WatchedState::Machines);
-                if self.running.is_empty() {
+            Concurrency::Window { brake: true, .. } if !self.pending_nodes.is_empty() => {
+                turn.poll(Poll { phase: now, period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Machines);
+                if self.running_node_upgrades.is_empty() {
                     turn.blocked(WaitReason::Gate("some nodes in the node group are not ready".to_owned()));
                 }
             }
-            Concurrency::Budget { most, during } if !self.pending.is_empty() => {
-                turn.poll(Poll { phase: now, period: BLOCKING_NODE_RECHECK_INTERVAL }, WatchedState::Machines);
+            Concurrency::Budget { most, during } if !self.pending_nodes.is_empty() => {
+                turn.poll(Poll { phase: now, period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Machines);
                 if let Some(closes) = during.and_then(|(window, _)| window.closing_time_if_open(now)) {
                     turn.until(closes);
                 }
                 let none = allowed_node_disruptions(most, during, self.initial_size, now) == 0;
-                if self.running.is_empty() && (none || self.unready_node_count(turn) > 0) {
+                if self.running_node_upgrades.is_empty() && (none || self.unready_node_count(turn) > 0) {
                     let why = if none {
                         "the node disruption budget currently allows 0 nodes"
                     } else {
@@ -194,4 +206,4 @@ fn allowed_node_disruptions(
 }
 
 /// How often a controller rechecks a node that is holding up the upgrade. Estimate: real controllers use a watch.
-const BLOCKING_NODE_RECHECK_INTERVAL: Span = Span::secs(1);
+const UPGRADE_BLOCKING_NODE_POLL_INTERVAL: Span = Span::secs(1);

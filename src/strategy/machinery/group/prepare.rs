@@ -1,10 +1,10 @@
 //! Preparation of a node group before its first node is upgraded: tainting or cordoning old nodes, and launching surge
 //! nodes.
 
-use super::{GroupState, GroupUpgrade};
+use super::{NodeGroupState, NodeGroupUpgrade};
 use crate::base::Collect;
 use crate::strategy::machinery::arrival::InstanceRef;
-use crate::strategy::machinery::command_batch::CommandBatch;
+use crate::strategy::machinery::command_batch::NodeApiRequestBatch;
 use crate::strategy::machinery::condition::instance_not_launched_reason;
 use crate::strategy::machinery::health_check::RunningHealthCheck;
 use crate::strategy::machinery::plan::*;
@@ -14,23 +14,31 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
 
-impl GroupUpgrade {
+impl NodeGroupUpgrade {
     /// Starts preparing the group once its initial health check has passed.
-    pub(super) fn start_group_preparation(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
+    pub(super) fn start_surge_or_taint_or_cordon(
+        &mut self,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> NodeGroupState {
         if stage.marks_first { self.taint_or_cordon_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
     }
 
-    pub(super) fn state_after_taint_or_cordon(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
-        if stage.marks_first { self.start_surge(stage, turn) } else { GroupState::Rolling }
+    pub(super) fn next_state_after_tainting_or_cordoning(
+        &mut self,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> NodeGroupState {
+        if stage.marks_first { self.start_surge(stage, turn) } else { NodeGroupState::Rolling }
     }
 
-    fn state_after_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
-        if stage.marks_first { GroupState::Rolling } else { self.taint_or_cordon_old_nodes(stage, turn) }
+    fn state_after_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
+        if stage.marks_first { NodeGroupState::Rolling } else { self.taint_or_cordon_old_nodes(stage, turn) }
     }
 
-    fn start_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
+    fn start_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         let Some(asked) = &stage.surge else { return self.state_after_surge(stage, turn) };
-        let old = self.selected.len();
+        let old = self.nodes_to_upgrade.len();
         let count = if old == 0 {
             0
         } else {
@@ -40,7 +48,7 @@ impl GroupUpgrade {
         let missing = count.saturating_sub(self.surplus_instances.max(self.surge_nodes.len()));
         self.surge_nodes.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed_slots, turn));
         turn.begin(self.group.unit(), StepPhase::SurgeWait);
-        GroupState::AwaitingSurgeNodes(RunningHealthCheck::begin(&asked.until, turn.now()))
+        NodeGroupState::AwaitingSurgeNodes(RunningHealthCheck::begin(&asked.until, turn.now()))
     }
 
     /// Waits for the surge nodes, or continues with fewer if the cloud provider lacks capacity and the upgrade plan's
@@ -50,13 +58,13 @@ impl GroupUpgrade {
         mut health_check: RunningHealthCheck,
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<GroupState> {
+    ) -> Option<NodeGroupState> {
         let gate = &stage.surge.as_ref()?.until;
         let next = match self.handle_capacity_shortage(stage, turn) {
             Some(why) => Some(self.fail_group(ErrorClass::Provision, why, stage, turn)),
             None => {
                 let result = health_check.evaluate_if_due(gate, self.health_check_scope(), turn);
-                self.state = GroupState::AwaitingSurgeNodes(health_check);
+                self.state = NodeGroupState::AwaitingSurgeNodes(health_check);
                 self.state_after_health_check(result?, gate.class, stage, turn)
             }
         };
@@ -75,7 +83,7 @@ impl GroupUpgrade {
             OnSurgeShortage::Waits => return None,
             OnSurgeShortage::Fails => false,
             OnSurgeShortage::OneFrom(version) => {
-                self.selected.iter().all(|node| seen.instance(*node).version >= version)
+                self.nodes_to_upgrade.iter().all(|node| seen.instance(*node).version >= version)
             }
         };
         if !self.surge_nodes.iter().all(decided) {
@@ -100,18 +108,18 @@ impl GroupUpgrade {
         None
     }
 
-    fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> GroupState {
-        let nodes = self.selected.as_slice();
+    fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
+        let nodes = self.nodes_to_upgrade.as_slice();
         let batch = match stage.premark {
-            Premark::None => return self.state_after_taint_or_cordon(stage, turn),
-            Premark::SoftTaint => CommandBatch::for_nodes(nodes, Command::TaintForUpdate, turn),
-            Premark::Cordon => CommandBatch::for_nodes(nodes, Command::Cordon, turn),
+            Premark::None => return self.next_state_after_tainting_or_cordoning(stage, turn),
+            Premark::SoftTaint => NodeApiRequestBatch::for_nodes(nodes, Command::TaintForUpdate, turn),
+            Premark::Cordon => NodeApiRequestBatch::for_nodes(nodes, Command::Cordon, turn),
             Premark::CordonAndExclude => {
                 let both = |node: &NodeId| [Command::Cordon(*node), Command::ExcludeFromBalancers(*node)];
-                CommandBatch::new(nodes.iter().flat_map(both).collect_vec(), turn)
+                NodeApiRequestBatch::new(nodes.iter().flat_map(both).collect_vec(), turn)
             }
         };
         turn.begin(self.group.unit(), StepPhase::Premarked);
-        GroupState::MarkingOldNodes(batch)
+        NodeGroupState::MarkingOldNodes(batch)
     }
 }

@@ -1,18 +1,18 @@
 //! Rollback of a node group's upgrade: returns the old nodes to service and removes the new ones.
 
-use super::{GroupState, GroupUpgrade, GroupUpgradeAbortReason};
+use super::{GroupUpgradeAbortReason, NodeGroupState, NodeGroupUpgrade};
 use crate::base::Collect;
 use crate::strategy::machinery::arrival::UpgradeGroup;
-use crate::strategy::machinery::command_batch::CommandBatch;
+use crate::strategy::machinery::command_batch::NodeApiRequestBatch;
 use crate::strategy::machinery::node_upgrade::NodeUpgrade;
 use crate::strategy::machinery::rollback_steps;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::StepPhase;
 
-impl GroupUpgrade {
+impl NodeGroupUpgrade {
     pub(in crate::strategy::machinery) fn is_rolling_back(&self) -> bool {
-        matches!(self.state, GroupState::RollbackUncordon(_) | GroupState::RollbackRemoveNewNodes)
+        matches!(self.state, NodeGroupState::RollbackUncordon(_) | NodeGroupState::RollbackRemoveNewNodes)
     }
 
     pub(in crate::strategy::machinery) fn has_rolled_back(&self) -> bool {
@@ -21,28 +21,31 @@ impl GroupUpgrade {
 
     /// Rolls this node group back after another group in the same upgrade stage has rolled back. Does nothing unless
     /// this group is upgrading, has surge nodes and still has all its old nodes.
-    pub(in crate::strategy::machinery) fn join_rollback_of_other_groups(&mut self, turn: &mut ActorTurn<'_, '_>) {
+    pub(in crate::strategy::machinery) fn roll_back_after_other_group_rolled_back(
+        &mut self,
+        turn: &mut ActorTurn<'_, '_>,
+    ) {
         let has_old_nodes =
-            !self.old_nodes_deleted && self.selected.iter().all(|node| turn.seen.instance(*node).running);
+            !self.old_nodes_deleted && self.nodes_to_upgrade.iter().all(|node| turn.seen.instance(*node).running);
         if self.state.is_upgrading() && has_old_nodes && !self.surge_nodes.is_empty() {
             self.state = self.cancel_and_roll_back("another node group was rolled back", turn);
         }
     }
 
     /// Interrupts the group's upgrade, in whatever state, and starts the rollback.
-    pub(super) fn cancel_and_roll_back(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> GroupState {
-        if let GroupState::FinishSoak { .. } = self.state {
+    pub(super) fn cancel_and_roll_back(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
+        if let NodeGroupState::FinishSoak { .. } = self.state {
             turn.end(self.group.unit(), StepPhase::Soak);
         }
         self.start_rollback(reason, turn)
     }
 
     /// Starts the rollback by returning the old nodes to service.
-    pub(super) fn start_rollback(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> GroupState {
+    pub(super) fn start_rollback(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         turn.remark(format!("rolling back: {reason}"));
         reason.clone_into(&mut self.rollback_reason);
-        self.pending.clear();
-        for mut unit in std::mem::take(&mut self.running) {
+        self.pending_nodes.clear();
+        for mut unit in std::mem::take(&mut self.running_node_upgrades) {
             unit.abandon_upgrade(self.group, turn);
         }
         turn.begin(self.group.unit(), StepPhase::Rollback);
@@ -55,24 +58,24 @@ impl GroupUpgrade {
         let orders = if self.group == UpgradeGroup::Masters {
             Vec::new()
         } else {
-            rollback_steps::commands_to_restore_old_nodes(&self.selected, &new, turn)
+            rollback_steps::commands_to_restore_old_nodes(&self.nodes_to_upgrade, &new, turn)
         };
-        self.pending = new.into_iter().collect();
-        GroupState::RollbackUncordon(CommandBatch::new(orders, turn))
+        self.pending_nodes = new.into_iter().collect();
+        NodeGroupState::RollbackUncordon(NodeApiRequestBatch::new(orders, turn))
     }
 
     /// Starts removing the next new node during a rollback, or ends the rollback if none is left.
-    pub(super) fn roll_back_next_node(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<GroupState> {
-        self.running.retain(|unit| unit.result().is_none());
-        if !self.running.is_empty() {
+    pub(super) fn roll_back_next_node(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
+        self.running_node_upgrades.retain(|unit| unit.result().is_none());
+        if !self.running_node_upgrades.is_empty() {
             return None;
         }
-        let Some(node) = self.pending.pop_front() else {
+        let Some(node) = self.pending_nodes.pop_front() else {
             turn.end(self.group.unit(), StepPhase::Rollback);
             let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.rollback_reason);
-            return Some(GroupState::Finished(Err(GroupUpgradeAbortReason { message: text, stops_plan: true })));
+            return Some(NodeGroupState::Finished(Err(GroupUpgradeAbortReason { message: text, stops_plan: true })));
         };
-        self.running.push(NodeUpgrade::new(node, turn.now()));
-        Some(GroupState::RollbackRemoveNewNodes)
+        self.running_node_upgrades.push(NodeUpgrade::new(node, turn.now()));
+        Some(NodeGroupState::RollbackRemoveNewNodes)
     }
 }

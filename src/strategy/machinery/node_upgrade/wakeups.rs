@@ -1,6 +1,6 @@
 //! Wake-up conditions and wait reasons of a single node's upgrade.
 
-use super::{GroupUpgradeContext, NodeStepState, NodeUpgrade};
+use super::{NodeGroupUpgradeContext, NodeStepState, NodeUpgrade};
 use crate::strategy::machinery::plan::Step;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
@@ -10,7 +10,7 @@ impl NodeUpgrade {
     pub(in crate::strategy::machinery) fn register_wakeups(
         &self,
         steps: &[Step],
-        ctx: &GroupUpgradeContext<'_>,
+        ctx: &NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) {
         let (Some(step), None) = (steps.get(self.current_step), &self.result) else { return };

@@ -17,8 +17,8 @@ use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING, EVICTION_RETRY_OVERHEAD_SETTING,
-    SHELL_COMMAND_STARTUP_TIME_SETTING, operator_drain_settings,
+    DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING, EXTRA_EVICTION_RETRY_DELAY_SETTING,
+    SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -50,7 +50,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const PROCESS_DOWNTIME_ESTIMATE_SOURCE: &str =
+const NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
@@ -67,7 +67,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
     START,
     SHELL_COMMAND_STARTUP_TIME_SETTING,
     DRAIN_METHOD_SETTING,
-    EVICTION_RETRY_OVERHEAD_SETTING,
+    EXTRA_EVICTION_RETRY_DELAY_SETTING,
     Setting {
         key: "half",
         about: "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or \
@@ -90,7 +90,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         "master_down",
         "\"10s\"",
         "Time from stopping the first process on a control-plane node until its processes are started again.",
-        PROCESS_DOWNTIME_ESTIMATE_SOURCE,
+        NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION,
     ),
     duration_setting(
         "master_exit",
@@ -134,7 +134,7 @@ static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
         "worker_down",
         "\"5s\"",
         "Time from stopping a worker's processes until the first one is started again.",
-        PROCESS_DOWNTIME_ESTIMATE_SOURCE,
+        NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION,
     ),
     duration_setting(
         "service_start",
@@ -222,7 +222,7 @@ impl RestartScript {
             control_plane_exit_timeout: values.span("master_exit"),
             stops_etcd_last: values.flag("etcd_last"),
             control_plane_pause: values.span("master_pause"),
-            drain: values.flag("drain").then(|| operator_drain_settings(values)),
+            drain: values.flag("drain").then(|| manual_drain_settings(values)),
             worker_downtime: values.span("worker_down"),
             service_start_time: values.span("service_start"),
             worker_pause: values.span("worker_pause"),

@@ -1,19 +1,19 @@
 use super::*;
 use crate::base::{Time, Version};
-use crate::strategy::tests::harness::{Harness, build_strategy, cluster_spec, time_at_secs};
+use crate::strategy::tests::harness::{StrategyHarness, build_upgrade_strategy_from_toml, cluster_spec, time_at_secs};
 use crate::world::store::NodeReady;
 
 /// Builds the `by-hand` actor from TOML settings. `command_time` defaults to zero.
 fn restart_script_actor(settings_toml: &str) -> Box<dyn Actor> {
     let default = if settings_toml.contains("command_time") { "" } else { "\ncommand_time = \"0s\"" };
-    build_strategy("by-hand", &format!("{settings_toml}{default}"))
+    build_upgrade_strategy_from_toml("by-hand", &format!("{settings_toml}{default}"))
 }
 
 /// Sets up three control-plane nodes and two workers, with no version change.
-fn restart_script_harness(settings_toml: &str) -> Harness {
+fn restart_script_harness(settings_toml: &str) -> StrategyHarness {
     let mut spec = cluster_spec(3, 2);
     spec.control_plane.to = spec.control_plane.from;
-    Harness::new(spec, restart_script_actor(settings_toml))
+    StrategyHarness::new(spec, restart_script_actor(settings_toml))
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_new_version_is_installed_while_the_nodes_processes_are_stopped() {
     let mut spec = cluster_spec(1, 1);
     spec.control_plane.to = Version { patch: spec.control_plane.from.patch + 1, ..spec.control_plane.from };
     let to = spec.control_plane.to;
-    let mut harness = Harness::new(spec, restart_script_actor("drain = false"));
+    let mut harness = StrategyHarness::new(spec, restart_script_actor("drain = false"));
     harness.run_until(time_at_secs(1_000));
     for (label, down, up) in [
         ("master-1", "order stop Etcd of master 1 (Term)", "order start Etcd of master 1"),

@@ -123,7 +123,7 @@ impl WorkerRestart {
                 if runs_shell_command && !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
                     return None;
                 }
-                self.run_delayed_restart_action(then, settings, turn)
+                self.run_next_node_startup_action(then, settings, turn)
             }
             RestartState::AwaitingReady { poll } if poll.ticks_at(now) && ready => match settings.drain {
                 Some(_) => {
@@ -153,7 +153,7 @@ impl WorkerRestart {
         Some(Ok(next))
     }
 
-    fn run_delayed_restart_action(
+    fn run_next_node_startup_action(
         &self,
         action: DelayedRestartAction,
         settings: &RestartScriptSettings,

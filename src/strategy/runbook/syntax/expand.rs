@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::lexer::{LINE_CONTINUATION, Word, WordPart, is_variable_name};
+use super::lexer::{LINE_CONTINUATION, ShellWord, WordPart, is_variable_name};
 use super::parser::{ForLoop, ShellCommand, Statement, parse_script};
 use super::{FaultCommand, Runbook, RunbookStep, SyntaxError};
 use crate::base::{Collect, DynSort, Id};
 use crate::config::escape::shell_quote;
-use crate::strategy::runbook::tools::{self, RunbookAction, UsageError};
+use crate::strategy::runbook::tools::{self, RunbookCommandKind, UsageError};
 use crate::world::ids::FaultId;
 
 /// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
@@ -45,12 +45,12 @@ struct RunbookExpander {
 }
 
 #[derive(Clone, Copy)]
-struct CommandPosition {
-    line: usize,
+struct ShellCommandSourceLocation {
+    first_line: usize,
     /// The line on which the command's last word starts.
     last_line: usize,
     /// The byte offset in the runbook's text at which the shell command ends.
-    end_offset: usize,
+    end_byte_offset: usize,
 }
 
 pub(super) fn expand_runbook(text: &str) -> Runbook {
@@ -67,13 +67,13 @@ pub(super) fn expand_runbook(text: &str) -> Runbook {
 impl RunbookExpander {
     fn add_step(
         &mut self,
-        at: CommandPosition,
+        at: ShellCommandSourceLocation,
         name: String,
         text: String,
         host: Option<String>,
-        action: RunbookAction,
+        action: RunbookCommandKind,
     ) {
-        let CommandPosition { line, end_offset, .. } = at;
+        let ShellCommandSourceLocation { first_line: line, end_byte_offset: end_offset, .. } = at;
         self.runbook.steps.push(RunbookStep { line, end_offset, name, text, host, action, next_step_on_failure: None });
     }
     fn report_error(&mut self, line: usize, usage: UsageError) {
@@ -81,7 +81,7 @@ impl RunbookExpander {
     }
 
     /// Adds `bytes` to the expanded size of the runbook. Returns whether the total is still within the limit.
-    fn add_size_and_check_limit(&mut self, bytes: usize, line: usize) -> bool {
+    fn add_expanded_bytes_and_check_limit(&mut self, bytes: usize, line: usize) -> bool {
         let was_within = self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES;
         self.expanded_bytes = self.expanded_bytes.saturating_add(bytes);
         if was_within && self.expanded_bytes > MAX_EXPANDED_RUNBOOK_BYTES {
@@ -92,11 +92,11 @@ impl RunbookExpander {
         self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES
     }
 
-    /// Implements `|| true` for the commands added since index `first_step`: if one of them fails, the runbook skips
+    /// Implements `|| true` for the commands added since index `first_step_index`: if one of them fails, the runbook skips
     /// the rest of them and continues.
-    fn tolerate_failures_since(&mut self, first_step: usize) {
+    fn ignore_failures_from_step_onward(&mut self, first_step_index: usize) {
         let next = self.runbook.steps.len();
-        for step in &mut self.runbook.steps[first_step..] {
+        for step in &mut self.runbook.steps[first_step_index..] {
             step.next_step_on_failure.get_or_insert(next);
         }
     }
@@ -120,7 +120,7 @@ impl RunbookExpander {
                 }
             }
             if statement.may_fail || may_fail && index + 1 < statements.len() {
-                self.tolerate_failures_since(first);
+                self.ignore_failures_from_step_onward(first);
             }
         }
     }
@@ -135,14 +135,14 @@ impl RunbookExpander {
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
-            if !self.add_size_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
+            if !self.add_expanded_bytes_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
                 return;
             }
             let first = self.runbook.steps.len();
             shell.variables.insert(for_loop.variable.clone(), item);
             self.expand_statements(&for_loop.body, shell, may_fail);
             if may_fail && index + 1 < count {
-                self.tolerate_failures_since(first);
+                self.ignore_failures_from_step_onward(first);
             }
         }
     }
@@ -164,11 +164,11 @@ impl RunbookExpander {
                 value?.as_ref()?
             }
         };
-        self.add_size_and_check_limit(text.len(), line).then_some(text)
+        self.add_expanded_bytes_and_check_limit(text.len(), line).then_some(text)
     }
 
     /// Substitutes shell variables in `words`, splitting unquoted values at white space as bash does. `None` on error.
-    fn expand_words(&mut self, words: &[Word], shell: &ShellState) -> Option<Vec<String>> {
+    fn expand_words(&mut self, words: &[ShellWord], shell: &ShellState) -> Option<Vec<String>> {
         let mut fields = Vec::new();
         for word in words {
             let mut field: Option<String> = None;
@@ -190,41 +190,41 @@ impl RunbookExpander {
         Some(fields)
     }
 
-    fn assign_variable(&mut self, word: &Word, shell: &mut ShellState) {
+    fn assign_variable(&mut self, word: &ShellWord, shell: &mut ShellState) {
         let Some(name) = assigned_variable_name(word) else { return };
         let parts = word.parts.iter().map(|part| self.expand_word_part(part, word.line, shell));
         let text = parts.collect::<Option<String>>().filter(|_| word.is_valid);
         shell.variables.insert(name.to_owned(), text.map(|text| text[name.len() + 1..].to_owned()));
     }
 
-    fn expand_simple_command(&mut self, words: &[Word], shell: &mut ShellState, may_fail: bool) {
+    fn expand_simple_command(&mut self, words: &[ShellWord], shell: &mut ShellState, may_fail: bool) {
         let (Some(first), Some(last)) = (words.first(), words.last()) else { return };
-        if !self.add_size_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, first.line) {
+        if !self.add_expanded_bytes_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, first.line) {
             return;
         }
         let assignments = if first.is_keyword("export") { &words[1..] } else { words };
         let is_exported =
-            |word: &Word| first.is_keyword("export") && word.as_unquoted_literal().is_some_and(is_variable_name);
+            |word: &ShellWord| first.is_keyword("export") && word.as_unquoted_literal().is_some_and(is_variable_name);
         if assignments.iter().all(|word| assigned_variable_name(word).is_some() || is_exported(word)) {
             return assignments.iter().for_each(|word| self.assign_variable(word, shell));
         }
         let Some(fields) = self.expand_words(words, shell) else { return };
         let opens_root_shell = strip_sudo_and_env(&fields).is_empty() && fields.iter().any(|word| word == "sudo");
         shell.root_shells += usize::from(opens_root_shell && shell.host.is_some());
-        let at = CommandPosition {
-            line: first.line,
+        let at = ShellCommandSourceLocation {
+            first_line: first.line,
             last_line: last.line,
-            end_offset: shell.outermost_ssh_end_offset.unwrap_or(last.range.end),
+            end_byte_offset: shell.outermost_ssh_end_offset.unwrap_or(last.byte_range.end),
         };
         if let Err(usage) = self.add_command(strip_sudo_and_env(&fields), at, shell, may_fail) {
-            self.report_error(at.line, usage);
+            self.report_error(at.first_line, usage);
         }
     }
 
     fn add_command(
         &mut self,
         words: &[String],
-        at: CommandPosition,
+        at: ShellCommandSourceLocation,
         shell: &mut ShellState,
         may_fail: bool,
     ) -> Result<(), UsageError> {
@@ -245,14 +245,14 @@ impl RunbookExpander {
             }
             "fault" => {
                 let key_values = parse_fault_arguments(&words[1..])?;
-                self.runbook.faults.push(FaultCommand { line: at.line, key_values });
-                (program.clone(), RunbookAction::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
+                self.runbook.faults.push(FaultCommand { line: at.first_line, key_values });
+                (program.clone(), RunbookCommandKind::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
             }
             _ => tools::parse_command(&words, shell.host.is_some())?,
         };
         let ends_session = action.closes_ssh_session() && shell.outermost_ssh_end_offset.is_none();
         // A `fault` command is a simulator directive, so it does not run on the node of an open `ssh` session.
-        let host = shell.host.clone().filter(|_| !matches!(action, RunbookAction::Fault(_)));
+        let host = shell.host.clone().filter(|_| !matches!(action, RunbookCommandKind::Fault(_)));
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
         let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec();
         self.add_step(at, name, text.join(" "), host, action);
@@ -265,7 +265,7 @@ impl RunbookExpander {
     fn expand_ssh(
         &mut self,
         arguments: &[String],
-        at: CommandPosition,
+        at: ShellCommandSourceLocation,
         shell: &mut ShellState,
         may_fail: bool,
     ) -> Result<(), UsageError> {
@@ -277,16 +277,16 @@ impl RunbookExpander {
         if command.is_empty() {
             let text = format!("ssh {}", shell_quote(&host));
             shell.host = Some(host);
-            self.add_step(at, "ssh".to_owned(), text, shell.host.clone(), RunbookAction::Nothing);
+            self.add_step(at, "ssh".to_owned(), text, shell.host.clone(), RunbookCommandKind::Nothing);
             return Ok(());
         }
         // Like real ssh, join the arguments into one command line, which the node's shell parses again.
         let command = command.join(" ");
-        let first_line = if command.contains('\n') { at.last_line } else { at.line };
+        let first_line = if command.contains('\n') { at.last_line } else { at.first_line };
         let statements = parse_script(&command, first_line, &mut self.runbook.errors);
         let mut remote = ShellState {
             host: Some(host),
-            outermost_ssh_end_offset: Some(at.end_offset),
+            outermost_ssh_end_offset: Some(at.end_byte_offset),
             ssh_depth: shell.ssh_depth + 1,
             ..ShellState::default()
         };
@@ -296,12 +296,12 @@ impl RunbookExpander {
 }
 
 /// The variable that a word such as `NAME=value` assigns.
-fn assigned_variable_name(word: &Word) -> Option<&str> {
+fn assigned_variable_name(word: &ShellWord) -> Option<&str> {
     let WordPart::Text { text, is_quoted: false } = word.parts.first()? else { return None };
     text.split_once('=').map(|(name, _)| name).filter(|name| is_variable_name(name))
 }
 
-fn is_assignment(words: &[Word]) -> bool {
+fn is_assignment(words: &[ShellWord]) -> bool {
     !words.is_empty() && words.iter().all(|word| word.is_keyword("export") || assigned_variable_name(word).is_some())
 }
 

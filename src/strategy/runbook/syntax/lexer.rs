@@ -12,18 +12,18 @@ pub(super) enum WordPart {
 
 /// A shell word before its variables are expanded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Word {
+pub(super) struct ShellWord {
     pub(super) parts: Vec<WordPart>,
     /// The 1-based line on which the word starts.
     pub(super) line: usize,
-    pub(super) range: std::ops::Range<usize>,
+    pub(super) byte_range: std::ops::Range<usize>,
     /// False if the word contains an error, which has been reported.
     pub(super) is_valid: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Token {
-    Word(Word),
+    Word(ShellWord),
     And,
     Or,
     /// A newline or `;`.
@@ -34,7 +34,7 @@ pub(super) enum Token {
 /// `ssh` command get the right line number.
 pub(super) const LINE_CONTINUATION: &str = "\\\n";
 
-impl Word {
+impl ShellWord {
     /// Whether the word is exactly this unquoted text.
     pub(super) fn is_keyword(&self, keyword: &str) -> bool {
         self.as_unquoted_literal() == Some(keyword)
@@ -132,9 +132,13 @@ impl<'t> Lexer<'t> {
         }
     }
 
-    fn lex_word(&mut self) -> Word {
-        let mut word =
-            Word { parts: Vec::new(), line: self.line, range: self.byte_offset..self.byte_offset, is_valid: true };
+    fn lex_word(&mut self) -> ShellWord {
+        let mut word = ShellWord {
+            parts: Vec::new(),
+            line: self.line,
+            byte_range: self.byte_offset..self.byte_offset,
+            is_valid: true,
+        };
         while let Some(next) = self.rest().chars().next() {
             let rest = self.rest();
             match next {
@@ -156,38 +160,38 @@ impl<'t> Lexer<'t> {
                 _ => word.push_text(self.next_char(), false),
             }
         }
-        word.range.end = self.byte_offset;
+        word.byte_range.end = self.byte_offset;
         word
     }
 
-    fn reject_operator(&mut self, word: &mut Word, feature: &str) {
+    fn reject_operator(&mut self, word: &mut ShellWord, feature: &str) {
         self.report_unsupported(word, feature);
         self.next_char();
     }
 
     /// Reports an unsupported shell feature, unless the word already has an error.
-    fn report_unsupported(&mut self, word: &mut Word, feature: &str) {
+    fn report_unsupported(&mut self, word: &mut ShellWord, feature: &str) {
         if std::mem::take(&mut word.is_valid) {
             let help = "a runbook is simulated, never executed; write plain commands with literal values";
             self.errors.push(SyntaxError::new(self.line, format!("{feature} is not supported in a runbook"), help));
         }
     }
 
-    fn expect_closing_quote(&mut self, word: &mut Word, quote: &str, opening_line: usize) {
+    fn expect_closing_quote(&mut self, word: &mut ShellWord, quote: &str, opening_line: usize) {
         if !self.eat(quote) {
             word.is_valid = false;
             self.errors.push(SyntaxError::incomplete(opening_line, &format!("the quote {quote} is never closed")));
         }
     }
 
-    fn lex_single_quoted(&mut self, word: &mut Word) {
+    fn lex_single_quoted(&mut self, word: &mut ShellWord) {
         let opened = self.line;
         self.next_char();
         word.push_text(self.take_while(|c| c != '\''), true);
         self.expect_closing_quote(word, "'", opened);
     }
 
-    fn lex_double_quoted(&mut self, word: &mut Word) {
+    fn lex_double_quoted(&mut self, word: &mut ShellWord) {
         let opened = self.line;
         self.next_char();
         loop {
@@ -206,7 +210,7 @@ impl<'t> Lexer<'t> {
     }
 
     /// Consumes an expansion that starts with `$` or a backtick.
-    fn lex_expansion(&mut self, word: &mut Word, is_quoted: bool) {
+    fn lex_expansion(&mut self, word: &mut ShellWord, is_quoted: bool) {
         let closing = if self.eat("$(") { Some(')') } else { self.eat("`").then_some('`') };
         if let Some(closing) = closing {
             self.report_unsupported(word, "command substitution");

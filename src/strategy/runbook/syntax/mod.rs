@@ -7,7 +7,7 @@ mod parser;
 
 use std::ops::Range;
 
-use super::tools::RunbookAction;
+use super::tools::RunbookCommandKind;
 use crate::base::Collect;
 
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
@@ -37,7 +37,7 @@ pub(crate) struct RunbookStep {
     pub(crate) text: String,
     /// The node on which `ssh` runs the command.
     pub(crate) host: Option<String>,
-    pub(crate) action: RunbookAction,
+    pub(crate) action: RunbookCommandKind,
     /// The index of the step with which the runbook continues if this one fails. `None` stops the runbook.
     pub(crate) next_step_on_failure: Option<usize>,
 }

@@ -4,7 +4,7 @@ use std::iter::Peekable;
 use std::ops::Range;
 
 use super::SyntaxError;
-use super::lexer::{Token, Word, is_variable_name, tokenize};
+use super::lexer::{ShellWord, Token, is_variable_name, tokenize};
 
 /// The deepest nesting of `for` loops, which bounds the parser's recursion.
 const MAX_SHELL_LOOP_DEPTH: usize = 8;
@@ -22,7 +22,7 @@ pub(super) struct Statement {
 #[derive(Clone, Debug)]
 pub(super) enum ShellCommand {
     /// A program and its arguments. Never empty.
-    Simple(Vec<Word>),
+    Simple(Vec<ShellWord>),
     Loop(ForLoop),
 }
 
@@ -31,7 +31,7 @@ pub(super) struct ForLoop {
     pub(super) line: usize,
     pub(super) variable: String,
     /// The list to iterate over. `None` if the loop's first line has an error, which has been reported.
-    pub(super) items: Option<Vec<Word>>,
+    pub(super) items: Option<Vec<ShellWord>>,
     pub(super) body: Vec<Statement>,
 }
 
@@ -55,7 +55,7 @@ impl Parser<'_> {
         let (token, line) = self.tokens.next_if(|(token, _)| is_wanted(token))?;
         self.line = line;
         if let Token::Word(word) = &token {
-            self.end_offset = word.range.end;
+            self.end_offset = word.byte_range.end;
         }
         Some(token)
     }
@@ -64,7 +64,7 @@ impl Parser<'_> {
         self.next_if(|next| next == token).is_some()
     }
 
-    fn peek_word(&mut self) -> Option<&Word> {
+    fn peek_word(&mut self) -> Option<&ShellWord> {
         if let (Token::Word(word), _) = self.tokens.peek()? { Some(word) } else { None }
     }
 
@@ -72,7 +72,7 @@ impl Parser<'_> {
         self.next_if(|next| matches!(next, Token::Word(word) if word.is_keyword(keyword))).is_some()
     }
 
-    fn take_words(&mut self) -> Vec<Word> {
+    fn take_words(&mut self) -> Vec<ShellWord> {
         let mut words = Vec::new();
         while let Some(Token::Word(word)) = self.next_if(|next| matches!(next, Token::Word(_))) {
             words.push(word);
@@ -102,7 +102,7 @@ impl Parser<'_> {
     }
 
     fn parse_statement(&mut self) -> Statement {
-        let start = self.peek_word().map(|word| word.range.start).unwrap_or(self.end_offset);
+        let start = self.peek_word().map(|word| word.byte_range.start).unwrap_or(self.end_offset);
         let mut commands = Vec::from_iter(self.parse_command());
         while self.eat(&Token::And) && self.expect_command_after("&&") {
             commands.extend(self.parse_command());
@@ -145,10 +145,10 @@ impl Parser<'_> {
     }
 
     /// Parses the body of the loop whose first words are `header`.
-    fn parse_loop(&mut self, header: &[Word]) -> Option<ForLoop> {
+    fn parse_loop(&mut self, header: &[ShellWord]) -> Option<ForLoop> {
         const FOR_LOOP_USAGE_HELP: &str = "write a loop as `for NAME in A B C; do COMMANDS; done`";
         let line = header.first()?.line;
-        let variable = header.get(1).and_then(Word::as_unquoted_literal).filter(|name| is_variable_name(name));
+        let variable = header.get(1).and_then(ShellWord::as_unquoted_literal).filter(|name| is_variable_name(name));
         let items = match header {
             [keyword, _, preposition, items @ ..] if keyword.is_keyword("for") && preposition.is_keyword("in") => {
                 variable.map(|_| items)
@@ -182,7 +182,7 @@ impl Parser<'_> {
         Some(ForLoop {
             line,
             variable: variable.unwrap_or_default().to_owned(),
-            items: items.map(<[Word]>::to_vec),
+            items: items.map(<[ShellWord]>::to_vec),
             body,
         })
     }

@@ -4,7 +4,8 @@ use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::NodeId;
@@ -26,7 +27,7 @@ pub(crate) enum Package {
 impl Package {
     fn parse(name: &str) -> Result<Package, UsageError> {
         let found = [Package::Kubeadm, Package::Kubelet, Package::Kubectl].into_iter().find(|it| it.name() == name);
-        found.ok_or_else(|| UsageError::unsupported(&format!("package {name}"), name, &APT_PACKAGE_NAMES))
+        found.ok_or_else(|| UsageError::unsupported_argument(&format!("package {name}"), name, &APT_PACKAGE_NAMES))
     }
 
     const fn name(self) -> &'static str {
@@ -158,7 +159,7 @@ impl AptInstallCommand {
     fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (installed, target) = (*NodePackages::of_node_mut(node, context), context.turn.seen.spec.control_plane.to);
         let refuse = |message: &str, fix: String| {
-            Err(CommandError { exit_code: APT_ERROR_EXIT_CODE, ..CommandError::new(message).with_fix(fix) })
+            Err(CommandError { exit_code: APT_ERROR_EXIT_CODE, ..CommandError::new(message).with_suggested_fix(fix) })
         };
         let mut changes = Vec::new();
         for (package, wanted) in &self.packages {
@@ -180,7 +181,7 @@ impl AptInstallCommand {
             return Ok(None);
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Premarked);
-        command_still_running(RunningAptInstall {
+        running_command_as_start_result(RunningAptInstall {
             node,
             changes,
             unpacked_at: context.turn.now() + context.config.package_install_time,
@@ -200,7 +201,7 @@ struct RunningAptInstall {
 }
 
 impl RunningCommand for RunningAptInstall {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.unpacked_at).then_some(())?;
         let node = self.node;
         let kubelet = self.changes.iter().rfind(|(package, _)| *package == Package::Kubelet);

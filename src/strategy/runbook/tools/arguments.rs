@@ -15,15 +15,15 @@ impl UsageError {
         UsageError { message: message.into(), help: help.into() }
     }
 
-    /// Returns the error for a command, flag or value `word` that is not in `supported`. The message quotes `phrase`,
+    /// Returns the error for a command, flag or value `argument` that is not in `supported_arguments`. The message quotes `command_text`,
     /// such as `kubectl drain --foo` for the word `--foo`.
-    pub(super) fn unsupported(phrase: &str, word: &str, supported: &[&str]) -> UsageError {
-        let help = match nearest(word, supported.iter().copied()) {
+    pub(super) fn unsupported_argument(command_text: &str, argument: &str, supported_arguments: &[&str]) -> UsageError {
+        let help = match nearest(argument, supported_arguments.iter().copied()) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None if supported.is_empty() => "remove it".to_owned(),
-            None => format!("supported: {}", supported.join(", ")),
+            None if supported_arguments.is_empty() => "remove it".to_owned(),
+            None => format!("supported: {}", supported_arguments.join(", ")),
         };
-        UsageError::new(format!("`{phrase}` is not supported in a runbook"), help)
+        UsageError::new(format!("`{command_text}` is not supported in a runbook"), help)
     }
 }
 
@@ -53,7 +53,7 @@ impl CommandArguments {
             .iter()
             .copied()
             .find(|known| *known == word)
-            .ok_or_else(|| UsageError::unsupported(&self.command_name, &word, supported))
+            .ok_or_else(|| UsageError::unsupported_argument(&self.command_name, &word, supported))
     }
 
     /// Takes every value of the flag with these spellings, as in `--name=value`, `--name value` or `-nvalue`.
@@ -128,7 +128,11 @@ impl CommandArguments {
     ) -> Result<Vec<String>, UsageError> {
         if let Some(word) = self.words.iter().find(|word| word.starts_with('-')) {
             let flag = word.split('=').next().unwrap_or(word);
-            return Err(UsageError::unsupported(&format!("{} {flag}", self.command_name), flag, &self.known_flags));
+            return Err(UsageError::unsupported_argument(
+                &format!("{} {flag}", self.command_name),
+                flag,
+                &self.known_flags,
+            ));
         }
         if !count.contains(&self.words.len()) {
             let help = "`rollproof guide runbooks` lists the supported commands";

@@ -1,10 +1,10 @@
 //! `etcdctl` and `etcdutl`: etcd snapshots and the health of etcd members.
 
-use super::CommandAwaitingResponse;
+use super::CommandAwaitingApiResponse;
 use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, running_command_as_start_result,
 };
 use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
@@ -59,7 +59,7 @@ impl EtcdctlCommand {
         let seen = context.turn.seen;
         let Some(master) = seen.instance(node).master else {
             return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE)
-                .with_fix("run etcdctl on a control-plane node, where etcd runs"));
+                .with_suggested_fix("run etcdctl on a control-plane node, where etcd runs"));
         };
         let serves = |master: MasterId| seen.static_pod(master, ControlPlaneProcess::Etcd).ready;
         match self {
@@ -69,10 +69,10 @@ impl EtcdctlCommand {
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
-                return command_still_running(CommandAwaitingResponse {
+                return running_command_as_start_result(CommandAwaitingApiResponse {
                     request_id: context.turn.give(Command::Snapshot),
-                    on_success: format!("Snapshot saved at {path}"),
-                    on_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
+                    success_output: format!("Snapshot saved at {path}"),
+                    map_api_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
                 });
             }
             EtcdctlCommand::Status(path) => {
@@ -101,22 +101,22 @@ impl EtcdctlCommand {
 fn find_snapshot(node: NodeId, path: &str, context: &CommandContext<'_, '_, '_>) -> Result<usize, CommandError> {
     context.state.snapshots.iter().rposition(|saved| saved.node == node && saved.path == path).ok_or_else(|| {
         CommandError::new(format!("Error: open {path}: no such file or directory"))
-            .with_fix("first save a snapshot to this file on the same node, with `etcdctl snapshot save`")
+            .with_suggested_fix("first save a snapshot to this file on the same node, with `etcdctl snapshot save`")
     })
 }
 
 fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
     if find_snapshot(node, path, context)? + 1 < context.state.snapshots.len() {
         let failure = CommandError::not_simulated("the simulation keeps only the most recent snapshot");
-        return Err(failure.with_fix("restore the snapshot that was saved last"));
+        return Err(failure.with_suggested_fix("restore the snapshot that was saved last"));
     }
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
-    command_still_running(CommandAwaitingResponse {
+    running_command_as_start_result(CommandAwaitingApiResponse {
         request_id: context.turn.give(Command::Restore),
-        on_success: format!(
+        success_output: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"
         ),
-        on_error: |error| CommandError::new(format!("Error: {}", error.name())),
+        map_api_error: |error| CommandError::new(format!("Error: {}", error.name())),
     })
 }
 

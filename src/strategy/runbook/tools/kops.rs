@@ -14,12 +14,12 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
-    command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
+    running_command_as_start_result,
 };
-use crate::strategy::runbook::side_effects::KopsState;
+use crate::strategy::runbook::side_effects::KopsSpecAndTemplateVersions;
 use crate::strategy::self_hosted::kops::{
-    InstanceGroupRoles, KOPS_API_WAIT_POLL_INTERVAL, KopsRelease, RollingUpdate, RollingUpdateOptions,
+    InstanceGroupRoles, KOPS_API_WAIT_POLL_INTERVAL, KopsReleaseRange, RollingUpdate, RollingUpdateOptions,
 };
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::NodeId;
@@ -90,7 +90,11 @@ fn parse_instance_group_roles(roles: &[String]) -> Result<InstanceGroupRoles, Us
     // given; otherwise reject them.
     let is_ignored = |role: &String| (control_plane || workers) && is_one_of(role, &["apiserver", "bastion"]);
     if let Some(role) = roles.iter().find(|role| !(is_control_plane(role) || is_worker(role) || is_ignored(role))) {
-        return Err(UsageError::unsupported(&format!("role {role}"), role, &["control-plane", "Master", "Node"]));
+        return Err(UsageError::unsupported_argument(
+            &format!("role {role}"),
+            role,
+            &["control-plane", "Master", "Node"],
+        ));
     }
     Ok(match (control_plane, workers) {
         (true, false) => InstanceGroupRoles::ControlPlane,
@@ -134,9 +138,9 @@ impl KopsCommand {
         if plane.managed {
             return Err(CommandError::new("Error: cluster not found: a provider manages this cluster, not kOps"));
         }
-        let release = KopsRelease::from_strategy_name(context.config.kops_release)
-            .unwrap_or_else(|| KopsRelease::for_kubernetes_version(plane.to));
-        let initial = KopsState {
+        let release = KopsReleaseRange::from_strategy_name(context.config.kops_release)
+            .unwrap_or_else(|| KopsReleaseRange::for_kubernetes_version(plane.to));
+        let initial = KopsSpecAndTemplateVersions {
             cluster_spec_version: plane.from,
             control_plane_template_version: plane.from,
             worker_template_version: plane.from,
@@ -154,21 +158,24 @@ impl KopsCommand {
                 let keeps_worker_templates = release.has_reconcile_command()
                     && !ignores_skew
                     && oldest_api_server_version(seen).minor < state.cluster_spec_version.minor;
-                let mut updated = KopsState { control_plane_template_version: state.cluster_spec_version, ..state };
+                let mut updated =
+                    KopsSpecAndTemplateVersions { control_plane_template_version: state.cluster_spec_version, ..state };
                 if !keeps_worker_templates {
                     updated.worker_template_version = state.cluster_spec_version;
                 }
-                run_update_cluster(updated, *has_yes_flag, context);
+                run_kops_update_cluster(updated, *has_yes_flag, context);
             }
             KopsCommand::RollingUpdate { options, has_yes_flag } => {
                 return start_rolling_update(release, options, state, *has_yes_flag, context);
             }
             KopsCommand::Reconcile { .. } if !release.has_reconcile_command() => {
                 let fix = "use `kops update cluster` and `kops rolling-update cluster`; `reconcile` needs kOps 1.31";
-                return Err(CommandError::new("Error: unknown command \"reconcile\" for \"kops\"").with_fix(fix));
+                return Err(
+                    CommandError::new("Error: unknown command \"reconcile\" for \"kops\"").with_suggested_fix(fix)
+                );
             }
             KopsCommand::Reconcile { has_yes_flag } => {
-                let state = KopsState {
+                let state = KopsSpecAndTemplateVersions {
                     control_plane_template_version: state.cluster_spec_version,
                     worker_template_version: state.cluster_spec_version,
                     ..state
@@ -179,8 +186,8 @@ impl KopsCommand {
             KopsCommand::Validate { wait, count } => {
                 let now = context.turn.now();
                 context.print("Validating cluster");
-                let poll_schedule = PollSchedule::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
-                return command_still_running(RunningKopsValidation {
+                let poll_schedule = PollScheduleWithDeadline::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
+                return running_command_as_start_result(RunningKopsValidation {
                     poll_schedule,
                     required_successes: *count,
                     consecutive_successes: 0,
@@ -194,7 +201,7 @@ impl KopsCommand {
 
 fn set_cluster_spec_version(
     version: Version,
-    state: KopsState,
+    state: KopsSpecAndTemplateVersions,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandExitResult {
     if let Err(refusal) = plan_check(oldest_api_server_version(context.turn.seen), version) {
@@ -204,16 +211,17 @@ fn set_cluster_spec_version(
             }
             VersionSkewError::Downgrade { .. } | VersionSkewError::OtherMajor { .. } => refusal.help(),
         };
-        return Err(CommandError::not_simulated(&format!("{refusal} (kOps itself does not check this)")).with_fix(fix));
+        return Err(CommandError::not_simulated(&format!("{refusal} (kOps itself does not check this)"))
+            .with_suggested_fix(fix));
     }
-    context.state.kops = Some(KopsState { cluster_spec_version: version, ..state });
+    context.state.kops = Some(KopsSpecAndTemplateVersions { cluster_spec_version: version, ..state });
     Ok(())
 }
 
 fn run_upgrade_cluster(
     version: Version,
     has_yes_flag: bool,
-    state: KopsState,
+    state: KopsSpecAndTemplateVersions,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandExitResult {
     if version <= state.cluster_spec_version {
@@ -233,7 +241,11 @@ fn run_upgrade_cluster(
 }
 
 /// Simulates `kops update cluster`: with `--yes`, sets the launch templates to the Kubernetes versions in `state`.
-fn run_update_cluster(state: KopsState, has_yes_flag: bool, context: &mut CommandContext<'_, '_, '_>) {
+fn run_kops_update_cluster(
+    state: KopsSpecAndTemplateVersions,
+    has_yes_flag: bool,
+    context: &mut CommandContext<'_, '_, '_>,
+) {
     if !has_yes_flag {
         return context.print("Must specify --yes to apply changes");
     }
@@ -258,7 +270,7 @@ fn instance_group_name(node: NodeId, cluster_view: &ReportedState<'_>) -> String
 /// Prints the selected instance groups, and returns whether one has an instance that differs from its template.
 fn print_instance_groups(
     options: &RollingUpdateOptions,
-    state: KopsState,
+    state: KopsSpecAndTemplateVersions,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> Result<bool, CommandError> {
     let seen = context.turn.seen;
@@ -275,7 +287,7 @@ fn print_instance_groups(
     }
     if let Some(unknown) = options.instance_groups.iter().find(|name| groups.keys().all(|(_, known)| known != *name)) {
         let fix = "use a name that `kops rolling-update cluster` shows in `rollproof shell`";
-        return Err(CommandError::new(format!("Error: instance group \"{unknown}\" not found")).with_fix(fix));
+        return Err(CommandError::new(format!("Error: instance group \"{unknown}\" not found")).with_suggested_fix(fix));
     }
     groups.retain(|(is_pool, name), _| {
         let excluded = if *is_pool { InstanceGroupRoles::ControlPlane } else { InstanceGroupRoles::Node };
@@ -291,9 +303,9 @@ fn print_instance_groups(
 }
 
 fn start_rolling_update(
-    release: KopsRelease,
+    release: KopsReleaseRange,
     options: &RollingUpdateOptions,
-    state: KopsState,
+    state: KopsSpecAndTemplateVersions,
     has_yes_flag: bool,
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandStartResult {
@@ -322,7 +334,10 @@ fn start_rolling_update(
         nodes: state.worker_template_version,
         ..seen.goal
     };
-    command_still_running(RunningRollingUpdate { update: release.rolling_update(options), goal })
+    running_command_as_start_result(RunningRollingUpdate {
+        update: release.new_rolling_update_with_defaults(options),
+        goal,
+    })
 }
 
 #[derive(Clone, Debug)]
@@ -333,7 +348,7 @@ struct RunningRollingUpdate {
 }
 
 impl RunningCommand for RunningRollingUpdate {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (phases, commands) = (context.turn.orders.phases.len(), context.turn.orders.commands.len());
         context.turn.with_target_versions(self.goal, |turn| self.update.advance_update(turn));
         for index in phases..context.turn.orders.phases.len() {
@@ -351,7 +366,7 @@ impl RunningCommand for RunningRollingUpdate {
                 context
                     .print(format!("Stopping instance, node \"{}\" (this may take a while).", context.node_name(node)));
             } else if let Command::Cordon(node) = command {
-                context.state.cordoned_by.insert(node, context.log_index);
+                context.state.cordon_log_index_by_node.insert(node, context.log_index);
             }
         }
         let result = context.turn.orders.ended.take()?;
@@ -364,20 +379,20 @@ impl RunningCommand for RunningRollingUpdate {
 
 #[derive(Clone, Debug)]
 struct RunningKopsValidation {
-    poll_schedule: PollSchedule,
+    poll_schedule: PollScheduleWithDeadline,
     required_successes: u32,
     consecutive_successes: u32,
     next_validation_at: Time,
 }
 
 impl RunningCommand for RunningKopsValidation {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.next_validation_at).then_some(())?;
         let seen = context.turn.seen;
         let failure = first_validation_failure(seen, ValidatedInstanceGroups::All).map(|failure| failure.message(seen));
         self.consecutive_successes = if failure.is_some() { 0 } else { self.consecutive_successes + 1 };
         let waits = match &failure {
-            Some(why) => context.keep_waiting(self.poll_schedule, WaitReason::Gate(why.clone())),
+            Some(why) => context.schedule_recheck_unless_timed_out(self.poll_schedule, WaitReason::Gate(why.clone())),
             None => {
                 self.next_validation_at = self.poll_schedule.poll.after(seen.now);
                 self.consecutive_successes < self.required_successes && !context.sleep_until(self.next_validation_at)
@@ -394,7 +409,8 @@ impl RunningCommand for RunningKopsValidation {
             return Some(Ok(()));
         };
         let failure = CommandError::new(format!("\nVALIDATION ERRORS\n{why}\n\nValidation Failed"));
-        let failure = failure.with_fix("give the cluster time to recover, with `kops validate cluster --wait 10m`");
+        let failure =
+            failure.with_suggested_fix("give the cluster time to recover, with `kops validate cluster --wait 10m`");
         Some(Err(CommandError { summary: Some(format!("validation failed: {why}")), ..failure }))
     }
 }

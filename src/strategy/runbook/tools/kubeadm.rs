@@ -11,7 +11,8 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
@@ -44,7 +45,7 @@ pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmC
     if arguments.take_subcommand(&["version", "upgrade"])? == "version" {
         let format = arguments.take_flag_value(&["--output", "-o"])?;
         if let Some(other) = format.as_ref().filter(|format| *format != "short") {
-            return Err(UsageError::unsupported(&format!("kubeadm version -o {other}"), other, &["short"]));
+            return Err(UsageError::unsupported_argument(&format!("kubeadm version -o {other}"), other, &["short"]));
         }
         return arguments.expect_end().map(|()| KubeadmCommand::Version { is_short: format.is_some() });
     }
@@ -95,7 +96,7 @@ fn run_preflight_checks(
     if seen.instance(node).master.is_none() {
         let message = "error: couldn't create a Kubernetes client from file \"/etc/kubernetes/admin.conf\"";
         let fix = "run this on a control-plane node; workers use `kubeadm upgrade node`";
-        return Err(CommandError::new(message).with_fix(fix));
+        return Err(CommandError::new(message).with_suggested_fix(fix));
     }
     require_api_available(seen)?;
     context.print("[upgrade/preflight] Running preflight checks\n[upgrade] Running cluster health checks");
@@ -105,7 +106,7 @@ fn run_preflight_checks(
     if !unready.is_empty() {
         let message = "[ERROR ControlPlaneNodesReady]: there are NotReady control-planes in the cluster";
         let fix = "wait until every control-plane node is Ready, with `kubectl wait`";
-        return Err(CommandError::new(format!("{message}: [{}]", unready.join(" "))).with_fix(fix));
+        return Err(CommandError::new(format!("{message}: [{}]", unready.join(" "))).with_suggested_fix(fix));
     }
     context.print(format!("[upgrade/versions] Cluster version: v{}", oldest_api_server_version(seen)));
     context.print(format!("[upgrade/versions] kubeadm version: v{kubeadm_version}"));
@@ -233,7 +234,7 @@ impl KubeadmUpgradeCommand {
         let pull_time = context.config.image_pull_time;
         let steps = control_plane_steps(pull_time, self.upgrades_etcd, None, Some(STATIC_POD_READY_TIMEOUT));
         let run = SingleNodeStepRunner::new(node, steps, context.turn.now());
-        command_still_running(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
+        running_command_as_start_result(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }
 
     fn check_version_policy(
@@ -250,7 +251,7 @@ impl KubeadmUpgradeCommand {
         };
         let message =
             format!("error: the version argument is invalid due to these {kind}:\n\n  - {}\n\n{advice}", error.message);
-        Err(CommandError { summary: Some(error.message), ..CommandError::new(message).with_fix(error.fix) })
+        Err(CommandError { summary: Some(error.message), ..CommandError::new(message).with_suggested_fix(error.fix) })
     }
 }
 
@@ -263,7 +264,7 @@ struct RunningStaticPodUpgrade {
 }
 
 impl RunningCommand for RunningStaticPodUpgrade {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let (given, version) = (context.turn.orders.commands.len(), self.version);
         let goal = TargetVersions { plane: version, ..context.turn.seen.goal };
         let result = context.turn.with_target_versions(goal, |turn| self.run.advance_to_result(turn));

@@ -12,7 +12,8 @@ mod systemd;
 pub(super) use arguments::UsageError;
 
 use super::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::base::{Span, Time};
 use crate::config::quantity;
@@ -41,7 +42,7 @@ const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 15] = [
 ];
 
 #[derive(Debug)]
-pub(crate) enum RunbookAction {
+pub(crate) enum RunbookCommandKind {
     Nothing,
     Echo(String),
     Sleep(Span),
@@ -62,28 +63,32 @@ pub(crate) enum NodeAction {
 
 /// Parses one runbook command. Returns its name, such as `kubectl drain`, and the action to simulate. `has_host` is
 /// whether the command runs on a node through `ssh`.
-pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookAction), UsageError> {
+pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookCommandKind), UsageError> {
     let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program.as_str(), rest));
     let mut arguments = CommandArguments::new(program, rest);
     let action = match program {
-        "true" | ":" => RunbookAction::Nothing,
-        "echo" => RunbookAction::Echo(rest.join(" ")),
-        "sleep" => RunbookAction::Sleep(parse_sleep_duration(&mut arguments)?),
-        "kubectl" => RunbookAction::Kubectl(kubectl::parse_kubectl(&mut arguments)?),
-        "kops" => RunbookAction::Kops(kops::parse_kops(&mut arguments)?),
-        "kubeadm" => RunbookAction::OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
+        "true" | ":" => RunbookCommandKind::Nothing,
+        "echo" => RunbookCommandKind::Echo(rest.join(" ")),
+        "sleep" => RunbookCommandKind::Sleep(parse_sleep_duration(&mut arguments)?),
+        "kubectl" => RunbookCommandKind::Kubectl(kubectl::parse_kubectl(&mut arguments)?),
+        "kops" => RunbookCommandKind::Kops(kops::parse_kops(&mut arguments)?),
+        "kubeadm" => RunbookCommandKind::OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
         "apt" | "apt-get" | "apt-mark" | "apt-cache" => {
-            RunbookAction::OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?))
+            RunbookCommandKind::OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?))
         }
-        "systemctl" | "reboot" => RunbookAction::OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
-        "etcdctl" | "etcdutl" => RunbookAction::OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
+        "systemctl" | "reboot" => {
+            RunbookCommandKind::OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?))
+        }
+        "etcdctl" | "etcdutl" => {
+            RunbookCommandKind::OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?))
+        }
         "exit" | "logout" => {
             let help = "a runbook ends after its last line";
             return Err(UsageError::new("`exit` can only close an `ssh NODE` session", help));
         }
-        other => return Err(UsageError::unsupported(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
+        other => return Err(UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
     };
-    if !has_host && matches!(action, RunbookAction::OnNode(_)) {
+    if !has_host && matches!(action, RunbookCommandKind::OnNode(_)) {
         let help = format!("write `ssh NODE sudo {program} ...`, with quotes around commands that are joined by `&&`");
         return Err(UsageError::new(format!("`{program}` must run on a node"), help));
     }
@@ -96,27 +101,27 @@ fn parse_sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageE
     quantity::span(&(text + unit)).map_err(|why| UsageError::new("invalid duration for `sleep`", why))
 }
 
-impl RunbookAction {
+impl RunbookCommandKind {
     /// Starts the command. `host` is the node that `ssh` has connected to.
     pub(super) fn start(&self, host: Option<NodeId>, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
-            RunbookAction::Nothing => Ok(None),
-            RunbookAction::Echo(text) => {
+            RunbookCommandKind::Nothing => Ok(None),
+            RunbookCommandKind::Echo(text) => {
                 context.print(text);
                 Ok(None)
             }
-            RunbookAction::Sleep(span) => {
+            RunbookCommandKind::Sleep(span) => {
                 context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
-                command_still_running(SleepUntil(context.turn.now() + *span))
+                running_command_as_start_result(SleepUntil(context.turn.now() + *span))
             }
-            RunbookAction::Fault(fault) => command_still_running(CommandAwaitingResponse {
+            RunbookCommandKind::Fault(fault) => running_command_as_start_result(CommandAwaitingApiResponse {
                 request_id: context.turn.give(Command::InjectFault(*fault)),
-                on_success: String::new(),
-                on_error: CommandError::from_api_error,
+                success_output: String::new(),
+                map_api_error: CommandError::from_api_error,
             }),
-            RunbookAction::Kubectl(command) => command.start(context),
-            RunbookAction::Kops(command) => command.start(context),
-            RunbookAction::OnNode(command) => {
+            RunbookCommandKind::Kubectl(command) => command.start(context),
+            RunbookCommandKind::Kops(command) => command.start(context),
+            RunbookCommandKind::OnNode(command) => {
                 let node = host.ok_or_else(|| CommandError::new("the command must run on a node"))?;
                 match command {
                     NodeAction::Kubeadm(command) => command.start(node, context),
@@ -131,18 +136,20 @@ impl RunbookAction {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     pub(crate) fn is_disruptive(&self) -> bool {
         match self {
-            RunbookAction::Nothing
-            | RunbookAction::Echo(_)
-            | RunbookAction::Sleep(_)
-            | RunbookAction::OnNode(NodeAction::Apt(_)) => false,
-            RunbookAction::Fault(_) => true,
-            RunbookAction::Kubectl(command) => command.is_disruptive(),
-            RunbookAction::Kops(command) => command.replaces_nodes(),
-            RunbookAction::OnNode(NodeAction::Kubeadm(command)) => {
+            RunbookCommandKind::Nothing
+            | RunbookCommandKind::Echo(_)
+            | RunbookCommandKind::Sleep(_)
+            | RunbookCommandKind::OnNode(NodeAction::Apt(_)) => false,
+            RunbookCommandKind::Fault(_) => true,
+            RunbookCommandKind::Kubectl(command) => command.is_disruptive(),
+            RunbookCommandKind::Kops(command) => command.replaces_nodes(),
+            RunbookCommandKind::OnNode(NodeAction::Kubeadm(command)) => {
                 matches!(command, kubeadm::KubeadmCommand::Upgrade(_))
             }
-            RunbookAction::OnNode(NodeAction::Systemd(command)) => !matches!(command, systemd::SystemdCommand::Reload),
-            RunbookAction::OnNode(NodeAction::Etcdctl(command)) => {
+            RunbookCommandKind::OnNode(NodeAction::Systemd(command)) => {
+                !matches!(command, systemd::SystemdCommand::Reload)
+            }
+            RunbookCommandKind::OnNode(NodeAction::Etcdctl(command)) => {
                 matches!(command, etcdctl::EtcdctlCommand::Restore(_))
             }
         }
@@ -150,7 +157,7 @@ impl RunbookAction {
 
     /// The nodes that a `kubectl cordon`, `uncordon` or `drain` names.
     pub(crate) fn named_nodes(&self) -> &[String] {
-        if let RunbookAction::Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self {
+        if let RunbookCommandKind::Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self {
             &command.nodes
         } else {
             &[]
@@ -161,20 +168,20 @@ impl RunbookAction {
     /// `--drain-timeout` for kOps. `None` for other commands.
     pub(crate) fn timeout_flag(&self) -> Option<&'static str> {
         match self {
-            RunbookAction::Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
-            RunbookAction::Kops(command) => {
+            RunbookCommandKind::Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
+            RunbookCommandKind::Kops(command) => {
                 matches!(command, kops::KopsCommand::RollingUpdate { .. }).then_some("--drain-timeout")
             }
-            RunbookAction::Nothing
-            | RunbookAction::Echo(_)
-            | RunbookAction::Sleep(_)
-            | RunbookAction::Fault(_)
-            | RunbookAction::OnNode(_) => None,
+            RunbookCommandKind::Nothing
+            | RunbookCommandKind::Echo(_)
+            | RunbookCommandKind::Sleep(_)
+            | RunbookCommandKind::Fault(_)
+            | RunbookCommandKind::OnNode(_) => None,
         }
     }
 
     pub(super) fn closes_ssh_session(&self) -> bool {
-        matches!(self, RunbookAction::OnNode(NodeAction::Systemd(systemd::SystemdCommand::Reboot)))
+        matches!(self, RunbookCommandKind::OnNode(NodeAction::Systemd(systemd::SystemdCommand::Reboot)))
     }
 }
 
@@ -182,25 +189,25 @@ impl RunbookAction {
 struct SleepUntil(Time);
 
 impl RunningCommand for SleepUntil {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.0).then_some(Ok(()))
     }
 }
 
 #[derive(Clone, Debug)]
-struct CommandAwaitingResponse {
+struct CommandAwaitingApiResponse {
     request_id: u32,
     /// The output to print if the command's request succeeds. May be empty.
-    on_success: String,
-    on_error: fn(crate::world::store::ApiError) -> CommandError,
+    success_output: String,
+    map_api_error: fn(crate::world::store::ApiError) -> CommandError,
 }
 
-impl RunningCommand for CommandAwaitingResponse {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+impl RunningCommand for CommandAwaitingApiResponse {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let result = context.turn.answer(self.request_id)?;
-        if result.is_ok() && !self.on_success.is_empty() {
-            context.print(&self.on_success);
+        if result.is_ok() && !self.success_output.is_empty() {
+            context.print(&self.success_output);
         }
-        Some(result.map_err(self.on_error))
+        Some(result.map_err(self.map_api_error))
     }
 }

@@ -4,7 +4,7 @@ use super::SleepUntil;
 use super::arguments::{CommandArguments, UsageError};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
-use crate::strategy::runbook::context::{CommandContext, CommandStartResult, command_still_running};
+use crate::strategy::runbook::context::{CommandContext, CommandStartResult, running_command_as_start_result};
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::{Command, NodeProcess};
@@ -33,7 +33,7 @@ pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdC
     let unit = arguments.take_operands(1..=1, "one unit")?.concat();
     match unit.trim_end_matches(".service") {
         "kubelet" => Ok(SystemdCommand::RestartKubelet),
-        other => Err(UsageError::unsupported(&format!("systemctl restart {other}"), other, &["kubelet"])),
+        other => Err(UsageError::unsupported_argument(&format!("systemctl restart {other}"), other, &["kubelet"])),
     }
 }
 
@@ -57,10 +57,10 @@ impl SystemdCommand {
         if context.state.kubelets_awaiting_restart.remove(&node).is_some()
             && is_minor_upgrade_of_undrained_node(node, context)
         {
-            context.state.undrained_upgrade.get_or_insert((context.log_index, node));
+            context.state.undrained_kubelet_upgrade.get_or_insert((context.log_index, node));
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
-        command_still_running(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
+        running_command_as_start_result(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }
 

@@ -147,7 +147,7 @@ impl InstanceGroupUpdate {
             }
             GroupUpdateState::Detach => Some(self.detach_instances_for_surge(turn)),
             GroupUpdateState::DetachInterval { until } => (turn.now() >= *until).then(|| {
-                let validation = ValidationLoop::start(settings, self.key, self.node_or_pool_for_timeline(), turn);
+                let validation = ValidationLoop::start(settings, self.key, self.node_or_pool_shown_in_timeline(), turn);
                 GroupUpdateState::ValidateAfterDetach(validation)
             }),
             GroupUpdateState::ValidateAfterDetach(validation) => {
@@ -175,7 +175,7 @@ impl InstanceGroupUpdate {
         }
     }
 
-    fn node_or_pool_for_timeline(&self) -> UpgradeUnit {
+    fn node_or_pool_shown_in_timeline(&self) -> UpgradeUnit {
         match self.key {
             InstanceGroupKey::Pool(pool) => UpgradeUnit::Pool(pool),
             InstanceGroupKey::ControlPlane(_) => self
@@ -193,7 +193,7 @@ impl InstanceGroupUpdate {
             return GroupUpdateState::StartNextInstance;
         }
         let validation =
-            ValidationLoop::start_before_group_update(settings, self.key, self.node_or_pool_for_timeline(), turn);
+            ValidationLoop::start_before_group_update(settings, self.key, self.node_or_pool_shown_in_timeline(), turn);
         GroupUpdateState::ValidateBefore(validation)
     }
 

@@ -21,7 +21,7 @@ use crate::config::{CatalogEntry, Setting, SettingValues};
 use crate::strategy::actor::Actor;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::world::ids::PoolId;
-pub(in crate::strategy) use release::{KopsRelease, RollingUpdateOptions};
+pub(in crate::strategy) use release::{KopsReleaseRange, RollingUpdateOptions};
 pub(in crate::strategy) use rolling_update::{KOPS_API_WAIT_POLL_INTERVAL, RollingUpdate};
 pub(in crate::strategy) use settings::{InstanceGroupRoles, KopsReleaseBehavior};
 use settings::{KopsPresetDefaults, KopsSettings, kops_settings_for_preset};
@@ -60,13 +60,13 @@ fn build_kops_actor(values: &SettingValues, release: KopsReleaseBehavior) -> Box
 }
 
 /// Builds the kOps upgrade tool for a cluster in which some instance groups have their own `rollingUpdate`.
-pub(in crate::strategy) fn build_with_pool_overrides<'v>(
-    values: &SettingValues,
+pub(in crate::strategy) fn build_kops_with_pool_overrides<'v>(
+    cluster_settings: &SettingValues,
     release: KopsReleaseBehavior,
-    pools: impl Iterator<Item = (PoolId, &'v SettingValues)>,
+    pool_settings: impl Iterator<Item = (PoolId, &'v SettingValues)>,
 ) -> Box<dyn Actor> {
-    let pools = pools.map(|(pool, own)| (pool, KopsSettings::from_values(own, release))).collect_map();
-    Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)).with_pool_settings(pools))
+    let pool_settings = pool_settings.map(|(pool, own)| (pool, KopsSettings::from_values(own, release))).collect_map();
+    Box::new(RollingUpdate::new(KopsSettings::from_values(cluster_settings, release)).with_pool_settings(pool_settings))
 }
 
 static KOPS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -83,7 +83,7 @@ static KOPS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               `cloudonly` is set, this strategy simulates `kops update cluster --ignore-kubelet-version-skew` followed \
               by `kops rolling-update cluster` on the selected groups.",
     settings: &CURRENT_KOPS_SETTINGS,
-    sources: KOPS_CODE_SOURCES,
+    sources: KOPS_CODE_CITATIONS,
 };
 
 static KOPS_1_30_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -95,7 +95,7 @@ static KOPS_1_30_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               by an autoscaler, already runs the new version. A validation that passes on the first attempt after the \
               timeout still counts as a success.",
     settings: &CURRENT_KOPS_SETTINGS,
-    sources: KOPS_CODE_SOURCES,
+    sources: KOPS_CODE_CITATIONS,
 };
 
 static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
@@ -118,7 +118,7 @@ static KOPS_1_15_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          instance group fails validation, and validation stops exactly at its timeout. An error in a worker instance \
          group abandons only that group.",
     settings: &KOPS_1_15_SETTINGS,
-    sources: KOPS_CODE_SOURCES,
+    sources: KOPS_CODE_CITATIONS,
 };
 
 static KOPS_1_15_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
@@ -141,7 +141,7 @@ static KOPS_2018_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               instance group, kOps continues with the next group, as in 1.9. Each group starts with one validation, \
               so it proceeds only if the cluster looks healthy.",
     settings: &KOPS_2018_SETTINGS,
-    sources: KOPS_CODE_SOURCES,
+    sources: KOPS_CODE_CITATIONS,
 };
 
 static KOPS_2018_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
@@ -156,7 +156,7 @@ static KOPS_2018_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetD
     deregister_control_plane: "false",
 });
 
-const KOPS_CODE_SOURCES: &[&str] = &[
+const KOPS_CODE_CITATIONS: &[&str] = &[
     "kops pkg/instancegroups/rollingupdate.go",
     "kops pkg/instancegroups/instancegroups.go",
     "kops pkg/validation/validate_cluster.go",

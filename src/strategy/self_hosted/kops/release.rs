@@ -32,7 +32,7 @@ struct KopsReleasePreset {
 
 /// A range of kOps releases that behave alike.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::strategy) struct KopsRelease(&'static KopsReleasePreset);
+pub(in crate::strategy) struct KopsReleaseRange(&'static KopsReleasePreset);
 
 /// The flags of one kOps rolling update, and the cluster spec's `rollingUpdate`. `None` means the kOps release's
 /// default.
@@ -56,16 +56,16 @@ pub(crate) struct RollingUpdateOptions {
     pub(in crate::strategy) max_unavailable: Option<IntOrPercent>,
 }
 
-impl KopsRelease {
+impl KopsReleaseRange {
     /// Returns the kOps releases that a strategy such as `kops-1.30` simulates, or `None` if it is not a kOps strategy.
-    pub(in crate::strategy) fn from_strategy_name(strategy: &str) -> Option<KopsRelease> {
-        KOPS_RELEASE_PRESETS.iter().find(|preset| preset.name == strategy).map(KopsRelease)
+    pub(in crate::strategy) fn from_strategy_name(strategy: &str) -> Option<KopsReleaseRange> {
+        KOPS_RELEASE_PRESETS.iter().find(|preset| preset.name == strategy).map(KopsReleaseRange)
     }
 
     /// Returns the range of kOps releases that would upgrade a cluster to Kubernetes `version`.
-    pub(in crate::strategy) fn for_kubernetes_version(version: Version) -> KopsRelease {
+    pub(in crate::strategy) fn for_kubernetes_version(version: Version) -> KopsReleaseRange {
         let [newer @ .., oldest] = &*KOPS_RELEASE_PRESETS;
-        KopsRelease(newer.iter().find(|preset| version.minor >= preset.from_minor).unwrap_or(oldest))
+        KopsReleaseRange(newer.iter().find(|preset| version.minor >= preset.from_minor).unwrap_or(oldest))
     }
 
     pub(in crate::strategy) fn has_reconcile_command(self) -> bool {
@@ -78,7 +78,7 @@ impl KopsRelease {
 
     /// Creates a rolling update that starts immediately, with this kOps release's defaults for options that are not
     /// set. While it runs, the caller must set the upgrade's target versions to those in the kOps launch templates.
-    pub(in crate::strategy) fn rolling_update(self, options: RollingUpdateOptions) -> RollingUpdate {
+    pub(in crate::strategy) fn new_rolling_update_with_defaults(self, options: RollingUpdateOptions) -> RollingUpdate {
         let defaults = &self.0.defaults;
         RollingUpdate::new(KopsSettings {
             start_delay: Span::ZERO,

@@ -16,11 +16,11 @@ const REPLACEMENT_NODE_POLL_INTERVAL: Span = Span::secs(1);
 pub(super) struct ReplacementNodeTracker {
     replaced_node: NodeId,
     started_at: Time,
-    stage: ReplacementState,
+    stage: ReplacementNodeState,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum ReplacementState {
+enum ReplacementNodeState {
     /// The replacement has not been launched yet. The `instances_checked` oldest instances need not be searched again.
     AwaitingLaunch {
         instances_checked: usize,
@@ -36,41 +36,41 @@ impl ReplacementNodeTracker {
         ReplacementNodeTracker {
             replaced_node,
             started_at: turn.now(),
-            stage: ReplacementState::AwaitingLaunch { instances_checked: replaced_node.index() + 1 },
+            stage: ReplacementNodeState::AwaitingLaunch { instances_checked: replaced_node.index() + 1 },
         }
     }
 
     /// Whether the replacement instance's node is not Ready yet.
     pub(super) fn is_awaiting_ready_node(&self) -> bool {
-        !matches!(self.stage, ReplacementState::Ready)
+        !matches!(self.stage, ReplacementNodeState::Ready)
     }
 
     pub(super) fn update_replacement_phase(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let unit = UpgradeUnit::Node(self.replaced_node);
-        if let ReplacementState::AwaitingLaunch { instances_checked: seen } = &mut self.stage {
+        if let ReplacementNodeState::AwaitingLaunch { instances_checked: seen } = &mut self.stage {
             let newer = find_replacement_instance(self.replaced_node, *seen, turn.seen);
             *seen = turn.seen.machines();
             if let Some(new) = newer {
                 turn.end(unit, StepPhase::Transition);
                 turn.begin(unit, StepPhase::Booting);
-                self.stage = ReplacementState::Booting(new);
+                self.stage = ReplacementNodeState::Booting(new);
             }
         }
         if turn.seen.api.is_err() {
             return;
         }
-        if let ReplacementState::Booting(new) = self.stage
+        if let ReplacementNodeState::Booting(new) = self.stage
             && turn.seen.node(new).is_some()
         {
             turn.end(unit, StepPhase::Booting);
             turn.begin(unit, StepPhase::Joining);
-            self.stage = ReplacementState::Joining(new);
+            self.stage = ReplacementNodeState::Joining(new);
         }
-        if let ReplacementState::Joining(new) = self.stage
+        if let ReplacementNodeState::Joining(new) = self.stage
             && turn.seen.node(new).is_some_and(|node| node.ready == NodeReady::True)
         {
             turn.end(unit, StepPhase::Joining);
-            self.stage = ReplacementState::Ready;
+            self.stage = ReplacementNodeState::Ready;
         }
     }
 

@@ -247,7 +247,7 @@ fn groups_to_update(
 ) -> Result<Vec<InstanceGroupUpdate>, String> {
     let mut keys: Vec<(bool, String, InstanceGroupKey)> = Vec::new();
     for (_, machine) in cluster_view.instances().filter(|(_, machine)| machine.running) {
-        let Some(key) = InstanceGroupKey::for_instance(machine) else { continue };
+        let Some(key) = InstanceGroupKey::group_containing_instance(machine) else { continue };
         let name = match key {
             InstanceGroupKey::ControlPlane(_) => machine.label.clone(),
             InstanceGroupKey::Pool(pool) => cluster_view.spec.pools[pool].name.clone(),
@@ -294,7 +294,9 @@ fn group_update_if_instances_outdated(
 ) -> Option<InstanceGroupUpdate> {
     let members = |detached| {
         let of_group = move |(_, machine): &(NodeId, &Instance)| {
-            machine.running && machine.detached == detached && InstanceGroupKey::for_instance(machine) == Some(key)
+            machine.running
+                && machine.detached == detached
+                && InstanceGroupKey::group_containing_instance(machine) == Some(key)
         };
         cluster_view.instances().filter(of_group)
     };

@@ -9,7 +9,7 @@ use crate::strategy::start::START;
 pub(super) const KOPS_VALIDATE_RETRY_DELAY: Span = Span::secs(30);
 /// Delay between consecutive successful kOps cluster validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
 /// ValidateSuccessDuration (kops PR 8088).
-pub(super) const KOPS_DELAY_AFTER_PASSED_VALIDATION: Span = Span::secs(10);
+pub(super) const KOPS_VALIDATION_SUCCESS_INTERVAL: Span = Span::secs(10);
 
 /// Behavior that differs between kOps releases, other than flag defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -166,22 +166,22 @@ pub(super) struct KopsPresetDefaults {
     pub(super) deregister_control_plane: &'static str,
 }
 
-const KOPS_CLI_FLAGS_SOURCE: &str = "kops cmd/kops/rolling-update_cluster.go";
-const KOPS_ROLLING_UPDATE_SPEC_SOURCE: &str = "kops pkg/instancegroups/settings.go";
+const KOPS_CLI_FLAGS_CITATION: &str = "kops cmd/kops/rolling-update_cluster.go";
+const KOPS_ROLLING_UPDATE_SPEC_CITATION: &str = "kops pkg/instancegroups/settings.go";
 
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
 const fn cli_flag_setting(key: &'static str, kind: SettingKind, default: &'static str, about: &'static str) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_SOURCE }
+    Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_CITATION }
 }
 
-const fn kops_spec_field_setting(
+const fn setting_for_kops_rolling_update_field(
     key: &'static str,
     kind: SettingKind,
     default: &'static str,
-    about: &'static str,
+    help_text: &'static str,
 ) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: KOPS_ROLLING_UPDATE_SPEC_SOURCE }
+    Setting { key, about: help_text, kind, default, unit: "", source: KOPS_ROLLING_UPDATE_SPEC_CITATION }
 }
 
 const CONTROL_PLANE_INTERVAL_HELP: &str =
@@ -245,14 +245,24 @@ pub(super) const fn kops_settings_for_preset(defaults: &KopsPresetDefaults) -> [
         cli_flag_setting("fail_on_validate_error", SettingKind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
         cli_flag_setting("cloudonly", SettingKind::Bool, "false", CLOUDONLY_FLAG_HELP),
         cli_flag_setting("force", SettingKind::Bool, "false", KOPS_FORCE_FLAG_HELP),
-        kops_spec_field_setting("max_surge", SettingKind::IntOrPercent, defaults.max_surge, MAX_SURGE_SETTING_HELP),
-        kops_spec_field_setting(
+        setting_for_kops_rolling_update_field(
+            "max_surge",
+            SettingKind::IntOrPercent,
+            defaults.max_surge,
+            MAX_SURGE_SETTING_HELP,
+        ),
+        setting_for_kops_rolling_update_field(
             "max_unavailable",
             SettingKind::IntOrPercent,
             defaults.max_unavailable,
             MAX_UNAVAILABLE_HELP,
         ),
-        kops_spec_field_setting("drain_and_terminate", SettingKind::Bool, "true", DRAIN_AND_TERMINATE_HELP),
+        setting_for_kops_rolling_update_field(
+            "drain_and_terminate",
+            SettingKind::Bool,
+            "true",
+            DRAIN_AND_TERMINATE_HELP,
+        ),
         Setting {
             source: "kops pkg/instancegroups/instancegroups.go",
             ..cli_flag_setting(

@@ -5,13 +5,15 @@ use proptest::prelude::*;
 
 use crate::base::{IntOrPercent, Span, Time};
 use crate::strategy::tests::external_events::any_external_event;
-use crate::strategy::tests::harness::{Harness, build_strategy, cluster_spec, time_at_hours, time_at_secs};
+use crate::strategy::tests::harness::{
+    StrategyHarness, build_upgrade_strategy_from_toml, cluster_spec, time_at_hours, time_at_secs,
+};
 use crate::world::ids::{MasterId, PoolId};
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, NodeReady};
 
-fn kops_harness(spec: Spec, preset: &str, settings_toml: &str) -> Harness {
-    Harness::new(spec, build_strategy(preset, settings_toml))
+fn kops_harness(spec: Spec, preset: &str, settings_toml: &str) -> StrategyHarness {
+    StrategyHarness::new(spec, build_upgrade_strategy_from_toml(preset, settings_toml))
 }
 
 /// Returns a spec with one control-plane node and two upgraded pools, `clients` and `workers`, of one worker each.
@@ -129,7 +131,7 @@ fn an_unready_worker_in_another_group_blocks_kops_1_15_but_not_current_kops() {
 #[test]
 fn a_control_plane_group_error_stops_current_kops_but_not_kops_2018() {
     for (preset, touched) in [("kops", 0), ("kops-1.15", 0), ("kops-2018", 1)] {
-        let mut harness = kops_harness(Harness::add_second_pdb(cluster_spec(3, 0)), preset, "");
+        let mut harness = kops_harness(StrategyHarness::add_second_pdb(cluster_spec(3, 0)), preset, "");
         harness.add_ready_pod_on_node("master-1");
         harness.run_until(time_at_hours(2));
         let why = harness.upgrade_result().expect_err("an instance group fails");
@@ -302,7 +304,7 @@ proptest! {
     ) {
         let transcript = |poll_every_tick| {
             kops_harness(cluster_spec(1, 2), preset, "drain_timeout = \"3m\"\nfail_on_drain_error = false")
-                .transcript_with_events(&events, poll_every_tick, time_at_hours(2))
+                .run_with_injected_events_and_get_log(&events, poll_every_tick, time_at_hours(2))
         };
         prop_assert_eq!(transcript(false), transcript(true));
     }

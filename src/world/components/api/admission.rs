@@ -91,7 +91,7 @@ pub fn operation_and_resource(change: &Change, ctx: &Ctx<'_>) -> Option<(&'stati
 
 /// Returns the workload that the written object belongs to, for matching a webhook's `namespaceSelector`. `None` if
 /// there is no such workload; the selector never excludes those writes.
-fn workload_of_write(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
+fn workload_owning_written_object(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
     match change {
         Change::CreatePod { set } | Change::CreatePodAt { set, .. } | Change::ScaleSet { set, .. } => {
             Some(ctx.store.sets().now(*set).app)
@@ -152,7 +152,7 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return false };
         let (server, change) = (pending.server, pending.change.clone());
         let Some(write) = operation_and_resource(&change, ctx) else { return false };
-        let workload = workload_of_write(&change, ctx);
+        let workload = workload_owning_written_object(&change, ctx);
         let applies = |spec: &WebhookSpec| {
             spec.rules.iter().any(|rule| rule.matches(write.0, write.1))
                 && !workload.is_some_and(|app| spec.exempt.contains(&app))
@@ -288,11 +288,16 @@ impl Api {
         self.propose_to_etcd(id, ctx);
     }
 
-    /// If request `id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy: Ignore`.
+    /// If request `request_id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy: Ignore`.
     /// Returns `None` for any other request, or if a failed webhook call rejects the eviction.
-    pub(crate) fn evicted_pod_and_ignored_webhooks(&mut self, id: RequestId) -> Option<(PodId, Vec<WebhookId>)> {
-        let pending =
-            self.requests.get_mut(id).filter(|pending| pending.failed.iter().all(|call| call.failure_policy_ignore))?;
+    pub(crate) fn eviction_pod_and_failed_open_webhooks(
+        &mut self,
+        request_id: RequestId,
+    ) -> Option<(PodId, Vec<WebhookId>)> {
+        let pending = self
+            .requests
+            .get_mut(request_id)
+            .filter(|pending| pending.failed.iter().all(|call| call.failure_policy_ignore))?;
         let Change::Evict { pod, .. } = pending.change else { return None };
         Some((pod, pending.failed.iter().map(|call| call.webhook).collect()))
     }

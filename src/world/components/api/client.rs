@@ -38,7 +38,7 @@ pub(super) const API_REQUEST_TIMEOUT: Span = Span::secs(60);
 pub(super) const API_OVERLOAD_RETRY_AFTER: Span = Span::secs(1);
 /// How long a kubelet or kube-proxy can be without a working API server before the simulation notifies it that its API
 /// writes fail. Shorter than the Lease renewal interval.
-pub(super) const CLIENT_OUTAGE_DETECTION_DELAY: Span = Span::secs(5);
+pub(super) const API_OUTAGE_DETECTION_DELAY: Span = Span::secs(5);
 
 /// How a client reaches an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,7 +113,7 @@ struct WriteRateLimiter {
 }
 
 /// Id of the token bucket for API writes that have no client-side rate limit, such as Lease renewals.
-const UNLIMITED_RATE_LIMITER_ID: u8 = 8;
+const UNTHROTTLED_WRITES_TOKEN_BUCKET_ID: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
@@ -143,12 +143,12 @@ impl ApiClient {
             qps_and_burst: (0, 0),
             rate_limit_classes: Vec::new(),
         };
-        client.apply_version(version);
+        client.configure_for_kubernetes_version(version);
         client
     }
 
     /// Applies the client behaviour and rate limits of the Kubernetes version that the process starts with.
-    pub(super) fn apply_version(&mut self, version: Version) {
+    pub(super) fn configure_for_kubernetes_version(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
         self.status_needs_get = behaviour.status_needs_get;
@@ -172,14 +172,16 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        for class in self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNLIMITED_RATE_LIMITER_ID) {
+        for class in
+            self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNTHROTTLED_WRITES_TOKEN_BUCKET_ID)
+        {
             class.bucket = full;
         }
     }
 
     fn write_rate_limiter_mut(&mut self, class_id: u8) -> &mut WriteRateLimiter {
         let place = self.rate_limit_classes.iter().position(|class| class.class_id == class_id).unwrap_or_else(|| {
-            let (qps, burst) = if class_id == UNLIMITED_RATE_LIMITER_ID { (0, 0) } else { self.qps_and_burst };
+            let (qps, burst) = if class_id == UNTHROTTLED_WRITES_TOKEN_BUCKET_ID { (0, 0) } else { self.qps_and_burst };
             let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
             self.rate_limit_classes.push(WriteRateLimiter { class_id, bucket, last_arrival_at: Time::ZERO });
@@ -205,7 +207,7 @@ impl ApiClient {
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (UNLIMITED_RATE_LIMITER_ID, 1),
+            | Change::Lease { .. } => (UNTHROTTLED_WRITES_TOKEN_BUCKET_ID, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),

@@ -2,8 +2,7 @@
 //! break.
 
 use super::client::{
-    API_DIAL_TIMEOUT, CLIENT_OUTAGE_DETECTION_DELAY, ConnectionState, DeferredReconnect, Route,
-    dead_connection_timeout_of,
+    API_DIAL_TIMEOUT, API_OUTAGE_DETECTION_DELAY, ConnectionState, DeferredReconnect, Route, dead_connection_timeout_of,
 };
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
@@ -18,10 +17,10 @@ use crate::world::tables::watch::ClientKind;
 impl Api {
     /// Starts a client's process at `version` and connects it to an API server.
     pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
-        self.count_skipped_reconnect_attempts(client, ctx);
+        self.backfill_failed_reconnect_attempts(client, ctx);
         self.awaits(client, ctx);
         let api_client = &mut self.clients[client];
-        api_client.apply_version(version);
+        api_client.configure_for_kubernetes_version(version);
         api_client.running = true;
         api_client.consecutive_dial_failures = 0;
         api_client.closed_dead_connection = false;
@@ -29,7 +28,7 @@ impl Api {
         api_client.connection = ConnectionState::Disconnected;
         api_client.writes_failing_since = ctx.now;
         self.reconnect(client, ctx);
-        self.trace_client_write_access(client, ctx);
+        self.trace_client_api_availability_change(client, ctx);
     }
 
     /// Sets up a client that is already running and connected at the start of a run.
@@ -39,12 +38,12 @@ impl Api {
             self.clients[client].connection = ConnectionState::Connected(master);
             self.clients[client].can_write = true;
         }
-        self.trace_client_write_access(client, ctx);
+        self.trace_client_api_availability_change(client, ctx);
     }
 
     /// Emits a trace event if the client has become able or unable to write to the API. Upgrade tools are skipped,
     /// because they connect only on demand.
-    fn trace_client_write_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    fn trace_client_api_availability_change(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let api_client = &mut self.clients[client];
         let served = api_client.can_write && api_client.is_connected();
         if api_client.last_traced_can_write != served && !matches!(api_client.kind, ClientKind::Operator(_)) {
@@ -55,7 +54,7 @@ impl Api {
 
     /// Stops a client's process and closes its connection.
     pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        self.count_skipped_reconnect_attempts(client, ctx);
+        self.backfill_failed_reconnect_attempts(client, ctx);
         self.awaits(client, ctx);
         let api_client = &mut self.clients[client];
         api_client.running = false;
@@ -86,7 +85,7 @@ impl Api {
 
     /// Connects the client to an API server. On failure, returns the error and how long the attempt took.
     pub(super) fn dial(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<MasterId, (ApiError, Span)> {
-        self.count_skipped_reconnect_attempts(client, ctx);
+        self.backfill_failed_reconnect_attempts(client, ctx);
         match self.pick_server(client, ctx) {
             Ok(master) => {
                 self.on_connected(client, master, ctx);
@@ -116,7 +115,7 @@ impl Api {
         {
             ctx.note(Fact::SkewBroken { master: server_id, server, client: client_version });
         }
-        self.update_client_write_access(client, ctx);
+        self.update_api_availability_for_client(client, ctx);
         self.resume_watch(client, ctx);
     }
 
@@ -129,8 +128,8 @@ impl Api {
         let Err((_, dial_time)) = self.dial(client, ctx) else { return };
         let api_client = &mut self.clients[client];
         api_client.consecutive_dial_failures += 1;
-        if ctx.now.since(api_client.writes_failing_since) >= CLIENT_OUTAGE_DETECTION_DELAY {
-            self.set_client_write_access(client, false, ctx);
+        if ctx.now.since(api_client.writes_failing_since) >= API_OUTAGE_DETECTION_DELAY {
+            self.set_api_availability_for_client(client, false, ctx);
         }
         let next_attempt_at = ctx.now + self.sample_reconnect_delay(client, dial_time, ctx);
         let api_client = &mut self.clients[client];
@@ -155,29 +154,29 @@ impl Api {
     /// Counts the failed connection attempts so far of a client whose local API server is down. The attempts are
     /// counted afterwards, because they are not scheduled as events (see `DeferredReconnect`).
     #[inline]
-    pub(super) fn count_skipped_reconnect_attempts(&mut self, client: ClientId, ctx: &Ctx<'_>) {
+    pub(super) fn backfill_failed_reconnect_attempts(&mut self, client: ClientId, ctx: &Ctx<'_>) {
         if let Some(deferred) =
             self.clients[client].deferred_reconnect.filter(|deferred| deferred.next_attempt_at < ctx.now)
         {
             let is_current = deferred.generation == self.clients[client].generation;
             self.clients[client].deferred_reconnect = is_current.then(|| DeferredReconnect {
-                next_attempt_at: self.count_failed_dials_until_now(client, deferred.next_attempt_at, ctx),
+                next_attempt_at: self.backfill_failed_dials_until_now(client, deferred.next_attempt_at, ctx),
                 ..deferred
             });
         }
     }
 
-    /// Counts the client's failed connection attempts from `next_attempt` until now, and returns the time of the
+    /// Counts the client's failed connection attempts from `next_dial_at` until now, and returns the time of the
     /// following attempt.
-    fn count_failed_dials_until_now(&mut self, client: ClientId, mut next_attempt: Time, ctx: &Ctx<'_>) -> Time {
+    fn backfill_failed_dials_until_now(&mut self, client: ClientId, mut next_dial_at: Time, ctx: &Ctx<'_>) -> Time {
         let dial_time = self.sample_network_delay(client, ctx) * 2;
-        while next_attempt < ctx.now {
+        while next_dial_at < ctx.now {
             let api_client = &mut self.clients[client];
             (api_client.dial_count, api_client.consecutive_dial_failures) =
                 (api_client.dial_count + 1, api_client.consecutive_dial_failures + 1);
-            next_attempt += self.sample_reconnect_delay(client, dial_time, ctx);
+            next_dial_at += self.sample_reconnect_delay(client, dial_time, ctx);
         }
-        next_attempt
+        next_dial_at
     }
 
     /// Schedules the next connection attempt of each client that was waiting for this local API server to listen.
@@ -186,7 +185,7 @@ impl Api {
             if self.clients[client].route != Route::Local(server_id) {
                 continue;
             }
-            self.count_skipped_reconnect_attempts(client, ctx);
+            self.backfill_failed_reconnect_attempts(client, ctx);
             let api_client = &mut self.clients[client];
             let (deferred, generation) = (api_client.deferred_reconnect.take(), api_client.generation);
             if let Some(deferred) = deferred.filter(|deferred| deferred.generation == generation && api_client.running)
@@ -240,7 +239,7 @@ impl Api {
         if !api_client.running {
             return;
         }
-        self.trace_client_write_access(client, ctx);
+        self.trace_client_api_availability_change(client, ctx);
         if fail_in_flight {
             for request in self.requests.ids_matching(|pending| pending.client == client && pending.taken) {
                 self.fail_request(request, ApiError::Reset, ctx);
@@ -248,7 +247,7 @@ impl Api {
         }
         let api_client = &self.clients[client];
         if matches!(api_client.kind, ClientKind::Elected(..)) {
-            self.set_client_write_access(client, false, ctx);
+            self.set_api_availability_for_client(client, false, ctx);
         }
         if self.clients[client].keeps_watch_open() {
             let (soon, generation) = (self.sample_network_delay(client, ctx), self.clients[client].generation);
@@ -286,8 +285,8 @@ impl Api {
         let (generation, silent) = (api_client.generation, ctx.now + dead_connection_timeout_of(api_client.version));
         let at = self.clients[client].failed_heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
         ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
-        self.set_client_write_access(client, false, ctx);
-        self.trace_client_write_access(client, ctx);
+        self.set_api_availability_for_client(client, false, ctx);
+        self.trace_client_api_availability_change(client, ctx);
     }
 
     /// Recovers a hung connection if the network path is restored before the client has given up on it.
@@ -303,7 +302,7 @@ impl Api {
     }
 
     /// Recomputes whether the API client's writes succeed, and notifies the client's component if that changed.
-    pub(super) fn update_client_write_access(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_api_availability_for_client(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let api_client = &self.clients[client];
         let served = match api_client.connection {
             ConnectionState::Connected(master) => {
@@ -321,8 +320,8 @@ impl Api {
                 ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
             }
         }
-        self.set_client_write_access(client, served, ctx);
-        self.trace_client_write_access(client, ctx);
+        self.set_api_availability_for_client(client, served, ctx);
+        self.trace_client_api_availability_change(client, ctx);
     }
 
     pub(super) fn close_dead_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
@@ -330,23 +329,23 @@ impl Api {
         self.close_connection(client, ctx);
     }
 
-    pub(super) fn update_write_access_of_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_api_availability_for_clients_of(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {
-                self.update_client_write_access(client, ctx);
+                self.update_api_availability_for_client(client, ctx);
             }
         }
     }
 
     /// Tells the controller managers and schedulers connected to this API server whether their writes succeed. They
     /// notice an outage before other clients do, because they renew their leader election Lease every two seconds.
-    pub(super) fn update_write_access_of_elected_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn notify_kcm_and_scheduler_of_api_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let api_client = &self.clients[client];
             if api_client.connection == ConnectionState::Connected(server_id)
                 && matches!(api_client.kind, ClientKind::Elected(..))
             {
-                self.update_client_write_access(client, ctx);
+                self.update_api_availability_for_client(client, ctx);
             }
         }
     }

@@ -61,7 +61,7 @@ impl Api {
             if full {
                 self.record_client_write_outage_start(master, ctx.now);
             }
-            self.update_write_access_of_clients(master, ctx);
+            self.update_api_availability_for_clients_of(master, ctx);
         }
     }
 

@@ -267,19 +267,21 @@ impl Api {
                     self.close_dead_connection(client, ctx);
                 }
             }
-            ApiEvent::Listens { master, generation } if self.is_current_process(master, generation) => {
+            ApiEvent::Listens { master, generation } if self.is_latest_api_server_generation(master, generation) => {
                 self.start_listening(master, ctx)
             }
-            ApiEvent::Readies { master, generation } if self.is_current_process(master, generation) => {
+            ApiEvent::Readies { master, generation } if self.is_latest_api_server_generation(master, generation) => {
                 self.mark_server_ready(master, ctx)
             }
-            ApiEvent::StopsListening { master, generation } if self.is_current_process(master, generation) => {
+            ApiEvent::StopsListening { master, generation }
+                if self.is_latest_api_server_generation(master, generation) =>
+            {
                 self.close_listener(master, ctx);
             }
-            ApiEvent::Killed { master, generation } if self.is_current_process(master, generation) => {
+            ApiEvent::Killed { master, generation } if self.is_latest_api_server_generation(master, generation) => {
                 self.exit_process(master, ctx)
             }
-            ApiEvent::Starts { master, generation } if self.is_current_process(master, generation) => {
+            ApiEvent::Starts { master, generation } if self.is_latest_api_server_generation(master, generation) => {
                 let (node, version) = (self.servers[master].node, self.servers[master].version);
                 self.start(master, node, version, ctx);
             }
@@ -296,7 +298,7 @@ impl Api {
             }
             ApiEvent::StallNoticed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
-                    self.update_write_access_of_clients(master, ctx);
+                    self.update_api_availability_for_clients_of(master, ctx);
                 }
             }
             ApiEvent::Deregistered { master, generation } => {
@@ -321,7 +323,7 @@ impl Api {
         }
     }
 
-    fn is_current_process(&self, server_id: MasterId, generation: u32) -> bool {
+    fn is_latest_api_server_generation(&self, server_id: MasterId, generation: u32) -> bool {
         self.servers[server_id].generation == generation
     }
 
@@ -450,7 +452,7 @@ impl Api {
         match ctx.spec.control_plane.load_balancer.balance {
             BalancingPolicy::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
             BalancingPolicy::Random | BalancingPolicy::RoundRobin if !in_rotation => {
-                self.cut_lb_connections_if_configured(server_id, ctx)
+                self.maybe_close_lb_connections_to_server(server_id, ctx)
             }
             BalancingPolicy::Random | BalancingPolicy::RoundRobin => {}
         }
@@ -471,10 +473,10 @@ impl Api {
         ctx.after(lag, Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
-    fn set_client_write_access(&mut self, client: ClientId, has_access: bool, ctx: &mut Ctx<'_>) {
-        if self.clients[client].can_write != has_access {
-            self.clients[client].can_write = has_access;
-            ctx.notify(Notice::Api(ApiNotice::ClientServed(client, has_access)));
+    fn set_api_availability_for_client(&mut self, client: ClientId, is_available: bool, ctx: &mut Ctx<'_>) {
+        if self.clients[client].can_write != is_available {
+            self.clients[client].can_write = is_available;
+            ctx.notify(Notice::Api(ApiNotice::ClientServed(client, is_available)));
         }
     }
 }

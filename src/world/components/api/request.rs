@@ -67,7 +67,7 @@ pub struct Requests {
 
 /// `Requests::recent_indexes` may hold this many entries for each API request in flight. Beyond that, its oldest
 /// entries move to `Requests::older_indexes`, so that one slow request cannot make it grow without limit.
-const MAX_RECENT_INDEXES_PER_PENDING_REQUEST: usize = 32;
+const MAX_LOOKUP_SLOTS_PER_IN_FLIGHT_REQUEST: usize = 32;
 
 impl Requests {
     #[inline]
@@ -80,7 +80,7 @@ impl Requests {
     /// Returns the request, or `None` if it has completed.
     #[inline]
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut PendingRequest> {
-        let index = match self.recent_indexes.get(self.index_in_recent_requests(id)) {
+        let index = match self.recent_indexes.get(self.count_requests_sent_after(id)) {
             Some(index) => (*index)?,
             None => *self.older_indexes.get(&id.0)?,
         };
@@ -89,13 +89,13 @@ impl Requests {
     /// Removes and returns the request, or returns `None` if it has already completed.
     #[inline]
     pub fn remove(&mut self, id: RequestId) -> Option<PendingRequest> {
-        let index = match self.recent_indexes.get_mut(self.index_in_recent_requests(id)) {
+        let index = match self.recent_indexes.get_mut(self.count_requests_sent_after(id)) {
             Some(index) => index.take()?,
             None => self.older_indexes.remove(&id.0)?,
         };
         self.in_flight_count -= 1;
         while self.recent_indexes.back() == Some(&None)
-            || self.recent_indexes.len() > self.in_flight_count * MAX_RECENT_INDEXES_PER_PENDING_REQUEST
+            || self.recent_indexes.len() > self.in_flight_count * MAX_LOOKUP_SLOTS_PER_IN_FLIGHT_REQUEST
         {
             if let Some(Some(long_lived)) = self.recent_indexes.pop_back() {
                 self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, long_lived);
@@ -114,7 +114,7 @@ impl Requests {
             .collect()
     }
     /// Returns the index of API request `id` in the newest-first list `recent_indexes`: the number of later requests.
-    fn index_in_recent_requests(&self, id: RequestId) -> usize {
+    fn count_requests_sent_after(&self, id: RequestId) -> usize {
         self.next_id.wrapping_sub(id.0).wrapping_sub(1) as usize
     }
 }
@@ -132,7 +132,7 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * MAX_RECENT_INDEXES_PER_PENDING_REQUEST {
+        for _ in 0..2 * MAX_LOOKUP_SLOTS_PER_IN_FLIGHT_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }

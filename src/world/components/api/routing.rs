@@ -72,7 +72,7 @@ mod tests {
 
     /// Returns the outcomes of 40 new connections while one of three control-plane nodes is powered off but still in
     /// rotation.
-    fn dial_with_one_node_off(
+    fn dial_results_with_one_api_server_down(
         retry_count: u32,
         connect_timeout: Span,
     ) -> Vec<Result<(MasterId, Span), (ApiError, Span)>> {
@@ -89,7 +89,7 @@ mod tests {
     // Source: AWS Classic Load Balancers user guide, BackendConnectionErrors.
     #[test]
     fn a_retrying_load_balancer_reaches_a_live_server_after_a_connect_timeout() {
-        let outcomes = dial_with_one_node_off(1, Span::secs(4));
+        let outcomes = dial_results_with_one_api_server_down(1, Span::secs(4));
         assert!(outcomes.iter().all(|outcomes| matches!(outcomes, Ok((MasterId(0 | 2), _)))), "{outcomes:?}");
         let prompt = outcomes.iter().filter(|outcomes| matches!(outcomes, Ok((_, Span::ZERO)))).count();
         assert!((1..40).contains(&prompt), "some clients try the unresponsive server first: {outcomes:?}");
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn without_load_balancer_retries_connections_to_a_dead_server_time_out() {
-        let outcomes = dial_with_one_node_off(0, Span::secs(4));
+        let outcomes = dial_results_with_one_api_server_down(0, Span::secs(4));
         let lost = outcomes.iter().filter(|outcomes| **outcomes == Err((ApiError::Timeout, API_DIAL_TIMEOUT))).count();
         assert!((4..25).contains(&lost), "about a third of 40 dials time out, got {lost}");
     }

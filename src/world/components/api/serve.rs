@@ -1,10 +1,11 @@
 //! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
-use super::client::{API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, CLIENT_OUTAGE_DETECTION_DELAY, ConnectionState};
+use super::client::{API_OUTAGE_DETECTION_DELAY, API_OVERLOAD_RETRY_AFTER, API_REQUEST_TIMEOUT, ConnectionState};
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
 use super::server::{
-    API_STARTUP_ETCD_DIAL_TIMEOUT, ApiConcurrencyDecision, ApiServerStage, ApiServerState, ETCD_CHECK_TIMEOUT,
+    API_SERVER_ETCD_HEALTH_CHECK_TIMEOUT, API_STARTUP_ETCD_DIAL_TIMEOUT, ApiConcurrencyDecision, ApiServerStage,
+    ApiServerState,
 };
 use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
@@ -23,7 +24,7 @@ impl Api {
         if !self.clients[client].running {
             return;
         }
-        self.count_skipped_reconnect_attempts(client, ctx);
+        self.backfill_failed_reconnect_attempts(client, ctx);
         self.clients[client].requests_sent += 1;
         let one_way = self.sample_network_delay(client, ctx);
         let (departs, arrives) = self.clients[client].rate_limited_send_and_arrival_times(&change, ctx.now, one_way);
@@ -233,7 +234,7 @@ impl Api {
             ctx.note(Fact::SkewBroken { master: server_id, server, client });
         }
         match self.servers[server_id].etcd_available {
-            true => self.schedule_server_becoming_ready(server_id, ctx),
+            true => self.schedule_api_server_ready_event(server_id, ctx),
             false => self.schedule_liveness_restart(server_id, ctx),
         }
         self.update_lb_health_check_result(server_id, ctx);
@@ -241,7 +242,7 @@ impl Api {
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
-    fn schedule_server_becoming_ready(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_api_server_ready_event(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.server_startup_rng(server_id, 1, ctx));
         let generation = self.servers[server_id].generation;
         ctx.after(wait, Event::Api(ApiEvent::Readies { master: server_id, generation }));
@@ -329,17 +330,17 @@ impl Api {
             server.etcd_check_failing = false;
             self.refill_watch_caches(master, ctx);
             if self.servers[master].stage == ApiServerStage::Listening {
-                self.schedule_server_becoming_ready(master, ctx);
+                self.schedule_api_server_ready_event(master, ctx);
             }
-            self.update_write_access_of_clients(master, ctx);
+            self.update_api_availability_for_clients_of(master, ctx);
         } else {
-            ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
-            ctx.after(CLIENT_OUTAGE_DETECTION_DELAY, Event::Api(ApiEvent::StallNoticed { master, generation }));
+            ctx.after(API_SERVER_ETCD_HEALTH_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
+            ctx.after(API_OUTAGE_DETECTION_DELAY, Event::Api(ApiEvent::StallNoticed { master, generation }));
             self.schedule_liveness_restart(master, ctx);
             self.record_client_write_outage_start(master, ctx.now);
-            self.update_write_access_of_elected_clients(master, ctx);
+            self.notify_kcm_and_scheduler_of_api_health(master, ctx);
         }
-        self.reschedule_kubernetes_service_removal(master, ctx);
+        self.reschedule_api_server_endpoint_removal(master, ctx);
         self.update_lb_health_check_result(master, ctx);
     }
 

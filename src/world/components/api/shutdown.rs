@@ -32,10 +32,10 @@ const MIN_API_SERVER_EXIT_TIME: Span = Span::millis(1300);
 const SHUTDOWN_CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
 /// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
 /// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
-const MAX_KUBERNETES_SERVICE_REMOVAL_TIME: Span = Span::millis(100);
+const MAX_API_SERVER_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
 /// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
 /// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
-const KUBERNETES_SERVICE_REMOVAL_TIMEOUT: Span = Span::secs(20);
+const API_SERVER_ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
 /// Maximum time that a terminating API server waits for open watches.
 /// Source: `secure_serving.go` RunServer, the shutdown timeout.
 const WATCH_SHUTDOWN_TIMEOUT: Span = Span::secs(60);
@@ -51,7 +51,7 @@ impl Api {
             match (Behaviour::of(server.version).deregisters_first, server.etcd_available) {
                 (false, _) => ctx.now,
                 (true, true) => ctx.now + server.sample_kubernetes_service_removal_time(ctx),
-                (true, false) => ctx.now + KUBERNETES_SERVICE_REMOVAL_TIMEOUT,
+                (true, false) => ctx.now + API_SERVER_ENDPOINT_REMOVAL_TIMEOUT,
             };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -59,7 +59,7 @@ impl Api {
 
     /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
     /// unavailable.
-    pub(super) fn reschedule_kubernetes_service_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn reschedule_api_server_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
         if server.stage != ApiServerStage::ShutdownDelay || server.shutdown_deadlines.endpoint_removed_at <= ctx.now {
             return;
@@ -69,7 +69,7 @@ impl Api {
                 .shutdown_deadlines
                 .endpoint_removed_at
                 .min(ctx.now + server.sample_kubernetes_service_removal_time(ctx)),
-            false => ctx.now + KUBERNETES_SERVICE_REMOVAL_TIMEOUT,
+            false => ctx.now + API_SERVER_ENDPOINT_REMOVAL_TIMEOUT,
         };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -109,7 +109,7 @@ impl Api {
                     if self.clients[client].can_write {
                         self.clients[client].writes_failing_since = ctx.now;
                     }
-                    self.update_client_write_access(client, ctx);
+                    self.update_api_availability_for_client(client, ctx);
                 }
             }
         }
@@ -160,7 +160,7 @@ impl Api {
 
     /// Closes the existing connections to an API server that was taken out of rotation, if the load balancer is
     /// configured to do so (`OnDown::Cut`).
-    pub(super) fn cut_lb_connections_if_configured(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn maybe_close_lb_connections_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if ctx.spec.control_plane.load_balancer.on_down == OnDown::Cut {
             self.servers[server_id].has_lingering_watches = false;
             self.exit_if_drained(server_id, ctx);
@@ -204,7 +204,7 @@ impl Api {
 impl ApiServerState {
     fn sample_kubernetes_service_removal_time(&self, ctx: &Ctx<'_>) -> Span {
         ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts))
-            .span_below(MAX_KUBERNETES_SERVICE_REMOVAL_TIME)
+            .span_below(MAX_API_SERVER_ENDPOINT_REMOVAL_TIME)
     }
 }
 

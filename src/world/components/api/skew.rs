@@ -34,25 +34,25 @@ mod tests {
     use crate::world::ids::{MasterId, NodeId};
     use crate::world::store::Component;
 
-    fn allows_minor_skew(kind: ClientKind, client: u16, server: u16) -> bool {
-        is_client_skew_allowed(kind, Version::new(1, client, 0), Version::new(1, server, 0))
+    fn is_minor_version_skew_allowed(kind: ClientKind, client_minor: u16, server_minor: u16) -> bool {
+        is_client_skew_allowed(kind, Version::new(1, client_minor, 0), Version::new(1, server_minor, 0))
     }
 
     #[test]
     fn a_kubelet_is_never_newer_than_the_api_server_and_at_most_2_or_3_minors_older() {
         let kubelet = ClientKind::Kubelet(NodeId(0));
-        assert!(allows_minor_skew(kubelet, 14, 16) && !allows_minor_skew(kubelet, 14, 17));
-        assert!(allows_minor_skew(kubelet, 25, 28) && !allows_minor_skew(kubelet, 25, 29));
-        assert!(!allows_minor_skew(kubelet, 15, 14));
+        assert!(is_minor_version_skew_allowed(kubelet, 14, 16) && !is_minor_version_skew_allowed(kubelet, 14, 17));
+        assert!(is_minor_version_skew_allowed(kubelet, 25, 28) && !is_minor_version_skew_allowed(kubelet, 25, 29));
+        assert!(!is_minor_version_skew_allowed(kubelet, 15, 14));
     }
 
     #[test]
     fn a_controller_manager_is_at_most_one_minor_older_than_its_api_server() {
         let manager = ClientKind::Elected(Component::ControllerManager, MasterId(0));
         assert!(
-            allows_minor_skew(manager, 14, 15)
-                && !allows_minor_skew(manager, 14, 16)
-                && !allows_minor_skew(manager, 15, 14)
+            is_minor_version_skew_allowed(manager, 14, 15)
+                && !is_minor_version_skew_allowed(manager, 14, 16)
+                && !is_minor_version_skew_allowed(manager, 15, 14)
         );
     }
 

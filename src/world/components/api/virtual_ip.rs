@@ -53,7 +53,7 @@ impl Api {
         let (before, now) = (self.load_balancer.last_picked_server, self.load_balancer.virtual_ip_holder(prefer_first));
         self.load_balancer.last_picked_server = now;
         if let Some(last) = before.filter(|_| before != now) {
-            self.cut_lb_connections_if_configured(last, ctx);
+            self.maybe_close_lb_connections_to_server(last, ctx);
         }
     }
 }

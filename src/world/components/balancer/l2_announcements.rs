@@ -142,7 +142,11 @@ impl L2AnnouncementState {
 
     /// Rechecks which node announces the Service's layer 2 address after the workload's EndpointSlices change.
     pub(super) fn on_endpoints_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
-        if self.addresses.get(&app).is_some_and(|address| announcer_needs_local_pod(app, &address.spec, ctx)) {
+        if self
+            .addresses
+            .get(&app)
+            .is_some_and(|address| only_nodes_with_local_pod_may_announce(app, &address.spec, ctx))
+        {
             self.schedule_election_if_needed(app, None, ctx);
         }
     }
@@ -150,7 +154,7 @@ impl L2AnnouncementState {
     /// Schedules an election if the Service's layer 2 address should move to another node. `changed_node` is the only
     /// node whose eligibility may have changed, or `None` if any node's may have.
     pub(super) fn schedule_election_if_needed(&mut self, app: AppId, changed_node: Option<NodeId>, ctx: &mut Ctx<'_>) {
-        self.update_traffic_target(app, ctx);
+        self.update_node_receiving_service_traffic(app, ctx);
         let Some(address) = self.addresses.get(&app).filter(|address| !address.is_election_scheduled) else { return };
         let has_candidate = |is_wanted: &dyn Fn(NodeId) -> bool| match changed_node {
             Some(node) => is_wanted(node) && self.can_announce(node, app, ctx),
@@ -209,13 +213,13 @@ impl L2AnnouncementState {
                 ..address
             },
         );
-        self.update_traffic_target(app, ctx);
+        self.update_node_receiving_service_traffic(app, ctx);
         if let Some(previous) = address.announcing_node.filter(|_| holder != address.announcing_node) {
             ctx.notify(Notice::Severed(app, LbTarget::Node(previous)));
         }
     }
 
-    fn update_traffic_target(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+    fn update_node_receiving_service_traffic(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let holder = self.addresses.get(&app).and_then(|address| address.announcing_node);
         let target = holder.filter(|node| !ctx.net.reaches(*node) || self.has_pod_network(*node, ctx));
         if let Some(address) = self.addresses.get_mut(&app).filter(|address| address.traffic_target != target) {
@@ -233,7 +237,7 @@ impl L2AnnouncementState {
     fn elect_announcing_node(&self, app: AppId, is_wanted: impl Fn(NodeId) -> bool, ctx: &Ctx<'_>) -> Option<NodeId> {
         let is_candidate = |node: &NodeId| is_wanted(*node) && self.can_announce(*node, app, ctx);
         let rank = |node: &NodeId| self.election_rank(*node, app, ctx);
-        if announcer_needs_local_pod(app, &self.addresses.get(&app)?.spec, ctx) {
+        if only_nodes_with_local_pod_may_announce(app, &self.addresses.get(&app)?.spec, ctx) {
             let nodes = ctx.store.pods_of(app).iter().filter_map(|pod| ctx.store.pods().now(*pod).node);
             return nodes.filter(is_candidate).min_by_key(rank);
         }
@@ -264,7 +268,7 @@ impl L2AnnouncementState {
             && !(spec.honors_exclude_label && object.excluded_from_balancers)
             && (!spec.waits_for_network || has_rules && self.has_pod_network(node, ctx))
             && spec.speaker.map_or(has_rules, runs)
-            && (!announcer_needs_local_pod(app, spec, ctx) || has_endpoint_on(node, app, ctx))
+            && (!only_nodes_with_local_pod_may_announce(app, spec, ctx) || has_endpoint_on(node, app, ctx))
     }
 }
 
@@ -273,7 +277,7 @@ fn has_local_traffic_policy(app: AppId, ctx: &Ctx<'_>) -> bool {
 }
 
 /// Whether only nodes with a pod of the workload may announce its Service's layer 2 address.
-fn announcer_needs_local_pod(app: AppId, spec: &L2Announcement, ctx: &Ctx<'_>) -> bool {
+fn only_nodes_with_local_pod_may_announce(app: AppId, spec: &L2Announcement, ctx: &Ctx<'_>) -> bool {
     spec.requires_local_endpoint && has_local_traffic_policy(app, ctx)
 }
 

@@ -12,7 +12,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use l2_announcements::L2AnnouncementState;
-use nodes::{LbTargetChange, NodeTargets};
+use nodes::{LbTargetChange, LoadBalancerNodeTargets};
 use target_group::{LbTargetState, TargetGroup};
 
 use crate::base::{Collect, CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
@@ -84,7 +84,7 @@ pub struct Balancers {
     apps: IdVec<AppId, Option<CopyOnWrite<ServiceBalancer>>>,
     /// The workloads that have a load balancer, sorted.
     apps_with_balancer: CopyOnWrite<Vec<AppId>>,
-    nodes: NodeTargets,
+    nodes: LoadBalancerNodeTargets,
     /// The Services whose address a node announces on the local network (layer 2), in place of a load balancer.
     announced_addresses: CopyOnWrite<L2AnnouncementState>,
     is_sync_scheduled: bool,
@@ -154,7 +154,7 @@ impl Balancers {
         if let Some(announced) = self.l2_announcements_mut() {
             announced.elect_initial_announcing_nodes(ctx);
         }
-        let nodes = self.nodes.sync(&behaviour, ctx);
+        let nodes = self.nodes.recompute_lb_target_nodes(&behaviour, ctx);
         for &app in self.apps_with_balancer.iter() {
             let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { continue };
             let wanted = if spec.to_pods { balancer.sync_pods(app, spec, ctx) } else { nodes.clone() };
@@ -219,7 +219,7 @@ impl Balancers {
             BalancerEvent::SyncsNodes => {
                 self.is_sync_scheduled = false;
                 let Some((behaviour, _)) = self.service_controller else { return };
-                let nodes = self.nodes.sync(&behaviour, ctx);
+                let nodes = self.nodes.recompute_lb_target_nodes(&behaviour, ctx);
                 for app in self.apps_with_balancer.clone().iter() {
                     self.sync_lb_targets(*app, &nodes, ctx);
                 }
@@ -350,7 +350,7 @@ impl Balancers {
         let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
         let mut apps: Vec<AppId> =
             touched.filter(|app| self.apps[*app].is_some() && lb_targets_are_nodes(&ctx.spec.apps[*app])).collect();
-        apps.extend(self.nodes.take_pod_removals(node));
+        apps.extend(self.nodes.take_workloads_with_newly_deleted_pods(node));
         apps.sort_unstable();
         apps.dedup();
         for app in apps {
@@ -362,7 +362,7 @@ impl Balancers {
     /// this into account after that node's next kube-proxy sync.
     pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
         if lb_targets_are_nodes(&ctx.spec.apps[app]) && self.apps[app].is_some() {
-            self.nodes.record_pod_removal(app);
+            self.nodes.record_workload_pod_deletion(app);
         }
     }
 

@@ -28,26 +28,26 @@ struct NodeTarget {
     should_register: bool,
     /// Whether the node was manually deregistered from the load balancers. The service controller never re-adds it.
     is_deregistered: bool,
-    /// How many entries of the pod removal log (`NodeTargets::pod_removals`) the load balancers' health checks of this
+    /// How many entries of the pod removal log (`LoadBalancerNodeTargets::workloads_of_removed_pods`) the load balancers' health checks of this
     /// node already take into account.
     pod_removals_seen: usize,
 }
 
 /// The service controller's view of the nodes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct NodeTargets {
+pub(super) struct LoadBalancerNodeTargets {
     nodes: IdVec<NodeId, NodeTarget>,
-    assigned_index_count: u32,
+    next_target_index: u32,
     /// The store revision of the service controller's last node sync. With `None`, the next sync evaluates every node.
     synced_revision: Option<Revision>,
     /// Log of removed pods, oldest first: each entry is the removed pod's workload. Covers only workloads whose load
     /// balancer sends traffic to nodes rather than directly to pods.
-    pod_removals: Vec<AppId>,
+    workloads_of_removed_pods: Vec<AppId>,
 }
 
-impl NodeTargets {
+impl LoadBalancerNodeTargets {
     pub(super) fn add_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
-        let removals_seen = self.pod_removals.len();
+        let removals_seen = self.workloads_of_removed_pods.len();
         *self.nodes.entry(node, NodeTarget::default()) =
             NodeTarget { name, pool, pod_removals_seen: removals_seen, ..NodeTarget::default() };
     }
@@ -64,7 +64,11 @@ impl NodeTargets {
     }
 
     /// Re-evaluates which changed nodes are load balancer targets. Returns the target changes, sorted by target index.
-    pub(super) fn sync(&mut self, behaviour: &Behaviour, ctx: &Ctx<'_>) -> Vec<LbTargetChange> {
+    pub(super) fn recompute_lb_target_nodes(
+        &mut self,
+        version_behaviour: &Behaviour,
+        ctx: &Ctx<'_>,
+    ) -> Vec<LbTargetChange> {
         let now = ctx.store.revision();
         let node_of = |touched| if let ModifiedObject::Node(node) = touched { Some(node) } else { None };
         let mut changed: Vec<NodeId> =
@@ -79,12 +83,12 @@ impl NodeTargets {
             let is_wanted = node.pool.is_some_and(|pool| ctx.spec.pools[pool].in_load_balancer)
                 && object.exists
                 && !node.is_deregistered
-                && !(behaviour.cordon_leaves_balancer && object.unschedulable)
-                && !(behaviour.unready_leaves_balancer && object.ready != NodeReady::True)
-                && !(behaviour.exclude_label && object.excluded_from_balancers);
+                && !(version_behaviour.cordon_leaves_balancer && object.unschedulable)
+                && !(version_behaviour.unready_leaves_balancer && object.ready != NodeReady::True)
+                && !(version_behaviour.exclude_label && object.excluded_from_balancers);
             if std::mem::replace(&mut node.should_register, is_wanted) != is_wanted {
-                let index = *node.index.get_or_insert(self.assigned_index_count);
-                self.assigned_index_count = self.assigned_index_count.max(index + 1);
+                let index = *node.index.get_or_insert(self.next_target_index);
+                self.next_target_index = self.next_target_index.max(index + 1);
                 changes.push(LbTargetChange {
                     index,
                     target: LbTarget::Node(id),
@@ -104,13 +108,13 @@ impl NodeTargets {
         node.index
     }
 
-    pub(super) fn record_pod_removal(&mut self, app: AppId) {
-        self.pod_removals.push(app);
+    pub(super) fn record_workload_pod_deletion(&mut self, app: AppId) {
+        self.workloads_of_removed_pods.push(app);
     }
 
     /// Returns the load-balanced workloads that have had a pod removed since the previous call for `node`.
-    pub(super) fn take_pod_removals(&mut self, node: NodeId) -> &[AppId] {
-        let seen = std::mem::replace(&mut self.nodes[node].pod_removals_seen, self.pod_removals.len());
-        &self.pod_removals[seen..]
+    pub(super) fn take_workloads_with_newly_deleted_pods(&mut self, node: NodeId) -> &[AppId] {
+        let seen = std::mem::replace(&mut self.nodes[node].pod_removals_seen, self.workloads_of_removed_pods.len());
+        &self.workloads_of_removed_pods[seen..]
     }
 }

@@ -74,7 +74,7 @@ impl LoadBalancerHarness {
         self.balancers.on_proxy_rules_changed(node, from, to, &mut self.fake.ctx());
     }
     /// Handles events until the node receives connections, and returns that time in seconds.
-    fn run_until_active(&mut self, node: NodeId) -> Option<f64> {
+    fn run_until_node_receives_lb_traffic(&mut self, node: NodeId) -> Option<f64> {
         while let Some(popped) = self.fake.effects.queue.pop() {
             self.fake.now = popped.at;
             let Event::Balancer(event) = popped.event else { panic!("expected a load balancer event") };
@@ -100,7 +100,7 @@ fn a_node_enters_service_after_its_health_checks_once_it_has_a_ready_pod() {
     let mut scene = LoadBalancerHarness::new(ExternalPolicy::Local, 2);
     scene.add_pod(NodeId(1));
     scene.sync_proxy_rules(NodeId(1));
-    let at = scene.run_until_active(NodeId(1)).expect("the node enters service");
+    let at = scene.run_until_node_receives_lb_traffic(NodeId(1)).expect("the node enters service");
     assert!((10.0..=20.0).contains(&at), "two health checks 10 s apart activate the node, got {at}");
 }
 
@@ -112,7 +112,7 @@ fn without_a_healthy_target_only_a_fail_open_load_balancer_uses_all_targets() {
         let pod = PodId(0);
         scene.apply_to_store(&Change::Endpoints { app: TEST_WORKLOAD_ID, pods: vec![(pod, Endpoint::Absent)] });
         scene.sync_proxy_rules(NodeId(0));
-        assert_eq!(scene.run_until_active(NodeId(9)), None);
+        assert_eq!(scene.run_until_node_receives_lb_traffic(NodeId(9)), None);
         assert_eq!(scene.balancers.used(TEST_WORKLOAD_ID).len(), left, "fail open: {fail_open}");
     }
 }
@@ -124,7 +124,7 @@ fn a_fail_open_load_balancer_uses_an_unhealthy_target_only_once_it_is_registered
     scene.sync_proxy_rules(NodeId(0));
     let node = scene.add_node();
     scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());
-    assert_eq!(scene.run_until_active(node), Some(60.0));
+    assert_eq!(scene.run_until_node_receives_lb_traffic(node), Some(60.0));
 }
 
 #[test]
@@ -134,5 +134,5 @@ fn health_checks_that_pass_early_do_not_shorten_target_registration() {
     scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());
     scene.fake.now = Time::ZERO + Span::secs(3);
     scene.sync_proxy_rules(node);
-    assert_eq!(scene.run_until_active(node), Some(60.0));
+    assert_eq!(scene.run_until_node_receives_lb_traffic(node), Some(60.0));
 }

@@ -18,7 +18,7 @@ struct FlappingLink {
 
 /// Active faults and boot state of instances.
 #[derive(Clone, Debug, Default)]
-pub(super) struct InstanceHealth {
+pub(super) struct InstanceFaultState {
     /// The defect, if any, in each node group's current image.
     image_defects: Vec<(Option<PoolId>, InstanceDefect)>,
     instance_defects: Vec<(NodeId, InstanceDefect)>,
@@ -30,7 +30,7 @@ pub(super) struct InstanceHealth {
     down_instances: Vec<NodeId>,
 }
 
-impl InstanceHealth {
+impl InstanceFaultState {
     pub(super) fn set_instance_up(&mut self, node: NodeId, is_up: bool) {
         self.down_instances.retain(|other| *other != node);
         if !is_up {
@@ -88,7 +88,7 @@ impl Cloud {
     }
 
     /// Gives a newly launched instance the defect of its node group's image, if any.
-    pub(super) fn apply_image_defect(&mut self, node: NodeId) {
+    pub(super) fn inherit_defect_from_machine_image(&mut self, node: NodeId) {
         let pool = self.instances[node].pool;
         let flaw = self.health.image_defects.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
         self.health.instance_defects.extend(flaw.map(|flaw| (node, flaw)));

@@ -15,10 +15,10 @@ use crate::world::messages::fact::Fact;
 use crate::world::messages::reported::{Instance, RefusedLaunch};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
-use crate::world::tables::instance_index::InstanceIndex;
+use crate::world::tables::instance_index::CloudInstancesByNodeGroup;
 use extra_capacity::SurgeCapacityUsage;
 pub use faults::{CloudDisturbance, InstanceDefect, InstanceDefect as Flaw, LaunchProblem, LaunchProblem as Trouble};
-use instance_health::InstanceHealth;
+use instance_health::InstanceFaultState;
 use launches::{InstanceLaunchState, LaunchRequest};
 use rebalance::ZoneRebalancingState;
 
@@ -101,7 +101,7 @@ pub enum CloudEvent {
 #[derive(Clone, Debug, Default)]
 pub struct Cloud {
     instances: IdVec<NodeId, Instance>,
-    instance_index: InstanceIndex,
+    instance_index: CloudInstancesByNodeGroup,
     names: IdVec<NodeId, Name>,
     /// Counts detachments and terminations of instances.
     removal_count: u64,
@@ -114,7 +114,7 @@ pub struct Cloud {
     pool_size_deltas: IdVec<PoolId, i32>,
     extra_capacity: SurgeCapacityUsage,
     launches: InstanceLaunchState,
-    health: InstanceHealth,
+    health: InstanceFaultState,
     /// Instances in graceful node shutdown. The flag is `None` if the instance is being terminated. For a reboot, it
     /// says whether the disk will be wiped.
     shutting_down: Vec<(NodeId, Option<bool>)>,
@@ -138,12 +138,12 @@ impl Cloud {
         &self.instances
     }
 
-    pub(crate) fn instance_index(&self) -> &InstanceIndex {
+    pub(crate) fn instance_lookup_table(&self) -> &CloudInstancesByNodeGroup {
         &self.instance_index
     }
 
     /// Every instance, past or present, whose zero-based index within its own node group is `slot`.
-    fn instances_with_index_in_group(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+    fn instances_at_node_group_position(&self, slot: u32) -> impl Iterator<Item = &Instance> {
         self.instance_index.instances_with_node_group_index(slot).map(|node| &self.instances[node])
     }
 
@@ -189,7 +189,7 @@ impl Cloud {
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
-        let incarnation = self.instances_with_index_in_group(old.slot).filter(same_place).count() as u32;
+        let incarnation = self.instances_at_node_group_position(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
         // Replacements are labelled `LABEL.N`. Strip that suffix only if the old instance is itself a replacement,
         // because a real node name may contain dots too.
@@ -203,7 +203,7 @@ impl Cloud {
     /// launch template. Also returns how many earlier instances of the pool had that index.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
         let incarnation =
-            self.instances_with_index_in_group(slot).filter(|other| other.pool == Some(pool)).count() as u32;
+            self.instances_at_node_group_position(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.pool_templates[pool];
@@ -242,7 +242,7 @@ impl Cloud {
                     let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));
                     ctx.after(wait, Event::Cloud(CloudEvent::Launches(node)));
                 }
-                self.stop_counting_surge(node, ctx);
+                self.stop_counting_surge_instance_time(node, ctx);
             }
             CloudEvent::Launches(node) => {
                 let Some(zone) = self.try_launch(LaunchRequest::Replace(node), ctx) else { return };
@@ -286,7 +286,7 @@ impl Cloud {
     pub fn launched(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::MachineLaunched { node });
         self.extra_capacity.record_resize(self.instances[node].pool, 1, ctx);
-        self.apply_image_defect(node);
+        self.inherit_defect_from_machine_image(node);
         self.boots(node, ctx);
         self.schedule_health_check(node, ctx);
         if let Some(pool) = self.instances[node].pool {

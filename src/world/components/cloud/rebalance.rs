@@ -45,7 +45,7 @@ impl Cloud {
 
     /// Puts the pool's future instances in a second node group. Each group starts out balanced, so the pool is not
     /// rebalanced while it has both.
-    pub(crate) fn start_second_node_group(&mut self, pool: PoolId) {
+    pub(crate) fn put_future_instances_in_new_node_group(&mut self, pool: PoolId) {
         self.rebalancing.second_group_first_index.insert(pool, self.instances.len());
     }
 

@@ -17,7 +17,7 @@ use crate::world::store::Change;
 const HPA_SYNC_PERIOD: Span = Span::secs(15);
 /// Reciprocal of the HPA tolerance: a metric within one tenth of its target causes no scaling.
 /// Source: `--horizontal-pod-autoscaler-tolerance` 0.1.
-const HPA_TOLERANCE_RECIPROCAL: u128 = 10;
+const HPA_METRIC_TOLERANCE_DENOMINATOR: u128 = 10;
 /// Scale-down stabilization window: the HPA scales down only to the highest recommendation within this time.
 /// Source: `--horizontal-pod-autoscaler-downscale-stabilization`.
 const SCALE_DOWN_STABILIZATION_WINDOW: Span = Span::mins(5);
@@ -59,7 +59,7 @@ impl HpaObservedLoad {
     fn desired_replicas(self, current_replicas: u32, target: u64) -> u32 {
         let on_target = |pods: u32| {
             let target_rate = u128::from(pods) * u128::from(target);
-            target_rate.abs_diff(u128::from(self.request_rate_micros)) * HPA_TOLERANCE_RECIPROCAL <= target_rate
+            target_rate.abs_diff(u128::from(self.request_rate_micros)) * HPA_METRIC_TOLERANCE_DENOMINATOR <= target_rate
         };
         let above_target = |pods: u32| u128::from(self.request_rate_micros) > u128::from(pods) * u128::from(target);
         let all_pods = self.ready_pods + self.unready_pods;

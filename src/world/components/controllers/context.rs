@@ -4,7 +4,7 @@
 use crate::base::{Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId, PoolId, ZoneId};
-use crate::world::lease::ElectedProcess;
+use crate::world::lease::LeaderElectionParticipant;
 use crate::world::messages::effects::{Ctx, ReplyPolicy};
 use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
@@ -41,7 +41,7 @@ pub(super) enum NonWorkqueueWrite {
 
 /// Why a controller sent an API write. Determines which controller handles the API server's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ApiWriteOrigin {
+pub(super) enum ControllerWriteOrigin {
     /// A controller sent the write while reconciling this object from its work queue.
     Reconcile(ReconcileKey),
     /// A controller sent the write directly, not from its work queue, for example to mark this node Unknown.
@@ -51,7 +51,7 @@ pub(super) enum ApiWriteOrigin {
 /// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControllerContext<'a> {
-    pub(super) process: ElectedProcess,
+    pub(super) process: LeaderElectionParticipant,
     /// The last store revision that the controller manager has observed through its watch.
     pub(super) watch_revision: Revision,
     pub(super) instances: &'a IdVec<NodeId, InstanceInfo>,
@@ -78,9 +78,9 @@ impl ControllerContext<'_> {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service_taint_in_effect(node, ctx)
     }
     /// Sends an API write for the object `key` that a controller is reconciling, tagged as
-    /// [`ApiWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also counts
+    /// [`ControllerWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also counts
     /// the write as in flight.
-    pub(super) fn write_for_queue_key(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
+    pub(super) fn send_api_write_for_reconcile(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             ReconcileKey::Deployment(app) => (1, app.index()),
             ReconcileKey::Endpoints(app) => (2, app.index()),
@@ -91,9 +91,15 @@ impl ControllerContext<'_> {
         ctx.write(self.process.client, change, ReplyPolicy::Always(self.process.reply_to(kind, index)));
     }
     /// Sends a controller's API write about `node` directly, bypassing the controller's work queue. The controller gets
-    /// a response only if the write fails; it is tagged as [`ApiWriteOrigin::Unqueued`].
-    pub(super) fn write_for_node(&self, write: NonWorkqueueWrite, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
-        let kind = match write {
+    /// a response only if the write fails; it is tagged as [`ControllerWriteOrigin::Unqueued`].
+    pub(super) fn send_api_write_bypassing_workqueue(
+        &self,
+        write_kind: NonWorkqueueWrite,
+        node: NodeId,
+        change: Change,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let kind = match write_kind {
             NonWorkqueueWrite::MarkNodeUnknown => 6,
             NonWorkqueueWrite::MarkPodNotReady => 7,
             NonWorkqueueWrite::TaintEviction => 8,
@@ -106,24 +112,24 @@ impl ControllerContext<'_> {
     }
 }
 
-/// Identifies the controller write that an API response belongs to. `kind` (the type of write) and `index` (the
-/// object's id) are the numbers that [`ControllerContext::write_for_queue_key`] or
-/// [`ControllerContext::write_for_node`] attached to the request.
-pub(super) fn decode_write_token(kind: u32, index: usize) -> Option<ApiWriteOrigin> {
-    let node = NodeId::from_index(index);
-    Some(match kind {
-        1 => ApiWriteOrigin::Reconcile(ReconcileKey::Deployment(Id::from_index(index))),
-        2 => ApiWriteOrigin::Reconcile(ReconcileKey::Endpoints(Id::from_index(index))),
-        3 => ApiWriteOrigin::Reconcile(ReconcileKey::Set(Id::from_index(index))),
-        4 => ApiWriteOrigin::Reconcile(ReconcileKey::Budget(Id::from_index(index))),
-        5 => ApiWriteOrigin::Reconcile(ReconcileKey::Taints(node)),
-        6 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::MarkNodeUnknown, node),
-        7 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::MarkPodNotReady, node),
-        8 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::TaintEviction, node),
-        9 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::OrphanPodDeletion, node),
-        10 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::NodeDeletion, node),
-        11 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::PodEviction, node),
-        12 => ApiWriteOrigin::Unqueued(NonWorkqueueWrite::VolumeAttachDetach, node),
+/// Identifies the controller write that an API response belongs to. `write_kind_code` (the type of write) and `object_index` (the
+/// object's id) are the numbers that [`ControllerContext::send_api_write_for_reconcile`] or
+/// [`ControllerContext::send_api_write_bypassing_workqueue`] attached to the request.
+pub(super) fn decode_api_write_origin(write_kind_code: u32, object_index: usize) -> Option<ControllerWriteOrigin> {
+    let node = NodeId::from_index(object_index);
+    Some(match write_kind_code {
+        1 => ControllerWriteOrigin::Reconcile(ReconcileKey::Deployment(Id::from_index(object_index))),
+        2 => ControllerWriteOrigin::Reconcile(ReconcileKey::Endpoints(Id::from_index(object_index))),
+        3 => ControllerWriteOrigin::Reconcile(ReconcileKey::Set(Id::from_index(object_index))),
+        4 => ControllerWriteOrigin::Reconcile(ReconcileKey::Budget(Id::from_index(object_index))),
+        5 => ControllerWriteOrigin::Reconcile(ReconcileKey::Taints(node)),
+        6 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::MarkNodeUnknown, node),
+        7 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::MarkPodNotReady, node),
+        8 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::TaintEviction, node),
+        9 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::OrphanPodDeletion, node),
+        10 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::NodeDeletion, node),
+        11 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::PodEviction, node),
+        12 => ControllerWriteOrigin::Unqueued(NonWorkqueueWrite::VolumeAttachDetach, node),
         _ => return None,
     })
 }

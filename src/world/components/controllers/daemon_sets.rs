@@ -27,7 +27,7 @@ use crate::world::store::{Change, DeploymentObject, NodeObject, PodObject};
 const MAX_POD_WRITES_PER_SYNC: usize = 250;
 
 #[derive(Clone, Copy, Debug, Default)]
-struct NodePodCounts {
+struct DaemonSetPodCountsOnNode {
     /// Number of existing pods, including terminating ones.
     existing: u16,
     /// Number of pods that have not finished and are not being deleted.
@@ -36,7 +36,7 @@ struct NodePodCounts {
 
 #[derive(Clone, Debug, Default)]
 struct DaemonSetState {
-    pod_counts_by_node: IdVec<NodeId, NodePodCounts>,
+    pod_counts_by_node: IdVec<NodeId, DaemonSetPodCountsOnNode>,
     /// Nodes that changed, and that the DaemonSet's next sync must therefore examine.
     dirty_nodes: BTreeSet<NodeId>,
     /// Nodes with a pod creation that the watch has not confirmed yet.
@@ -123,13 +123,13 @@ impl DaemonSetController {
         }
         // Any non-zero `maxSurge` rounds up to at least one pod, so the real node count does not matter here.
         let surge = ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1) > 0;
-        let mut deletes = daemon.sync_nodes(app, surge, newest, queue, manager, ctx);
+        let mut deletes = daemon.create_missing_and_list_surplus_pods(app, surge, newest, queue, manager, ctx);
         if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(daemon_set, newest, cache) {
             let snapshot = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
             deletes = match ctx.spec.apps[app].rollout.kind {
                 RolloutKind::OnDelete => Vec::new(),
                 RolloutKind::RollingUpdate | RolloutKind::Recreate if surge => {
-                    snapshot.roll_with_surge(app, daemon, newest, queue, manager, ctx)
+                    snapshot.run_max_surge_rollout_step(app, daemon, newest, queue, manager, ctx)
                 }
                 RolloutKind::RollingUpdate | RolloutKind::Recreate => snapshot.old_pods_to_delete(app, ctx),
             };
@@ -152,15 +152,15 @@ impl DaemonSetController {
 }
 
 impl DaemonSetState {
-    fn counts_mut(&mut self, node: NodeId) -> &mut NodePodCounts {
-        self.pod_counts_by_node.entry(node, NodePodCounts::default())
+    fn counts_mut(&mut self, node: NodeId) -> &mut DaemonSetPodCountsOnNode {
+        self.pod_counts_by_node.entry(node, DaemonSetPodCountsOnNode::default())
     }
 
     /// Creates missing pods on the nodes that changed, and returns the surplus pods to delete from them.
-    fn sync_nodes(
+    fn create_missing_and_list_surplus_pods(
         &mut self,
         app: AppId,
-        surge: bool,
+        has_max_surge: bool,
         newest_revision: SetId,
         queue: &mut Workqueue,
         manager: &ControllerContext<'_>,
@@ -180,7 +180,7 @@ impl DaemonSetState {
             }
             let count = *self.counts_mut(node);
             // Without `maxSurge`, a DaemonSet creates a node's new pod only after the old Pod object is gone.
-            let missing = if surge { count.active == 0 } else { count.existing == 0 };
+            let missing = if has_max_surge { count.active == 0 } else { count.existing == 0 };
             if missing && creations_left == 0 {
                 self.dirty_nodes.insert(node);
                 break;
@@ -188,7 +188,7 @@ impl DaemonSetState {
             if missing {
                 creations_left -= 1;
                 self.create_pod(app, newest_revision, node, queue, manager, ctx);
-            } else if count.active > 1 && !surge {
+            } else if count.active > 1 && !has_max_surge {
                 surplus.extend(active_daemon_pods_on(app, node, manager, ctx).skip(1));
             }
         }
@@ -229,14 +229,14 @@ fn is_rolling_out(deployment: &DeploymentObject, newest: SetId, cache: &PodCache
 
 /// A node's old and new DaemonSet pods, excluding terminating ones. The flag says whether the pod is available.
 #[derive(Clone, Copy, Debug, Default)]
-struct OldAndNewPod {
-    old: Option<(PodId, bool)>,
-    new: Option<(PodId, bool)>,
+struct DaemonSetRolloutPodsOnNode {
+    old_pod_and_is_available: Option<(PodId, bool)>,
+    new_pod_and_is_available: Option<(PodId, bool)>,
 }
 
 /// Snapshot for one step of a DaemonSet rolling update: each eligible node with its old and new pods.
 struct DaemonRolloutSnapshot {
-    nodes: Vec<(NodeId, OldAndNewPod)>,
+    nodes: Vec<(NodeId, DaemonSetRolloutPodsOnNode)>,
 }
 
 impl DaemonRolloutSnapshot {
@@ -247,7 +247,8 @@ impl DaemonRolloutSnapshot {
         ctx: &mut Ctx<'_>,
     ) -> DaemonRolloutSnapshot {
         let (store, workload) = (ctx.store, &ctx.spec.apps[app]);
-        let mut pairs: IdVec<NodeId, OldAndNewPod> = manager.instances.ids().map(|_| OldAndNewPod::default()).collect();
+        let mut pairs: IdVec<NodeId, DaemonSetRolloutPodsOnNode> =
+            manager.instances.ids().map(|_| DaemonSetRolloutPodsOnNode::default()).collect();
         let mut next_available_at = Time::NEVER;
         for pod in store.pods_of(app) {
             let (Some(object), Some(index)) = (manager.cached_pod(*pod, ctx), store.index_of(*pod)) else { continue };
@@ -260,7 +261,11 @@ impl DaemonRolloutSnapshot {
             }
             let entry = Some((*pod, object.ready && available_at <= ctx.now));
             let pair = &mut pairs[NodeId(index)];
-            if object.set == newest { pair.new = entry } else { pair.old = entry }
+            if object.set == newest {
+                pair.new_pod_and_is_available = entry
+            } else {
+                pair.old_pod_and_is_available = entry
+            }
         }
         if next_available_at != Time::NEVER {
             let recheck = ControllersEvent::RolloutRecheck { master: manager.process.master, app };
@@ -275,17 +280,17 @@ impl DaemonRolloutSnapshot {
         }
     }
 
-    fn resolve_limit_to_node_count(&self, limit: IntOrPercent) -> usize {
+    fn resolve_int_or_percent_of_nodes(&self, limit: IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
     fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
-        let limit = self.resolve_limit_to_node_count(ctx.spec.apps[app].rollout.max_unavailable);
+        let limit = self.resolve_int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
-            match (pair.old, pair.new) {
+            match (pair.old_pod_and_is_available, pair.new_pod_and_is_available) {
                 (None, None) | (Some(_), Some(_)) => unavailable += 1,
                 (None, Some((_, available))) => unavailable += usize::from(!available),
                 (Some((pod, false)), None) => {
@@ -302,19 +307,19 @@ impl DaemonRolloutSnapshot {
 
     /// Runs one step of a rolling update with `maxSurge`: creates new pods next to the old ones. Returns the old pods
     /// that can be deleted because their replacements are available.
-    fn roll_with_surge(
+    fn run_max_surge_rollout_step(
         &self,
         app: AppId,
         daemon: &mut DaemonSetState,
-        newest: SetId,
+        newest_revision: SetId,
         queue: &mut Workqueue,
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let limit = self.resolve_limit_to_node_count(ctx.spec.apps[app].rollout.max_surge);
+        let limit = self.resolve_int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
-            match (pair.old, pair.new) {
+            match (pair.old_pod_and_is_available, pair.new_pod_and_is_available) {
                 (None, _) => {}
                 (Some((_, false)), None) => creates.push(*node),
                 (Some((_, true)), None) => candidates.push(*node),
@@ -326,7 +331,7 @@ impl DaemonRolloutSnapshot {
         creates.extend(candidates);
         creates.truncate(MAX_POD_WRITES_PER_SYNC);
         for node in creates {
-            daemon.create_pod(app, newest, node, queue, manager, ctx);
+            daemon.create_pod(app, newest_revision, node, queue, manager, ctx);
         }
         deletes
     }

@@ -125,12 +125,12 @@ pub(super) fn reconcile_pdb(
     if ctx.store.budgets().at(pdb_id, manager.watch_revision) == Some(&status) {
         return;
     }
-    queue.send_write(ReconcileKey::Budget(pdb_id), pdb_status_write(pdb_id, status, manager, ctx), manager, ctx);
+    queue.send_write(ReconcileKey::Budget(pdb_id), build_pdb_status_update(pdb_id, status, manager, ctx), manager, ctx);
 }
 
 /// Returns the write that sets a PDB's status. The write fails with a conflict if the PDB has changed since the
 /// revision that the controller read.
-pub(super) fn pdb_status_write(
+pub(super) fn build_pdb_status_update(
     budget: BudgetId,
     status: PdbObject,
     manager: &ControllerContext<'_>,

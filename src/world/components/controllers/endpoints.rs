@@ -46,7 +46,7 @@ impl EndpointSliceController {
     }
 
     /// Records a pod's existing endpoint state, as found in a new leader's initial list.
-    pub(super) fn record_listed_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
+    pub(super) fn record_endpoint_from_initial_list(&mut self, pod: PodId, endpoint: Endpoint) {
         *self.last_written_endpoint_mut(pod) = endpoint;
     }
 

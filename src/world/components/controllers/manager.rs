@@ -3,7 +3,9 @@
 use super::autoscaling::HpaController;
 use super::cache::PodCache;
 use super::cloud_nodes::CloudNodeLifecycle;
-use super::context::{ApiWriteOrigin, ControllerContext, InstanceInfo, NonWorkqueueWrite, decode_write_token};
+use super::context::{
+    ControllerContext, ControllerWriteOrigin, InstanceInfo, NonWorkqueueWrite, decode_api_write_origin,
+};
 use super::daemon_sets::DaemonSetController;
 use super::deployment::{self, DeploymentController};
 use super::endpoints::EndpointSliceController;
@@ -18,7 +20,7 @@ use super::{ControllersEvent, ReconcileKey, disruption, stateful_sets};
 use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, MasterId, NodeId, PodId, VolumeId};
-use crate::world::lease::{ElectedProcess, Election};
+use crate::world::lease::{Election, LeaderElectionParticipant};
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
@@ -29,7 +31,7 @@ const LONGEST_CONTROLLER_LOOP_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
-    process: ElectedProcess,
+    process: LeaderElectionParticipant,
     watch_revision: Revision,
     /// Whether the informer caches are synced, so that the controllers are running.
     controllers_started: bool,
@@ -119,7 +121,7 @@ impl ControllerManager {
                     self.daemon_sets.on_pod_changed(object.app, change, ctx);
                 }
                 let endpoint = ctx.store.pods().endpoint_at(pod, manager.watch_revision);
-                self.endpoints.record_listed_endpoint(pod, endpoint);
+                self.endpoints.record_endpoint_from_initial_list(pod, endpoint);
             }
         }
         for node in instances.ids() {
@@ -204,18 +206,18 @@ impl ControllerManager {
             ModifiedObject::Set(set) => {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
                 let app = ctx.store.sets().now(set).app;
-                self.on_rollout_changed(app, &manager, ctx);
+                self.enqueue_workload_and_track_rollout(app, &manager, ctx);
             }
             ModifiedObject::Deployment(app) => {
                 self.endpoints.on_service_changed(app, &mut self.queue, &manager, ctx);
-                self.on_rollout_changed(app, &manager, ctx);
+                self.enqueue_workload_and_track_rollout(app, &manager, ctx);
             }
             ModifiedObject::Volume(volume) => self.volumes.reconcile(volume, &manager, ctx),
             ModifiedObject::Endpoint(_) | ModifiedObject::Lease(_) => {}
         }
     }
 
-    fn on_rollout_changed(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn enqueue_workload_and_track_rollout(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         match ctx.spec.apps[app].kind {
             WorkloadKind::Deployment => {
                 let rolling = deployment::is_rolling_out(app, manager, ctx);
@@ -266,13 +268,13 @@ impl ControllerManager {
         let affects_recreate = old.exists != new.exists && workload.rollout.kind == RolloutKind::Recreate;
         match workload.kind {
             WorkloadKind::Deployment if affects_recreate || (old.active, old.healthy) != (new.active, new.healthy) => {
-                self.on_rollout_changed(app, &manager, ctx);
+                self.enqueue_workload_and_track_rollout(app, &manager, ctx);
             }
             WorkloadKind::Deployment => {}
-            WorkloadKind::StatefulSet { .. } => self.on_rollout_changed(app, &manager, ctx),
+            WorkloadKind::StatefulSet { .. } => self.enqueue_workload_and_track_rollout(app, &manager, ctx),
             WorkloadKind::DaemonSet { .. } => {
                 if self.daemon_sets.on_pod_changed(app, change, ctx) {
-                    self.on_rollout_changed(app, &manager, ctx);
+                    self.enqueue_workload_and_track_rollout(app, &manager, ctx);
                 }
             }
         }
@@ -346,7 +348,7 @@ impl ControllerManager {
                     self.reconcile_queued_keys(key, &manager, ctx);
                 }
             }
-            ControllersEvent::RolloutRecheck { app, .. } => self.on_rollout_changed(app, &manager, ctx),
+            ControllersEvent::RolloutRecheck { app, .. } => self.enqueue_workload_and_track_rollout(app, &manager, ctx),
             ControllersEvent::JobGoesOn { set, .. } => {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx)
             }
@@ -420,12 +422,12 @@ impl ControllerManager {
         ctx: &mut Ctx<'_>,
     ) {
         let manager = self.context(instances);
-        match decode_write_token(kind, index) {
-            Some(ApiWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
+        match decode_api_write_origin(kind, index) {
+            Some(ControllerWriteOrigin::Reconcile(key)) => self.on_write_result(key, result, &manager, ctx),
             // A write that a controller sent directly, not from its work queue, needs no retry if it succeeded or its
             // object no longer exists.
-            Some(ApiWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
-            Some(ApiWriteOrigin::Unqueued(write, node)) => match write {
+            Some(ControllerWriteOrigin::Unqueued(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
+            Some(ControllerWriteOrigin::Unqueued(write, node)) => match write {
                 NonWorkqueueWrite::MarkNodeUnknown => self.nodes.on_status_write_failed(node, false, &manager, ctx),
                 NonWorkqueueWrite::MarkPodNotReady => self.nodes.on_status_write_failed(node, true, &manager, ctx),
                 NonWorkqueueWrite::TaintEviction => self.taints.on_delete_failed(node, &manager, ctx),
@@ -462,7 +464,7 @@ impl ControllerManager {
         match key {
             ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut outcome, manager, ctx),
             ReconcileKey::Set(set) => {
-                if !self.replica_sets.on_batch_finished(set, outcome, &mut self.queue, manager, ctx) {
+                if !self.replica_sets.send_next_pod_batch_or_finish_sync(set, outcome, &mut self.queue, manager, ctx) {
                     return;
                 }
             }
@@ -478,7 +480,7 @@ impl ControllerManager {
 /// Deployments.
 pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     let mut cache = PodCache::new(ctx.spec.apps.len());
-    let process = ElectedProcess::placeholder(Component::ControllerManager, Version::default());
+    let process = LeaderElectionParticipant::placeholder(Component::ControllerManager, Version::default());
     let manager = ControllerContext { process, watch_revision: ctx.store.revision(), instances: &IdVec::new() };
     for pod in ctx.store.pods().ids() {
         cache.update_pod(pod, &ctx.store.pods().now(pod));
@@ -487,7 +489,7 @@ pub(super) fn initial_pdb_statuses(ctx: &Ctx<'_>) -> Vec<Change> {
     for budget in (0..ctx.spec.budgets.len()).map(BudgetId::from_index) {
         let Some((status, _)) = disruption::desired_pdb_status(budget, &cache, &manager, ctx) else { continue };
         if ctx.store.budgets().now(budget) != &status {
-            changes.push(disruption::pdb_status_write(budget, status, &manager, ctx));
+            changes.push(disruption::build_pdb_status_update(budget, status, &manager, ctx));
         }
     }
     changes

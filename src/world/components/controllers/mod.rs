@@ -30,7 +30,7 @@ mod zones;
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PoolId, SetId, VolumeId, ZoneId};
-use crate::world::lease::{Election, LeadershipChange, LeaseEvent, RoutedResponse};
+use crate::world::lease::{Election, ElectionOrWriteResponse, LeadershipChange, LeaseEvent};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
@@ -237,8 +237,8 @@ impl Controllers {
             }
             ControllersEvent::Answer { master, token, result } => {
                 match self.election.route_response(master, token, result, ctx) {
-                    RoutedResponse::Election(change) => self.apply_leadership_change(change, ctx),
-                    RoutedResponse::ComponentWrite { kind, index } => {
+                    ElectionOrWriteResponse::Election(change) => self.apply_leadership_change(change, ctx),
+                    ElectionOrWriteResponse::ComponentWrite { kind, index } => {
                         if let Some(manager) = &mut self.managers[master] {
                             manager.on_response(kind, index, result, &self.instances, ctx);
                         }

@@ -129,7 +129,7 @@ impl NodeLifecycle {
 
     /// Schedules the health check that will detect that the node has stopped renewing its Lease.
     pub(super) fn on_heartbeat_stopped(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if let Some(at) = self.time_to_mark_node_unreachable(node, manager, ctx) {
+        if let Some(at) = self.time_when_node_will_become_unreachable(node, manager, ctx) {
             self.schedule_health_check_from(at, manager, ctx);
         }
     }
@@ -273,7 +273,7 @@ impl NodeLifecycle {
         health.ready = Some(NodeReady::Unknown);
         health.retry_marking_pods = false;
         let change = Change::NodeStatus { node, ready: NodeReady::Unknown };
-        manager.write_for_node(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
+        manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
         if object.ready == NodeReady::True {
             match ctx.spec.may_refuse("UPDATE", "nodes/status") {
                 true => self.node_health_mut(node).should_mark_pods_not_ready = true,
@@ -325,7 +325,7 @@ impl NodeLifecycle {
         if !all_disrupted {
             for (zone, count) in self.zones.iter_mut().zip(ready_and_unready_per_zone) {
                 if was_all_disrupted || zone.state != state(count) {
-                    zone.set_state_and_rate(state(count), count.0 + count.1, ctx.now);
+                    zone.set_zone_state_and_eviction_rate(state(count), count.0 + count.1, ctx.now);
                 }
             }
         }
@@ -353,7 +353,7 @@ impl NodeLifecycle {
         let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[*node].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
-            .filter_map(|node| self.time_to_mark_node_unreachable(node, manager, ctx))
+            .filter_map(|node| self.time_when_node_will_become_unreachable(node, manager, ctx))
             .min();
         let evictions = match self.eviction_mode(ctx) {
             Eviction::Taints => None,
@@ -385,7 +385,7 @@ impl NodeLifecycle {
 
     /// Returns when a node that stopped renewing its Lease will be considered unreachable. Returns `None` if it is
     /// still renewing or is already marked Unknown.
-    fn time_to_mark_node_unreachable(
+    fn time_when_node_will_become_unreachable(
         &self,
         node: NodeId,
         manager: &ControllerContext<'_>,
@@ -463,7 +463,7 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
     for (pod, object) in manager.cached_pods_on(node, ctx) {
         if object.ready {
             let change = Change::PodStatus { pod, phase: object.phase, ready: false };
-            manager.write_for_node(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
+            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
         }
     }
 }
@@ -473,7 +473,12 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
 fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
     for (pod, object) in manager.cached_pods_on(node, ctx) {
         if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
-            manager.write_for_node(NonWorkqueueWrite::PodEviction, node, Change::DeletePod { pod, grace: None }, ctx);
+            manager.send_api_write_bypassing_workqueue(
+                NonWorkqueueWrite::PodEviction,
+                node,
+                Change::DeletePod { pod, grace: None },
+                ctx,
+            );
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::world::store::{Change, NodeReady};
 
 const POD_GC_PERIOD: Span = Span::secs(20);
 /// How long a Node must be missing before pod garbage collection removes its pods. Older versions do not wait.
-const ORPHANED_POD_QUARANTINE: Span = Span::secs(40);
+const POD_GC_MISSING_NODE_GRACE_PERIOD: Span = Span::secs(40);
 
 /// The pod garbage collector's state: for each node, when its orphaned pods are removed.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl PodGc {
         match (!orphaned_pods(node, manager, ctx).is_empty(), *self.orphan_gc_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.process.version).orphan_quarantine;
-                let wait = if quarantine { ORPHANED_POD_QUARANTINE } else { Span::ZERO };
+                let wait = if quarantine { POD_GC_MISSING_NODE_GRACE_PERIOD } else { Span::ZERO };
                 self.schedule_orphan_pod_gc(node, next_gc_at + wait, manager, ctx);
             }
             (false, Some(_)) => *self.orphan_gc_time_mut(node) = None,
@@ -52,7 +52,12 @@ impl PodGc {
             return;
         }
         for pod in orphaned_pods(node, manager, ctx) {
-            manager.write_for_node(NonWorkqueueWrite::OrphanPodDeletion, node, Change::RemovePod { pod }, ctx);
+            manager.send_api_write_bypassing_workqueue(
+                NonWorkqueueWrite::OrphanPodDeletion,
+                node,
+                Change::RemovePod { pod },
+                ctx,
+            );
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.

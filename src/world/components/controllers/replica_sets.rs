@@ -91,7 +91,9 @@ impl ReplicaSetController {
         if app.kind != WorkloadKind::Deployment || app.keeper == PodController::Nobody {
             return;
         }
-        if !self.state_mut(set).must_wait(ctx.now) && replica_set.replicas != cache.replica_set_counts(set).active {
+        if !self.state_mut(set).has_pending_expectations_or_job_backoff(ctx.now)
+            && replica_set.replicas != cache.replica_set_counts(set).active
+        {
             queue.add(ReconcileKey::Set(set), manager, ctx);
         }
     }
@@ -107,7 +109,7 @@ impl ReplicaSetController {
         let Some(replica_set) = ctx.store.sets().at(set, manager.watch_revision) else { return };
         let (replicas, active) = (replica_set.replicas, cache.replica_set_counts(set).active);
         let state = self.state_mut(set);
-        if state.must_wait(ctx.now) {
+        if state.has_pending_expectations_or_job_backoff(ctx.now) {
             return;
         }
         if active < replicas {
@@ -126,7 +128,7 @@ impl ReplicaSetController {
 
     /// Called when all writes of a batch are answered. Sends the next batch of creations, or cancels the remaining
     /// batches if a write failed. Returns whether the sync is finished.
-    pub(super) fn on_batch_finished(
+    pub(super) fn send_next_pod_batch_or_finish_sync(
         &mut self,
         set: SetId,
         outcome: ReconcileOutcome,
@@ -161,7 +163,7 @@ impl ReplicaSetController {
 
 impl ReplicaSetState {
     /// Whether the next sync must wait for the watch to confirm earlier writes, or for a Job's backoff to end.
-    fn must_wait(&self, now: Time) -> bool {
+    fn has_pending_expectations_or_job_backoff(&self, now: Time) -> bool {
         self.expected_creations > 0 || !self.expected_deletions.is_empty() || self.job_backoff_until > now
     }
 

@@ -53,7 +53,7 @@ impl TaintEviction {
             // (`util/daemonset_util.go`).
             if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
                 let change = Change::DeletePod { pod, grace: None };
-                manager.write_for_node(NonWorkqueueWrite::TaintEviction, node, change, ctx);
+                manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::TaintEviction, node, change, ctx);
             }
         }
     }

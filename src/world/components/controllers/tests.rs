@@ -87,7 +87,7 @@ impl Harness {
     }
     fn run_until(&mut self, end_secs: u64) {
         self.flush_writes();
-        while let Some(event) = self.fake.next_event_by(Time::ZERO + Span::secs(end_secs)) {
+        while let Some(event) = self.fake.advance_to_next_event(Time::ZERO + Span::secs(end_secs)) {
             if let Event::Controllers(event) = event {
                 self.controllers.step(event, &mut self.fake.ctx());
             }
@@ -142,7 +142,7 @@ impl Harness {
             }
         }
     }
-    fn first_workload_pods(&self) -> Vec<PodId> {
+    fn pods_of_first_workload(&self) -> Vec<PodId> {
         self.fake.store.pods_of(AppId(0)).to_vec()
     }
     fn write_times(&self, matches_write: impl Fn(&Change) -> bool) -> Vec<Time> {
@@ -185,22 +185,22 @@ fn a_controller_event_stays_within_its_size_limit() {
 fn an_evicted_pod_is_replaced_loses_its_endpoint_and_the_pdb_recovers() {
     let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 1);
     harness.run_until(10);
-    let pod = harness.first_workload_pods()[0];
+    let pod = harness.pods_of_first_workload()[0];
     harness.kubelets_enabled = false;
     assert_eq!(harness.write(Change::Evict { pod, grace: None }), Ok(()));
     assert_eq!(
-        harness.write(Change::Evict { pod: harness.first_workload_pods()[1], grace: None }),
+        harness.write(Change::Evict { pod: harness.pods_of_first_workload()[1], grace: None }),
         Err(ApiError::TooManyRequests)
     );
     harness.run_until(11);
     assert_eq!(harness.endpoint(pod), Endpoint::Terminating);
-    assert_eq!(harness.first_workload_pods().len(), 7, "the terminating pod and its replacement");
+    assert_eq!(harness.pods_of_first_workload().len(), 7, "the terminating pod and its replacement");
     assert_eq!(harness.fake.store.budgets().now(BudgetId(0)).allowed, 0);
     harness.kubelets_enabled = true;
     harness.flush_writes();
     harness.simulate_kubelets();
     harness.run_until(12);
-    assert_eq!(harness.first_workload_pods().len(), 6);
+    assert_eq!(harness.pods_of_first_workload().len(), 6);
     assert_eq!(harness.endpoint(pod), Endpoint::Absent);
     let budget = harness.fake.store.budgets().now(BudgetId(0));
     assert_eq!((budget.allowed, budget.disrupted.len()), (1, 0));
@@ -221,7 +221,7 @@ fn two_concurrent_drains_respect_the_pdb_and_both_finish() {
             for pod in harness.fake.store.pods_on(NodeId(node)).to_vec() {
                 refused += u32::from(harness.write(Change::Evict { pod, grace: None }).is_err());
                 let healthy = |pod: &PodId| harness.fake.store.pods().now(*pod).is_healthy();
-                assert!(harness.first_workload_pods().iter().filter(|pod| healthy(pod)).count() >= 8);
+                assert!(harness.pods_of_first_workload().iter().filter(|pod| healthy(pod)).count() >= 8);
             }
         }
         harness.run_until(second);
@@ -312,7 +312,7 @@ fn pods_of_a_lost_node_are_deleted_when_their_toleration_ends() {
     let deleted = harness.write_times(|change| matches!(change, Change::DeletePod { .. }));
     assert_eq!(deleted.len(), 2);
     assert!(deleted.iter().all(|at| at.since(taint) == Span::secs(300)), "{taint} {deleted:?}");
-    assert_eq!(harness.first_workload_pods().len(), 6);
+    assert_eq!(harness.pods_of_first_workload().len(), 6);
     assert!(harness.fake.store.pods_on(NodeId(1)).is_empty());
 }
 
@@ -344,7 +344,7 @@ fn no_node_is_tainted_no_execute_when_all_nodes_are_unreachable() {
         assert_eq!(harness.node(node).ready, NodeReady::Unknown);
         assert!(harness.node(node).no_schedule && harness.node(node).no_execute.is_none());
     }
-    assert!(harness.first_workload_pods().iter().all(|pod| harness.endpoint(*pod) == Endpoint::Absent));
+    assert!(harness.pods_of_first_workload().iter().all(|pod| harness.endpoint(*pod) == Endpoint::Absent));
     assert!(harness.write_times(|change| matches!(change, Change::DeletePod { .. })).is_empty());
 }
 
@@ -373,15 +373,15 @@ fn controllers_do_nothing_until_a_new_leader_takes_over() {
     harness.run_until(100);
     harness.controllers.signal(MasterId(0), Signal::Kill, &mut harness.fake.ctx());
     harness.kubelets_enabled = false;
-    let pod = harness.first_workload_pods()[0];
+    let pod = harness.pods_of_first_workload()[0];
     assert_eq!(harness.write(Change::Evict { pod, grace: None }), Ok(()));
     harness.run_until(112);
     assert_eq!(harness.endpoint(pod), Endpoint::Ready, "the endpoint stays Ready without a leader");
-    assert_eq!(harness.first_workload_pods().len(), 6);
+    assert_eq!(harness.pods_of_first_workload().len(), 6);
     harness.run_until(130);
     assert_eq!(harness.controllers.leader(), Some(MasterId(1)));
     assert_eq!(harness.endpoint(pod), Endpoint::Terminating);
-    assert_eq!(harness.first_workload_pods().len(), 7);
+    assert_eq!(harness.pods_of_first_workload().len(), 7);
     let first = harness.write_times(|change| !matches!(change, Change::Lease { .. }))[0];
     let taken = harness.write_times(|change| matches!(change, Change::Lease { .. }))[0];
     assert!(first.since(taken) >= Span::secs(2), "caches sync first: Lease at {taken}, write at {first}");
@@ -406,11 +406,11 @@ fn a_rollout_replaces_every_pod_and_respects_max_unavailable() {
     for replicas in [1, 2, 3, 10, 37] {
         let mut harness = Harness::new(spec_with_replicas(replicas), 3, 1, 2);
         harness.run_until(10);
-        let before = harness.first_workload_pods();
+        let before = harness.pods_of_first_workload();
         let (surge, unavailable) = (replicas.div_ceil(4) as usize, replicas as usize / 4);
         harness.write(Change::NewTemplate { app: AppId(0) }).expect("the template is updated");
         harness.run_until(100);
-        let after = harness.first_workload_pods();
+        let after = harness.pods_of_first_workload();
         assert_eq!(after.len(), before.len());
         assert!(harness.min_ready_pods >= before.len() - unavailable, "{} of {replicas}", harness.min_ready_pods);
         assert!(harness.max_live_pods <= before.len() + surge, "{} of {replicas}", harness.max_live_pods);
@@ -428,7 +428,7 @@ fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
     let mut harness = Harness::new(spec_with_replicas(16), 3, 1, 2);
     harness.run_until(10);
     harness.injected_write_error = Some(ApiError::Unavailable);
-    for pod in harness.first_workload_pods().into_iter().take(8) {
+    for pod in harness.pods_of_first_workload().into_iter().take(8) {
         harness.fake.apply(Change::RemovePod { pod });
     }
     harness.run_until(12);
@@ -437,7 +437,7 @@ fn failed_writes_are_retried_with_backoff_until_the_api_recovers() {
     harness.injected_write_error = None;
     harness.writes.clear();
     harness.run_until(30);
-    assert_eq!(harness.first_workload_pods().len(), 16);
+    assert_eq!(harness.pods_of_first_workload().len(), 16);
     assert_eq!(harness.write_times(|change| matches!(change, Change::CreatePod { .. })).len(), 8);
 }
 
@@ -480,7 +480,7 @@ fn a_node_that_recovers_before_it_is_marked_unknown_is_not_tainted() {
 fn a_conflicting_pdb_status_write_is_retried() {
     let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
     harness.run_until(10);
-    let pod = harness.first_workload_pods()[0];
+    let pod = harness.pods_of_first_workload()[0];
     harness.write(Change::Evict { pod, grace: None }).expect("granted");
     harness.injected_write_error = Some(ApiError::Conflict);
     harness.run_until(11);
@@ -494,7 +494,7 @@ fn a_conflicting_pdb_status_write_is_retried() {
 fn a_relist_makes_up_for_missed_watch_events() {
     let mut harness = Harness::new(spec_with_replicas(6), 3, 1, 5);
     harness.run_until(10);
-    for pod in harness.first_workload_pods().into_iter().take(3) {
+    for pod in harness.pods_of_first_workload().into_iter().take(3) {
         harness.fake.apply(Change::RemovePod { pod });
     }
     let now = harness.fake.store.revision();
@@ -502,7 +502,7 @@ fn a_relist_makes_up_for_missed_watch_events() {
     harness.fake.watches.cursor_mut(ClientId(0)).revision = now;
     harness.controllers.listed(MasterId(0), now, &mut harness.fake.ctx());
     harness.run_until(20);
-    assert_eq!(harness.first_workload_pods().len(), 6);
-    assert!(harness.first_workload_pods().iter().all(|pod| harness.endpoint(*pod) == Endpoint::Ready));
+    assert_eq!(harness.pods_of_first_workload().len(), 6);
+    assert!(harness.pods_of_first_workload().iter().all(|pod| harness.endpoint(*pod) == Endpoint::Ready));
     assert!(harness.fake.effects.queue.is_empty());
 }

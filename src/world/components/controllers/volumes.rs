@@ -66,7 +66,7 @@ impl AttachDetachController {
     pub(super) fn reconcile(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let object = *ctx.store.volume(volume);
         let operation = *self.current_operations.entry(volume, VolumeOperation::None);
-        let users = nodes_using_volume(volume, manager, ctx);
+        let users = nodes_of_pods_using_volume(volume, manager, ctx);
         let keeps_mounted = |node| object.mounted && !manager.is_out_of_service_taint_in_effect(node, ctx);
         match (object.attached, operation) {
             (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::DetachStuck(_)) => {}
@@ -114,7 +114,12 @@ impl AttachDetachController {
             | VolumeOperation::DetachStuck(_) => return,
         };
         self.current_operations[volume] = VolumeOperation::None;
-        manager.write_for_node(NonWorkqueueWrite::VolumeAttachDetach, NodeId(volume.0), change, ctx);
+        manager.send_api_write_bypassing_workqueue(
+            NonWorkqueueWrite::VolumeAttachDetach,
+            NodeId(volume.0),
+            change,
+            ctx,
+        );
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.
@@ -156,7 +161,7 @@ impl AttachDetachController {
 
 /// Returns the node of each bound, unfinished pod that uses the volume, with a flag that is false if the pod is being
 /// deleted.
-fn nodes_using_volume(volume: VolumeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
+fn nodes_of_pods_using_volume(volume: VolumeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
     let apps = ctx.spec.apps.ids().filter(|app| ctx.store.is_volume_of(*app, volume));
     let pods = apps.flat_map(|app| ctx.store.pods_of(app).iter().copied());
     let needs = |pod: &PodId| ctx.store.volume_of(*pod) == Some(volume);

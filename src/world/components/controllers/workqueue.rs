@@ -30,7 +30,7 @@ struct WorkqueueItemState {
     reconcile_at: Time,
     /// Whether the object's next reconcile is waiting for a retry backoff to end.
     backing_off: bool,
-    worker_assignment: ReconcileWorkerAssignment,
+    worker_assignment: WorkqueueItemProcessingState,
     /// Number of writes for this object that have not been answered yet.
     writes_in_flight: u32,
     /// Whether the object was queued again while its writes were in flight.
@@ -41,14 +41,14 @@ struct WorkqueueItemState {
 
 impl WorkqueueItemState {
     fn is_queued(&self) -> bool {
-        self.worker_assignment == ReconcileWorkerAssignment::Queued
+        self.worker_assignment == WorkqueueItemProcessingState::Queued
             || self.reconcile_at != Time::NEVER && !self.backing_off
     }
 }
 
 /// Whether an object is waiting for, or held by, a controller worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ReconcileWorkerAssignment {
+enum WorkqueueItemProcessingState {
     /// The object is neither waiting for a controller worker nor being reconciled by one.
     Unassigned,
     /// The object waits for a free controller worker. Its sync will cover all changes observed in the meantime.
@@ -60,7 +60,7 @@ enum ReconcileWorkerAssignment {
 const IDLE_WORKQUEUE_ITEM: WorkqueueItemState = WorkqueueItemState {
     reconcile_at: Time::NEVER,
     backing_off: false,
-    worker_assignment: ReconcileWorkerAssignment::Unassigned,
+    worker_assignment: WorkqueueItemProcessingState::Unassigned,
     writes_in_flight: 0,
     dirty: false,
     failed: false,
@@ -121,16 +121,16 @@ impl Workqueue {
         item.reconcile_at = Time::NEVER;
         // Do not start a sync while a write for this object is in flight (the Deployment progress deadline check writes
         // outside of syncs), or if the object already waits for a worker.
-        if item.writes_in_flight > 0 || item.worker_assignment == ReconcileWorkerAssignment::Queued {
+        if item.writes_in_flight > 0 || item.worker_assignment == WorkqueueItemProcessingState::Queued {
             item.dirty |= item.writes_in_flight > 0;
             return false;
         }
         let controller = ControllerKind::for_key(key, ctx);
         let is_taken = self.workers.assign_worker_or_queue(controller, key, &ctx.store.layout().controller_limits);
         self.item_mut(key).worker_assignment = if is_taken {
-            ReconcileWorkerAssignment::Processing(controller)
+            WorkqueueItemProcessingState::Processing(controller)
         } else {
-            ReconcileWorkerAssignment::Queued
+            WorkqueueItemProcessingState::Queued
         };
         is_taken
     }
@@ -138,13 +138,13 @@ impl Workqueue {
     /// the next key for that worker.
     pub(super) fn next_key_for_worker(&mut self, finished_key: ReconcileKey) -> Option<ReconcileKey> {
         let item = self.item_mut(finished_key);
-        let (ReconcileWorkerAssignment::Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight)
+        let (WorkqueueItemProcessingState::Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight)
         else {
             return None;
         };
-        item.worker_assignment = ReconcileWorkerAssignment::Unassigned;
+        item.worker_assignment = WorkqueueItemProcessingState::Unassigned;
         let next = self.workers.next_key_or_release_worker(controller)?;
-        self.item_mut(next).worker_assignment = ReconcileWorkerAssignment::Processing(controller);
+        self.item_mut(next).worker_assignment = WorkqueueItemProcessingState::Processing(controller);
         Some(next)
     }
     /// Sends a write for the object `key`, which is not reconciled again until all of its writes are answered.
@@ -156,7 +156,7 @@ impl Workqueue {
         ctx: &mut Ctx<'_>,
     ) {
         self.item_mut(key).writes_in_flight += 1;
-        manager.write_for_queue_key(key, change, ctx);
+        manager.send_api_write_for_reconcile(key, change, ctx);
     }
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.

@@ -18,7 +18,7 @@ const LARGE_ZONE_NODE_THRESHOLD: u32 = 50;
 /// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
 const UNHEALTHY_ZONE_THRESHOLD_PERCENT: u32 = 55;
 /// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
-const DISRUPTED_ZONE_UNREADY_NODE_THRESHOLD: u32 = 2;
+const ZONE_DISRUPTION_UNREADY_COUNT_THRESHOLD: u32 = 2;
 /// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
 pub(super) const NODE_EVICTION_QUEUE_PERIOD: Span = Span::millis(100);
 
@@ -37,7 +37,7 @@ pub(super) enum ZoneState {
 pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
         ZoneState::FullDisruption
-    } else if not_ready > DISRUPTED_ZONE_UNREADY_NODE_THRESHOLD
+    } else if not_ready > ZONE_DISRUPTION_UNREADY_COUNT_THRESHOLD
         && not_ready * 100 >= UNHEALTHY_ZONE_THRESHOLD_PERCENT * (ready + not_ready)
     {
         ZoneState::PartialDisruption
@@ -71,12 +71,14 @@ impl ZoneEvictions {
             next_queue_run_at: Time::NEVER,
         }
     }
-    /// Sets the disruption level, and the eviction rate that follows from it for a zone of `size` nodes.
-    pub(super) fn set_state_and_rate(&mut self, state: ZoneState, size: u32, now: Time) {
+    /// Sets the disruption level, and the eviction rate that follows from it for a zone of `zone_node_count` nodes.
+    pub(super) fn set_zone_state_and_eviction_rate(&mut self, state: ZoneState, zone_node_count: u32, now: Time) {
         self.state = state;
         let interval = match state {
             ZoneState::Normal | ZoneState::FullDisruption => Some(NODE_EVICTION_INTERVAL),
-            ZoneState::PartialDisruption if size > LARGE_ZONE_NODE_THRESHOLD => Some(SECONDARY_NODE_EVICTION_INTERVAL),
+            ZoneState::PartialDisruption if zone_node_count > LARGE_ZONE_NODE_THRESHOLD => {
+                Some(SECONDARY_NODE_EVICTION_INTERVAL)
+            }
             ZoneState::PartialDisruption => None,
         };
         self.replace_rate_limiter(interval, now);
@@ -148,13 +150,13 @@ mod tests {
         let now = Time::ZERO + Span::secs(100);
         let mut zone = ZoneEvictions::new();
         zone.queue.push_back(NodeId(0));
-        zone.set_state_and_rate(ZoneState::PartialDisruption, 50, now);
+        zone.set_zone_state_and_eviction_rate(ZoneState::PartialDisruption, 50, now);
         assert_eq!(zone.next_eviction_at(now), None);
-        zone.set_state_and_rate(ZoneState::Normal, 50, now);
+        zone.set_zone_state_and_eviction_rate(ZoneState::Normal, 50, now);
         assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)), "the token bucket starts empty");
         let mut large = ZoneEvictions::new();
         large.queue.extend([NodeId(0), NodeId(1)]);
-        large.set_state_and_rate(ZoneState::PartialDisruption, 51, now);
+        large.set_zone_state_and_eviction_rate(ZoneState::PartialDisruption, 51, now);
         assert_eq!(large.pop_node_if_rate_limit_allows(now), Some(NodeId(0)));
         assert_eq!(large.next_eviction_at(now), Some(now + Span::secs(100)));
     }

@@ -52,7 +52,7 @@ impl Etcd {
     }
 
     /// Forwards the writes that were waiting at `member`, now that it knows of a leader.
-    pub(super) fn forward_blocked_writes(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn forward_writes_awaiting_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.pending_writes.len() {
             let waiting = &self.pending_writes[which];
             if usize::from(waiting.receiving_member) == member
@@ -71,7 +71,7 @@ impl Etcd {
             None => EtcdWriteProgress::AwaitingLeader,
             Some(lead) if self.accepts_proposals(lead, origin) => {
                 let (index, term) = self.append_proposal(lead, origin, ctx);
-                self.record_member_change_entry(self.pending_writes[write_index].request, (index, term));
+                self.set_log_entry_of_pending_member_change(self.pending_writes[write_index].request, (index, term));
                 EtcdWriteProgress::Appended(index, term)
             }
             Some(_) => EtcdWriteProgress::Dropped,
@@ -104,7 +104,7 @@ impl Etcd {
         let PendingWrite { request, deadline, timeout_scheduled: timed, failed, .. } = self.pending_writes[write_index];
         if !timed && !failed {
             self.pending_writes[write_index].timeout_scheduled = true;
-            self.schedule_at(deadline, EtcdEvent::Expired { request }, ctx);
+            self.schedule_etcd_event_at(deadline, EtcdEvent::Expired { request }, ctx);
         }
     }
 

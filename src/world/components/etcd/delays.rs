@@ -71,17 +71,17 @@ pub(super) enum DiskWriteKind {
 }
 
 /// Number of consecutive Raft log entries whose network and fsync delays are sampled in one batch.
-const LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH: usize = 8;
+const RAFT_LATENCY_SAMPLING_BATCH_SIZE: usize = 8;
 
 /// Pre-sampled network and fsync delays for replicating a batch of consecutive Raft log entries to one etcd member.
 /// Each delay is seeded by its entry's log index, so sampling it in advance does not change results.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct ReplicationDelayCache {
+pub(super) struct PresampledRaftReplicationDelays {
     /// The leader and first log index for which the delays were sampled, or `None` if the cache is empty.
     leader_and_first_index: Option<(usize, u64)>,
-    delivery_delays: [Span; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
-    fsync_delays: [Span; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
-    ack_delays: [Span; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
+    delivery_delays: [Span; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
+    fsync_delays: [Span; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
+    ack_delays: [Span; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -152,24 +152,24 @@ impl EtcdSettings {
         ))
     }
 
-    /// Returns the three delays of replicating entry `index` to member `follower`: delivery, fsync and acknowledgement.
+    /// Returns the three delays of replicating entry `log_index` to member `follower`: delivery, fsync and acknowledgement.
     /// Refills `cache` when needed.
     #[inline]
-    pub(super) fn replication_delays(
+    pub(super) fn sample_delivery_fsync_and_ack_delays(
         &self,
         ctx: &Ctx<'_>,
         leader: usize,
         follower: usize,
-        index: u64,
-        cache: &mut ReplicationDelayCache,
+        log_index: u64,
+        cache: &mut PresampledRaftReplicationDelays,
     ) -> [Span; 3] {
-        let place = (index % LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH as u64) as usize;
-        let first = index - place as u64;
+        let place = (log_index % RAFT_LATENCY_SAMPLING_BATCH_SIZE as u64) as usize;
+        let first = log_index - place as u64;
         if cache.leader_and_first_index != Some((leader, first)) {
             *cache = self.sample_delay_batch(ctx, leader, follower, first);
         }
         let fsync = if self.busy_fsync_latency.is_some() {
-            self.fsync_delay(ctx, follower, DiskWriteKind::Entry, index)
+            self.fsync_delay(ctx, follower, DiskWriteKind::Entry, log_index)
         } else {
             cache.fsync_delays[place]
         };
@@ -183,15 +183,15 @@ impl EtcdSettings {
         leader: usize,
         follower: usize,
         first_log_index: u64,
-    ) -> ReplicationDelayCache {
+    ) -> PresampledRaftReplicationDelays {
         let drawn = |of: &PrecomputedDist, purpose, name| {
             of.sample_batch(|place| ctx.draw(purpose, name, first_log_index + place as u64))
         };
         let wire = |from, follower, leg| match from == follower {
-            true => [Span::ZERO; LOG_ENTRIES_PER_DELAY_SAMPLE_BATCH],
+            true => [Span::ZERO; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
             false => drawn(&self.network_latency, Purpose::Network, message_rng_stream_name(from, follower, leg)),
         };
-        ReplicationDelayCache {
+        PresampledRaftReplicationDelays {
             leader_and_first_index: Some((leader, first_log_index)),
             delivery_delays: wire(leader, follower, RaftMessageKind::Append),
             fsync_delays: drawn(
@@ -216,8 +216,8 @@ fn message_rng_stream_name(from: usize, to: usize, kind: RaftMessageKind) -> Nam
 }
 
 pub(super) fn member_rng_stream_name(member: usize) -> Name {
-    const ETCD_RNG_STREAM_NAME: Name = Name::new("etcd");
-    ETCD_RNG_STREAM_NAME.part(member as u64)
+    const ETCD_RNG_SEED_LABEL: Name = Name::new("etcd");
+    ETCD_RNG_SEED_LABEL.part(member as u64)
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ impl Etcd {
             } else {
                 state.nth_tick_after(ctx.now, 1, self.settings.tick_interval)
             };
-            self.schedule_at(at, EtcdEvent::Tick { member: member as u8, start: state.start_count }, ctx);
+            self.schedule_etcd_event_at(at, EtcdEvent::Tick { member: member as u8, start: state.start_count }, ctx);
         }
     }
 

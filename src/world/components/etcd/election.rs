@@ -34,7 +34,7 @@ impl Etcd {
         match vote_kind {
             VoteKind::Pre => {
                 self.members[member].role = RaftRole::PreCandidate;
-                self.begin_vote_count(member, vote_kind, term, ctx);
+                self.start_campaign_with_own_vote(member, vote_kind, term, ctx);
                 if self.quorum_size(member) == 1 {
                     return self.campaign(member, VoteKind::Vote, ctx);
                 }
@@ -55,14 +55,14 @@ impl Etcd {
                 );
                 state.resample_election_timeout(member, &settings, ctx);
                 state.reset_election_timer(ctx.now);
-                self.begin_vote_count(member, vote_kind, term, ctx);
-                self.schedule_at(durable, EtcdEvent::Voted { member: member as u8, term }, ctx);
+                self.start_campaign_with_own_vote(member, vote_kind, term, ctx);
+                self.schedule_etcd_event_at(durable, EtcdEvent::Voted { member: member as u8, term }, ctx);
             }
         }
         self.reschedule_election_timer(member, ctx);
     }
 
-    fn begin_vote_count(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
+    fn start_campaign_with_own_vote(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
         let tip = self.members[member].log.last_term_and_index(ctx.now);
         self.members[member].campaign =
             Some(Campaign { vote_kind, term, last_log_entry: tip, granted: 1 << member, refused: 0 });
@@ -140,7 +140,11 @@ impl Etcd {
         let durable = self.members[to].hard_state_writes.last().map_or(ctx.now, |(_, durable)| (*durable).max(ctx.now));
         let start = self.members[to].start_count;
         let (from, to) = (from as u8, to as u8);
-        self.schedule_at(durable, EtcdEvent::Saved { from: to, to: from, ask: vote_kind, term, granted, start }, ctx);
+        self.schedule_etcd_event_at(
+            durable,
+            EtcdEvent::Saved { from: to, to: from, ask: vote_kind, term, granted, start },
+            ctx,
+        );
     }
 
     /// Sends a vote response once the voter's term and vote are durable, unless it has stopped or restarted since.
@@ -303,7 +307,7 @@ impl Etcd {
             self.open_replication_stream(member, to, true, ctx);
         }
         self.reschedule_leader_timers(member, ctx);
-        self.forward_blocked_writes(member, ctx);
+        self.forward_writes_awaiting_leader(member, ctx);
     }
 }
 

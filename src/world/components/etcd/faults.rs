@@ -46,7 +46,7 @@ impl Etcd {
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
         let Some(state) = self.members.get_mut(member.0 as usize) else { return };
         state.min_fsync_latency = fsync;
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         if self.members[member.0 as usize].is_leader() {
             self.reschedule_leader_timers(member.0 as usize, ctx);
         }
@@ -58,7 +58,7 @@ impl Etcd {
     /// Cuts the network path between the member and the current leader; both can still reach the other members. If the
     /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         let (state, all) = (member.0 as usize, self.members.len());
         let other = match self.reported_status.leader {
             Some((leader, _)) if usize::from(leader) != state => Some(usize::from(leader)),
@@ -69,19 +69,19 @@ impl Etcd {
             self.close_replication_stream(state, other, StreamCloseReason::LinkDown, ctx);
             self.partitioned_pairs.push((state as u8, other as u8));
             self.schedule_all_write_timeouts(ctx);
-            self.refresh_connectivity(ctx);
+            self.recompute_isolated_members_and_timers(ctx);
         }
         self.report_status_changes(ctx);
     }
 
     /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         let state = member.0 as usize;
         self.partitioned_pairs.retain(|(one, _)| usize::from(*one) != state);
         if state < self.members.len() {
             self.open_replication_streams_of(state, ctx);
-            self.refresh_connectivity(ctx);
+            self.recompute_isolated_members_and_timers(ctx);
         }
         self.report_status_changes(ctx);
     }
@@ -111,7 +111,7 @@ impl Etcd {
     }
 
     /// Returns how many times the etcd member's process has started, or `None` if corrupt data keeps it from starting.
-    pub(crate) fn process_start_count_unless_corrupt(&self, member: MasterId) -> Option<u32> {
+    pub(crate) fn member_start_count_if_not_corrupt(&self, member: MasterId) -> Option<u32> {
         self.members
             .get(member.0 as usize)
             .filter(|state| state.version_awaiting_repair.is_none())
@@ -130,7 +130,7 @@ impl Etcd {
     }
 
     /// Cancels the start that would follow a repair of the member's corrupt data.
-    pub(super) fn cancel_start_after_repair(&mut self, member: MasterId) {
+    pub(super) fn cancel_restart_awaiting_data_repair(&mut self, member: MasterId) {
         if let Some(state) = self.members.get_mut(member.0 as usize) {
             state.version_awaiting_repair = None;
         }

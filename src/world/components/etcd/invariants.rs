@@ -8,7 +8,7 @@ use crate::base::Time;
 
 /// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only
 /// one election timeout for votes.
-const RAFT_TERMS_OF_VOTES_TO_KEEP: Term = 64;
+const VOTE_HISTORY_LENGTH_IN_RAFT_TERMS: Term = 64;
 
 /// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -119,7 +119,7 @@ impl RaftSafetyHistory {
         }
     }
 
-    pub(super) fn after_restore(term: Term, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
+    pub(super) fn new_after_snapshot_restore(term: Term, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
         let mut committed = RaftLog::default();
         committed.append(term, now, now);
         committed.clear_write_times();
@@ -147,7 +147,7 @@ impl RaftSafetyHistory {
         if self.votes.iter().any(twice) {
             self.first_violation.get_or_insert(RaftViolation::OneVotePerTerm { member: voter as u32, term });
         }
-        self.votes.retain(|(t, _, _)| t + RAFT_TERMS_OF_VOTES_TO_KEEP > term);
+        self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_LENGTH_IN_RAFT_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
     }
 
@@ -171,7 +171,7 @@ impl RaftSafetyHistory {
         if upto < self.committed_log.last_index() {
             self.first_violation.get_or_insert(RaftViolation::CommitMonotone { index: upto });
         }
-        self.committed_log.copy_from(log, upto, now, now);
+        self.committed_log.merge_entries_overwriting_conflicts(log, upto, now, now);
         self.committed_log.clear_write_times();
     }
 

@@ -17,7 +17,7 @@ pub(super) struct SameTermEntries {
 
 /// A range of log entries, with the times at which they arrive at the member and become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct LogWrite {
+struct RaftLogAppendTiming {
     first_index: LogIndex,
     last_index: LogIndex,
     arrives_at: Time,
@@ -29,7 +29,7 @@ struct LogWrite {
 pub(super) struct RaftLog {
     term_ranges: Vec<SameTermEntries>,
     last_index: LogIndex,
-    writes: Vec<LogWrite>,
+    writes: Vec<RaftLogAppendTiming>,
 }
 
 /// Returns the index of the last item for which `predicate` is true. Matching items must precede all non-matching ones.
@@ -43,11 +43,11 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
     }
 }
 
-/// Trims a time-ordered list, such as of disk writes: drops the leading elements that are `done`, except the latest of
+/// Trims a time-ordered list, such as of disk writes: drops the leading elements that are `predicate`, except the latest of
 /// them. Returns that element, or `None` if none is done.
 #[inline]
-pub(super) fn drop_done_items_except_latest<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
-    let over = last_position_where(items, done)?;
+pub(super) fn drop_items_before_last_match<T: Copy>(items: &mut Vec<T>, predicate: impl Fn(&T) -> bool) -> Option<T> {
+    let over = last_position_where(items, predicate)?;
     match items[over..] {
         [last] => items[0] = last,
         _ if over == 0 => {}
@@ -117,7 +117,7 @@ impl RaftLog {
         if self.term_ranges.last().is_none_or(|run| run.term != term) {
             self.term_ranges.push(SameTermEntries { first_index: self.last_index, term });
         }
-        self.writes.push(LogWrite {
+        self.writes.push(RaftLogAppendTiming {
             first_index: self.last_index,
             last_index: self.last_index,
             arrives_at,
@@ -136,7 +136,7 @@ impl RaftLog {
     /// because its arrival time may be the member's last contact with the leader.
     #[inline]
     pub(super) fn prune_write_times(&mut self, now: Time) {
-        drop_done_items_except_latest(&mut self.writes, |write| write.durable_at <= now);
+        drop_items_before_last_match(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this Raft log to index `upto` if `other` only adds entries of the same term, and returns whether it did.
@@ -183,7 +183,13 @@ impl RaftLog {
     }
 
     /// Copies the log `other` up to index `upto`, replacing conflicting entries. Returns whether any entry was new.
-    pub(super) fn copy_from(&mut self, other: &RaftLog, upto: LogIndex, now: Time, durable_at: Time) -> bool {
+    pub(super) fn merge_entries_overwriting_conflicts(
+        &mut self,
+        other: &RaftLog,
+        upto: LogIndex,
+        now: Time,
+        durable_at: Time,
+    ) -> bool {
         let same = self.common_prefix_end(other);
         if same >= upto {
             return false;
@@ -200,7 +206,7 @@ impl RaftLog {
             self.term_ranges.push(SameTermEntries { first_index: same + 1, term });
         }
         self.last_index = upto;
-        self.writes.push(LogWrite { first_index: same + 1, last_index: upto, arrives_at: now, durable_at });
+        self.writes.push(RaftLogAppendTiming { first_index: same + 1, last_index: upto, arrives_at: now, durable_at });
         true
     }
 
@@ -240,7 +246,7 @@ mod tests {
         let leader = log_with_terms(&[1, 1, 3, 3, 4]);
         for start in [&[][..], &[1], &[1, 1, 2, 2, 2, 2], &[1, 1, 3], &[2]] {
             let mut follower = log_with_terms(start);
-            assert!(follower.copy_from(&leader, 5, Time::ZERO, Time::ZERO));
+            assert!(follower.merge_entries_overwriting_conflicts(&leader, 5, Time::ZERO, Time::ZERO));
             assert_eq!(
                 (1..=5).map(|i| follower.term_at(i)).collect::<Vec<_>>(),
                 [1, 1, 3, 3, 4].map(Some),

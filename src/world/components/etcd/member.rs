@@ -2,7 +2,7 @@
 
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
-use super::log::{LogIndex, RaftLog, Term, drop_done_items_except_latest};
+use super::log::{LogIndex, RaftLog, Term, drop_items_before_last_match};
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
 
@@ -68,7 +68,7 @@ pub(super) struct Member {
     pub(super) network_up: bool,
     /// Minimum fsync latency imposed by an injected slow-disk fault. Zero if the disk is healthy.
     pub(super) min_fsync_latency: Span,
-    pub(super) delay_cache: super::delays::ReplicationDelayCache,
+    pub(super) delay_cache: super::delays::PresampledRaftReplicationDelays,
     /// Whether the member's data is corrupt, which makes its next start fail.
     pub(super) corrupt: bool,
     /// If a start failed because of corrupt data, the etcd version to start once the data is repaired.
@@ -258,7 +258,7 @@ impl Member {
                 .fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term))
                 .max(self.min_fsync_latency))
         .max(before);
-        drop_done_items_except_latest(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
+        drop_items_before_last_match(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
         self.hard_state_writes.push((hard_state, durable));
         durable
     }

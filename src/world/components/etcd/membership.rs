@@ -22,13 +22,13 @@ use crate::world::messages::reported::MemberList;
 
 /// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
 /// HealthInterval.
-const MIN_ETCD_PEER_CONNECTED_TIME: Span = Span::secs(5);
+const MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER: Span = Span::secs(5);
 /// Maximum number of learners in a cluster. Source: etcd `api/membership/cluster.go`, maxLearners; configurable by a
 /// flag since 3.6.
 const MAX_ETCD_LEARNERS: u32 = 1;
 /// Percentage of the leader's log that a learner must have before it can be promoted. Source: etcd `server.go`,
 /// readyPercent.
-const LEARNER_PROMOTION_LOG_PERCENT: u64 = 90;
+const MIN_CATCH_UP_PERCENT_TO_PROMOTE_LEARNER: u64 = 90;
 /// Delay between a member learning of its removal and its process exiting. Source: etcd `server.go`, `stopWithDelay` in
 /// `applyAll`.
 const REMOVED_MEMBER_EXIT_DELAY: Span = Span::secs(1);
@@ -73,7 +73,7 @@ impl MembershipConfig {
     /// Returns the smallest `v` such that a majority of voters have `value_of(voter) <= v`, or `None` without voters.
     /// For example, given each voter's acknowledgement time, returns when a quorum has acknowledged.
     #[inline]
-    pub(super) fn min_value_covering_quorum<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
+    pub(super) fn upper_median_over_voters<T: Copy + Ord>(self, value_of: impl Fn(usize) -> T) -> Option<T> {
         let mut voting = self.voter_indices();
         // Fast path: this runs for every write, and almost every cluster has three voters.
         if let [Some(a), Some(b), Some(c), None] = [voting.next(), voting.next(), voting.next(), voting.next()] {
@@ -195,7 +195,7 @@ impl Etcd {
         request: RequestId,
         ctx: &mut Ctx<'_>,
     ) -> Result<(), MemberRefusal> {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         let via = self.pick_member_for_change_request(change).ok_or(MemberRefusal::NoLeader)?;
         self.validate_member_change(change, via)?;
         self.pending_member_change = Some(PendingMemberChange { request, change, entry: None });
@@ -273,7 +273,7 @@ impl Etcd {
             true => leading.streams[member].eager_mode_match_index,
             false => leading.streams[member].match_index_at(self.now),
         });
-        match has * 100 >= own * LEARNER_PROMOTION_LOG_PERCENT {
+        match has * 100 >= own * MIN_CATCH_UP_PERCENT_TO_PROMOTE_LEARNER {
             true => Ok(()),
             false => Err(MemberRefusal::NotInSync),
         }
@@ -305,13 +305,13 @@ impl Etcd {
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Returns the number of voters that this member has been connected to for at least `MIN_ETCD_PEER_CONNECTED_TIME`,
+    /// Returns the number of voters that this member has been connected to for at least `MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER`,
     /// including itself.
     fn connected_voter_count(&self, member: usize) -> usize {
         let config = self.membership_known_to(member);
         let long = |other: usize| {
             let since = self.members[member].reachable_since.max(self.members[other].reachable_since);
-            since == Time::ZERO || since + MIN_ETCD_PEER_CONNECTED_TIME <= self.now
+            since == Time::ZERO || since + MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER <= self.now
         };
         let counts = |other: &usize| {
             config.is_voter(*other) && (*other == member || (self.are_connected(member, *other) && long(*other)))
@@ -320,7 +320,11 @@ impl Etcd {
     }
 
     /// Records the log entry of `request`, if it is the pending membership change.
-    pub(super) fn record_member_change_entry(&mut self, request: RequestId, entry: (LogIndex, super::log::Term)) {
+    pub(super) fn set_log_entry_of_pending_member_change(
+        &mut self,
+        request: RequestId,
+        entry: (LogIndex, super::log::Term),
+    ) {
         if let Some(changing) = self.pending_member_change.as_mut().filter(|changing| changing.request == request) {
             changing.entry = Some(entry);
         }
@@ -355,7 +359,7 @@ impl Etcd {
             self.disconnect_removed_member(member.0 as usize, ctx);
         }
         self.update_cluster_version();
-        self.refresh_connectivity(ctx);
+        self.recompute_isolated_members_and_timers(ctx);
     }
 
     /// Disconnects a removed member from all peers. If it has learned of its removal, its process exits soon.

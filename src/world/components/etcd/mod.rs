@@ -202,7 +202,7 @@ impl Etcd {
             ctx.note(Fact::MemberStarted { member: MasterId(index as u32) });
         }
         etcd.set_initial_leader(leader, ctx);
-        etcd.refresh_connectivity(ctx);
+        etcd.recompute_isolated_members_and_timers(ctx);
         etcd.reported_status.serving = etcd.serving_members();
         etcd.reported_status.voters = count as u32;
         etcd.report_status_changes(ctx);
@@ -230,7 +230,7 @@ impl Etcd {
 
     /// Handles one internal etcd event.
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         match event {
             EtcdEvent::Campaign { member, alarm }
                 if self.isolated_voters == 0 && self.members[usize::from(member)].timer_generation != alarm =>
@@ -248,7 +248,7 @@ impl Etcd {
             EtcdEvent::Probed { from, to, term } => self.on_first_append_from_leader(from.into(), to.into(), term, ctx),
             EtcdEvent::Joined { from, to, term } => self.finish_follower_catch_up(from.into(), to.into(), term, ctx),
             EtcdEvent::Committed { member, alarm } => {
-                let steady = self.commits_cannot_change_cluster_status();
+                let steady = self.can_skip_status_report_after_commit();
                 self.on_commit_timer(member.into(), alarm, ctx);
                 if steady {
                     return self.check_leader_append_only(ctx.now);
@@ -278,7 +278,7 @@ impl Etcd {
     /// reported as failed but is committed later, `EtcdNotice::StoredLate` follows. `request` may be reused only once
     /// neither notice can still arrive.
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         self.accept_write(member.0 as usize, request, ctx);
         // A write does not itself change etcd's leader or quorum. But catching up the election timers above may have
         // started a campaign at a voter that is cut off from its peers.
@@ -289,7 +289,7 @@ impl Etcd {
 
     /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
     /// none is isolated, and no membership change is pending.
-    fn commits_cannot_change_cluster_status(&self) -> bool {
+    fn can_skip_status_report_after_commit(&self) -> bool {
         let serves = |(member, state): (usize, &Member)| match state.process {
             EtcdProcessState::Up => self.reported_status.serving & (1 << member) != 0,
             EtcdProcessState::Draining | EtcdProcessState::Exiting => false,
@@ -300,8 +300,8 @@ impl Etcd {
 
     /// Sends a signal to the member's process. A power loss is modelled as a link failure plus SIGKILL.
     pub fn signal(&mut self, member: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
-        self.cancel_start_after_repair(member);
+        self.replay_isolated_member_election_timeouts(ctx);
+        self.cancel_restart_awaiting_data_repair(member);
         match signal {
             Signal::Term => self.on_sigterm(member.0 as usize, ctx),
             Signal::Kill => self.kill(member.0 as usize, ctx),
@@ -311,14 +311,14 @@ impl Etcd {
 
     /// Starts the member's process with its existing data. If the process is still running, it is killed first.
     pub fn start(&mut self, member: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         self.start_process(member.0 as usize, version, ctx);
         self.report_status_changes(ctx);
     }
 
     /// Sets whether the other members can reach this member's node, for example after a link or power failure.
     pub fn linked(&mut self, member: MasterId, linked: bool, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         self.set_network_link(member.0 as usize, linked, ctx);
         self.report_status_changes(ctx);
     }
@@ -336,7 +336,7 @@ impl Etcd {
             return;
         };
         state.has_open_watches = watched;
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         self.report_status_changes(ctx);
     }
 
@@ -390,7 +390,7 @@ impl Etcd {
     }
 
     /// Returns the number of voters that are accepting this leader's heartbeats, including the leader itself.
-    fn following_voter_count(&self, leader: usize) -> usize {
+    fn count_voters_accepting_heartbeats_from(&self, leader: usize) -> usize {
         let config = self.membership_known_to(leader);
         let Some(leading) = &self.members[leader].leader_state else { return 0 };
         let followers = leading.streams.iter().enumerate();
@@ -416,7 +416,7 @@ impl Etcd {
     fn is_serving_leader(&self, leader: usize) -> bool {
         let Some(leading) = &self.members[leader].leader_state else { return false };
         self.members[leader].commit_index >= leading.noop_entry_index
-            && self.following_voter_count(leader) >= self.quorum_size(leader)
+            && self.count_voters_accepting_heartbeats_from(leader) >= self.quorum_size(leader)
     }
 
     /// Returns the member itself if it is the leader, or else the leader whose heartbeats it receives.
@@ -444,7 +444,7 @@ impl Etcd {
     /// shutdown of terminating members that have no clients left.
     fn report_status_changes(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
-        self.finish_idle_client_drains(ctx);
+        self.continue_shutdown_of_drained_members(ctx);
         self.check_leader_append_only(ctx.now);
         let group = self.latest_membership();
         let is_up =
@@ -484,7 +484,7 @@ impl Etcd {
         ctx.after(after, Event::Etcd(event));
     }
 
-    fn schedule_at(&self, at: Time, event: EtcdEvent, ctx: &mut Ctx<'_>) {
+    fn schedule_etcd_event_at(&self, at: Time, event: EtcdEvent, ctx: &mut Ctx<'_>) {
         ctx.at(at, Event::Etcd(event));
     }
 }

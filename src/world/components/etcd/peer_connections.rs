@@ -34,20 +34,20 @@ impl Etcd {
     /// Replays the election timeouts of isolated members up to the current time. Their campaigns reach no peer, so they
     /// are not scheduled as events.
     #[inline]
-    pub(super) fn catch_up_isolated_election_timers(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn replay_isolated_member_election_timeouts(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
         if self.isolated_voters == 0 || self.simulates_every_tick {
             return;
         }
         for member in 0..self.members.len() {
             if self.isolated_voters & (1 << member) != 0 {
-                self.replay_campaigns_while_isolated(member, ctx);
+                self.replay_elections_of_isolated_member(member, ctx);
             }
         }
     }
 
     #[inline(never)]
-    fn replay_campaigns_while_isolated(&mut self, member: usize, ctx: &Ctx<'_>) {
+    fn replay_elections_of_isolated_member(&mut self, member: usize, ctx: &Ctx<'_>) {
         let settings = self.settings;
         let state = &mut self.members[member];
         while state.is_running() && !state.is_leader() && state.election_deadline(&settings) <= ctx.now {
@@ -80,7 +80,11 @@ impl Etcd {
         let state = &self.members[member];
         let saved = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable);
         if state.is_running() && state.role == RaftRole::Candidate && saved > ctx.now {
-            self.schedule_at(saved, EtcdEvent::Voted { member: member as u8, term: state.hard_state.term }, ctx);
+            self.schedule_etcd_event_at(
+                saved,
+                EtcdEvent::Voted { member: member as u8, term: state.hard_state.term },
+                ctx,
+            );
         }
     }
 
@@ -97,12 +101,12 @@ impl Etcd {
             return;
         }
         let event = EtcdEvent::Campaign { member: member as u8, alarm: state.timer_generation };
-        self.schedule_at(state.election_deadline(&self.settings), event, ctx);
+        self.schedule_etcd_event_at(state.election_deadline(&self.settings), event, ctx);
     }
 
     /// Recomputes which members are isolated and reschedules all election and commit timers. Call it after a process,
     /// link or membership change.
-    pub(super) fn refresh_connectivity(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn recompute_isolated_members_and_timers(&mut self, ctx: &mut Ctx<'_>) {
         let lonely = |member: &usize| {
             let votes = self.members[*member].is_running() && self.membership_known_to(*member).is_voter(*member);
             votes && self.quorum_size(*member) > 1 && self.reachable_voter_count(*member) == 1
@@ -153,7 +157,11 @@ impl Etcd {
         let round = sent.since(phase).as_nanos() / tick.as_nanos();
         let delay =
             self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Probe, (u64::from(term) << 32) + round);
-        self.schedule_at(sent + delay, EtcdEvent::Probed { from: leader as u8, to: follower as u8, term }, ctx);
+        self.schedule_etcd_event_at(
+            sent + delay,
+            EtcdEvent::Probed { from: leader as u8, to: follower as u8, term },
+            ctx,
+        );
     }
 
     /// Opens every replication stream to or from a member that has just started or reconnected.
@@ -217,7 +225,7 @@ impl Etcd {
     ) -> Time {
         let on_wire_counts = close_reason == StreamCloseReason::LeaderGone;
         let limit = if on_wire_counts { Time::NEVER } else { ctx.now };
-        let beat = self.find_last_heartbeat(leader, follower, ctx, |sent, tick| {
+        let beat = self.find_map_heartbeats_newest_first(leader, follower, ctx, |sent, tick| {
             let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
             (arrives <= limit).then_some(arrives)
         });
@@ -239,7 +247,7 @@ impl Etcd {
         close_reason: StreamCloseReason,
         ctx: &Ctx<'_>,
     ) -> Time {
-        let answer = self.find_last_heartbeat(leader, follower, ctx, |sent, tick| {
+        let answer = self.find_map_heartbeats_newest_first(leader, follower, ctx, |sent, tick| {
             let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
             let answered =
                 arrives + self.settings.network_delay(ctx, follower, leader, RaftMessageKind::HeartbeatAck, tick);
@@ -262,7 +270,7 @@ impl Etcd {
 
     /// Calls `accept_heartbeat` with the send time and tick number of each heartbeat that the leader sent to this
     /// follower, newest first. Returns the first `Some` result, or `Time::ZERO` if there is none.
-    fn find_last_heartbeat(
+    fn find_map_heartbeats_newest_first(
         &self,
         leader: usize,
         follower: usize,
@@ -333,7 +341,7 @@ impl Etcd {
             self.members[member].network_up = false;
             self.schedule_all_write_timeouts(ctx);
         }
-        self.refresh_connectivity(ctx);
+        self.recompute_isolated_members_and_timers(ctx);
     }
 
     /// Returns the time of the leader's next quorum check (Raft's CheckQuorum).
@@ -353,7 +361,7 @@ impl Etcd {
             return;
         }
         let next = self.next_quorum_check(leader, ctx);
-        let doubtful = self.following_voter_count(leader) < self.quorum_size(leader);
+        let doubtful = self.count_voters_accepting_heartbeats_from(leader) < self.quorum_size(leader);
         let Some(leading) = &self.members[leader].leader_state else { return };
         let armed = leading.quorum_check_scheduled;
         if let Some(leading) = &mut self.members[leader].leader_state {
@@ -362,7 +370,7 @@ impl Etcd {
             leading.quorum_check_scheduled = doubtful || armed;
             let alarm = leading.timer_generation;
             if let (true, Some(at)) = (leading.quorum_check_scheduled, next) {
-                self.schedule_at(at, EtcdEvent::Check { member: leader as u8, alarm }, ctx);
+                self.schedule_etcd_event_at(at, EtcdEvent::Check { member: leader as u8, alarm }, ctx);
             }
         }
         self.schedule_commit(leader, ctx);

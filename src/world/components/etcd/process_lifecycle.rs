@@ -32,7 +32,7 @@ impl Etcd {
     }
 
     /// Continues the shutdown of each terminating member that has no watches or in-flight requests left.
-    pub(super) fn finish_idle_client_drains(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn continue_shutdown_of_drained_members(&mut self, ctx: &mut Ctx<'_>) {
         for member in 0..self.members.len() {
             let state = &self.members[member];
             if state.process == EtcdProcessState::Draining
@@ -89,7 +89,7 @@ impl Etcd {
         }
         leading.transfer_target = Some(to as u8);
         let delay = self.settings.network_delay(ctx, member, to, RaftMessageKind::LeadershipTransfer, u64::from(term));
-        self.schedule_at(ready + delay, EtcdEvent::HandOver { to: to as u8, term }, ctx);
+        self.schedule_etcd_event_at(ready + delay, EtcdEvent::HandOver { to: to as u8, term }, ctx);
         true
     }
 
@@ -123,7 +123,7 @@ impl Etcd {
     /// Raft aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
     /// `abortLeaderTransfer`.
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         let member = from.0 as usize;
         let up =
             self.members.get(member).is_some_and(|state| state.process == EtcdProcessState::Up && state.is_leader());
@@ -167,7 +167,7 @@ impl Etcd {
         self.schedule_all_write_timeouts(ctx);
         ctx.note(Fact::MemberStopped { member: MasterId(member as u32) });
         ctx.notify(Notice::Etcd(EtcdNotice::Stopped(MasterId(member as u32))));
-        self.refresh_connectivity(ctx);
+        self.recompute_isolated_members_and_timers(ctx);
     }
 
     /// Starts the member's process with its existing data, as a follower with no known leader. The start fails if the
@@ -205,7 +205,7 @@ impl Etcd {
         ctx.note(Fact::MemberStarted { member: MasterId(member as u32) });
         self.update_cluster_version();
         self.open_replication_streams_of(member, ctx);
-        self.refresh_connectivity(ctx);
+        self.recompute_isolated_members_and_timers(ctx);
         self.schedule_tick(member, ctx);
     }
 
@@ -221,7 +221,7 @@ impl Etcd {
         state.fast_forward_handled = true;
         let look = (ctx.now + Span::nanos(1)).next_tick(state.started_at, ETCD_STARTUP_PEER_POLL_INTERVAL);
         let event = EtcdEvent::Advance { member: member as u8, start: state.start_count };
-        self.schedule_at(look, event, ctx);
+        self.schedule_etcd_event_at(look, event, ctx);
     }
 
     /// Shortens a newly started etcd member's first election timeout: advances its timer by the base election timeout

@@ -55,7 +55,7 @@ impl Etcd {
         }
         self.reschedule_election_timer(to, ctx);
         self.schedule_after(wait, EtcdEvent::Joined { from: from as u8, to: to as u8, term }, ctx);
-        self.forward_blocked_writes(to, ctx);
+        self.forward_writes_awaiting_leader(to, ctx);
     }
 
     /// Returns how long follower `follower` takes to catch up with the leader's log: zero if it is up to date,
@@ -98,7 +98,7 @@ impl Etcd {
         // The follower acknowledges only after it has also persisted the leader's term.
         let term_durable_at = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
         let written = (ctx.now + fsync).max(state.log.last_entry_durable_at()).max(term_durable_at);
-        state.log.copy_from(&source, upto, ctx.now, written);
+        state.log.merge_entries_overwriting_conflicts(&source, upto, ctx.now, written);
         state.reset_election_timer(ctx.now);
         let durable = state.log.durable_at(upto).max(term_durable_at);
         let commit = self.members[from].commit_index.min(upto);
@@ -121,17 +121,23 @@ impl Etcd {
 
     /// Returns the three delays of replicating entry `index` to member `follower`: delivery, fsync and acknowledgement.
     #[inline]
-    fn replication_delays_to(&mut self, leader: usize, follower: usize, index: LogIndex, ctx: &Ctx<'_>) -> [Span; 3] {
+    fn follower_delivery_fsync_and_ack_delays(
+        &mut self,
+        leader: usize,
+        follower: usize,
+        index: LogIndex,
+        ctx: &Ctx<'_>,
+    ) -> [Span; 3] {
         let state = &mut self.members[follower];
         let [there, fsync, back] =
-            self.settings.replication_delays(ctx, leader, follower, index, &mut state.delay_cache);
+            self.settings.sample_delivery_fsync_and_ack_delays(ctx, leader, follower, index, &mut state.delay_cache);
         [there, fsync.max(state.min_fsync_latency), back]
     }
 
     /// Sends one log entry to a follower that has been sent all earlier entries.
     fn send_entry(&mut self, leader: usize, follower: usize, index: LogIndex, sent_at: Time, ctx: &mut Ctx<'_>) {
         let term = self.members[leader].hard_state.term;
-        let [there, fsync, back] = self.replication_delays_to(leader, follower, index, ctx);
+        let [there, fsync, back] = self.follower_delivery_fsync_and_ack_delays(leader, follower, index, ctx);
         let Some(leading) = &mut self.members[leader].leader_state else { return };
         let stream = &mut leading.streams[follower];
         let before = stream.acks.last().map_or(Time::ZERO, |ack| ack.arrives_at);
@@ -148,7 +154,7 @@ impl Etcd {
         }
         if self.simulates_every_tick {
             let (from, follower) = (leader as u8, follower as u8);
-            self.schedule_at(arrives, EtcdEvent::Appended { from, to: follower, term, index }, ctx);
+            self.schedule_etcd_event_at(arrives, EtcdEvent::Appended { from, to: follower, term, index }, ctx);
         }
         self.schedule_append_ack_event(leader, follower, term, index, at, ctx);
     }
@@ -163,7 +169,7 @@ impl Etcd {
         ctx: &mut Ctx<'_>,
     ) {
         if self.simulates_every_tick {
-            self.schedule_at(at, EtcdEvent::Acked { from: from as u8, to: leader as u8, term, index }, ctx);
+            self.schedule_etcd_event_at(at, EtcdEvent::Acked { from: from as u8, to: leader as u8, term, index }, ctx);
         }
     }
 
@@ -178,7 +184,7 @@ impl Etcd {
     pub(super) fn append_proposal(&mut self, leader: usize, proposer: usize, ctx: &mut Ctx<'_>) -> (LogIndex, Term) {
         let index = self.members[leader].log.last_index() + 1;
         let forward = self.settings.network_delay(ctx, proposer, leader, RaftMessageKind::ForwardedProposal, index);
-        let [_, fsync, _] = self.replication_delays_to(leader, leader, index, ctx);
+        let [_, fsync, _] = self.follower_delivery_fsync_and_ack_delays(leader, leader, index, ctx);
         let state = &mut self.members[leader];
         let term = state.hard_state.term;
         let mut arrives = ctx.now + forward;
@@ -213,9 +219,9 @@ impl Etcd {
             false => leading.streams[member].ack_arrival(index),
         };
         config
-            .min_value_covering_quorum(held_from)
+            .upper_median_over_voters(held_from)
             .unwrap_or(Time::NEVER)
-            .max(self.leader_disk_allows_commit_at(leader, index))
+            .max(self.earliest_commit_time_given_leader_fsync(leader, index))
     }
 
     /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
@@ -229,7 +235,7 @@ impl Etcd {
     /// slow disk, that is when the leader has written the entry, because its Raft loop commits nothing while it waits
     /// for the disk (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two `Ready` batches). Otherwise
     /// returns zero, because the followers' acknowledgements arrive later anyway.
-    fn leader_disk_allows_commit_at(&self, leader: usize, index: LogIndex) -> Time {
+    fn earliest_commit_time_given_leader_fsync(&self, leader: usize, index: LogIndex) -> Time {
         let state = &self.members[leader];
         if state.min_fsync_latency == Span::ZERO { Time::ZERO } else { state.log.durable_at(index) }
     }
@@ -248,7 +254,7 @@ impl Etcd {
             return;
         }
         let event = EtcdEvent::Committed { member: leader as u8, alarm: leading.timer_generation };
-        self.schedule_at(at, event, ctx);
+        self.schedule_etcd_event_at(at, event, ctx);
         if let Some(leading) = &mut self.members[leader].leader_state {
             leading.next_commit = Some((index, at));
         }
@@ -319,6 +325,6 @@ impl Etcd {
 /// Returns the highest log index that a quorum of voters has acknowledged. A newly added member that is missing from
 /// `match_indices` counts as 0.
 fn quorum_match_index(config: MembershipConfig, match_indices: &[LogIndex]) -> LogIndex {
-    let held = config.min_value_covering_quorum(|member| Reverse(match_indices.get(member).copied().unwrap_or(0)));
+    let held = config.upper_median_over_voters(|member| Reverse(match_indices.get(member).copied().unwrap_or(0)));
     held.map_or(0, |Reverse(index)| index)
 }

@@ -14,7 +14,7 @@ use crate::world::messages::effects::Ctx;
 impl Etcd {
     /// Stops all members and marks their data as lost. No member can start until `restore` is called.
     pub fn lose(&mut self, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
         self.all_data_lost = true;
         self.report_status_changes(ctx);
@@ -22,7 +22,7 @@ impl Etcd {
 
     /// Stops all members and replaces their data with a snapshot, forming a new cluster. Does not start any member.
     pub fn restore(&mut self, ctx: &mut Ctx<'_>) {
-        self.catch_up_isolated_election_timers(ctx);
+        self.replay_isolated_member_election_timeouts(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
         let MembershipConfig { voters, learners } = self.latest_membership();
         let config = MembershipConfig { voters: voters | learners, learners: 0 };
@@ -61,7 +61,7 @@ impl Etcd {
         let oldest = self.members.iter().filter(|member| !member.removed).map(|member| member.version).min();
         self.cluster_version = EtcdClusterVersion::new(oldest.unwrap_or_default());
         self.configs = vec![(0, config)];
-        self.history = RaftSafetyHistory::after_restore(term, config.voters, ctx.now);
+        self.history = RaftSafetyHistory::new_after_snapshot_restore(term, config.voters, ctx.now);
         (self.pending_member_change, self.isolated_voters, self.all_data_lost) = (None, 0, false);
         self.pending_writes.clear();
         self.report_status_changes(ctx);

@@ -163,7 +163,7 @@ impl Kubelet {
         Behaviour::of(self.version)
     }
     /// Whether the kubelet process is active and is the one identified by `incarnation`.
-    pub(super) fn is_same_active_process(&self, incarnation: u32) -> bool {
+    pub(super) fn is_current_incarnation_and_initialized(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }
     pub(super) fn is_initialized(&self) -> bool {
@@ -193,7 +193,7 @@ impl Kubelet {
     }
     /// Returns a number that seeds the random durations of a pod's operations. It changes when the kubelet restarts,
     /// when the container restarts and when the pod is deleted, so that each gets fresh durations.
-    pub(super) fn pod_operation_rng_key(&self, worker: &PodWorker) -> u64 {
+    pub(super) fn rng_key_for_pod_lifecycle_delays(&self, worker: &PodWorker) -> u64 {
         u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.is_deleted())
     }
 
@@ -453,7 +453,7 @@ impl Kubelets {
                 | PodWorkerStage::Done => self.await_exit_detection(pod, ctx),
             },
             (false, false, true) => self.begin_pod_cleanup(pod, ctx),
-            (false, false, false) => self.schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx),
+            (false, false, false) => self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx),
         }
     }
 }

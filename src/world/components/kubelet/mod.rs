@@ -75,7 +75,7 @@ pub enum KubeletEvent {
     Answer {
         /// The node whose kubelet sent the request.
         node: NodeId,
-        /// Identifies the request: a pod id, `NODE_REGISTER_REQUEST_TOKEN` or `NODE_STATUS_REQUEST_TOKEN`.
+        /// Identifies the request: a pod id, `NODE_REGISTRATION_CORRELATION_ID` or `NODE_STATUS_UPDATE_CORRELATION_ID`.
         token: u32,
         /// The result of the kubelet's API request: success, or the API error.
         result: ApiResult,
@@ -215,7 +215,7 @@ impl Kubelets {
             }
             self.nodes[node].mark_image_cached(object.app);
             push_growing_in_small_steps(&mut self.nodes[node].pods, *pod);
-            let mut worker = PodWorker::ready_before_simulation_start(node);
+            let mut worker = PodWorker::new_for_initially_ready_pod(node);
             (worker.last_sent_status, worker.never_ready) = ((object.phase, object.ready), !object.ready);
             self.workers.insert(*pod, worker);
             self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
@@ -240,25 +240,25 @@ impl Kubelets {
                 }
             }
             KubeletEvent::Registers { node, incarnation } => {
-                if self.nodes[node].is_same_active_process(incarnation) {
+                if self.nodes[node].is_current_incarnation_and_initialized(incarnation) {
                     self.register_node(node, ctx);
                 }
             }
             KubeletEvent::Joins { node, incarnation } => {
-                if self.nodes[node].is_same_active_process(incarnation) {
+                if self.nodes[node].is_current_incarnation_and_initialized(incarnation) {
                     self.on_runtime_ready(node, ctx);
                 }
             }
             KubeletEvent::Renews { node, generation } => self.renew_lease(node, generation, ctx),
             KubeletEvent::StatusTick { node, incarnation } => {
-                if self.nodes[node].is_same_active_process(incarnation) {
+                if self.nodes[node].is_current_incarnation_and_initialized(incarnation) {
                     self.sync_pod_statuses(node, ctx);
                 }
             }
             KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
             KubeletEvent::Relisted { pod, incarnation } => {
                 let node = self.workers.get(pod).map(|worker| worker.node);
-                if node.is_some_and(|node| self.nodes[node].is_same_active_process(incarnation)) {
+                if node.is_some_and(|node| self.nodes[node].is_current_incarnation_and_initialized(incarnation)) {
                     self.on_pleg_relist(pod, ctx);
                 }
             }
@@ -368,17 +368,23 @@ impl Kubelets {
         }
     }
 
-    /// Moves the pod worker to `stage` and schedules the end of that stage for `at`.
-    fn enter_stage_until(&mut self, pod: PodId, stage: PodWorkerStage, at: Time, ctx: &mut Ctx<'_>) {
+    /// Moves the pod worker to `stage` and schedules the end of that stage for `ends_at`.
+    fn enter_pod_worker_stage_ending_at(
+        &mut self,
+        pod: PodId,
+        stage: PodWorkerStage,
+        ends_at: Time,
+        ctx: &mut Ctx<'_>,
+    ) {
         if let Some(worker) = self.workers.get_mut(pod) {
             let (node, generation) = (worker.node, worker.enter_stage(stage));
-            self.record_disk_and_cpu_load(node, stage, at, ctx);
-            ctx.at(at, Event::Kubelet(KubeletEvent::Worker { pod, generation }));
+            self.record_disk_and_cpu_load(node, stage, ends_at, ctx);
+            ctx.at(ends_at, Event::Kubelet(KubeletEvent::Worker { pod, generation }));
         }
     }
 
     /// Puts the kubelet's pod worker in `stage`, and schedules its next pod sync after a short random reaction delay.
-    fn schedule_pod_sync(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
+    fn enter_stage_and_schedule_pod_sync(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
         self.enter_timed_stage(pod, stage, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
 
@@ -392,11 +398,11 @@ impl Kubelets {
         ctx: &mut Ctx<'_>,
     ) {
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].pod_operation_rng_key(&worker);
+        let ordinal = self.nodes[worker.node].rng_key_for_pod_lifecycle_delays(&worker);
         let name = ctx.store.pods().name(pod);
         let duration =
             duration.sample(&mut ctx.draw(purpose, name, ordinal)) * u64::from(self.nodes[worker.node].slowdown_factor);
-        self.enter_stage_until(pod, stage, ctx.now + duration, ctx);
+        self.enter_pod_worker_stage_ending_at(pod, stage, ctx.now + duration, ctx);
     }
 }
 

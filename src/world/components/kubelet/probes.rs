@@ -45,9 +45,14 @@ impl ProbeState {
     pub(super) const fn not_probing() -> ProbeState {
         ProbeState { counted_until: Time::NEVER, consecutive_results: 0, last_succeeded: false, next_succeeds: false }
     }
-    /// Returns a probe state whose attempts start at `from`, and succeed if `succeeds` is set.
-    pub(super) const fn starting_at(from: Time, succeeds: bool) -> ProbeState {
-        ProbeState { counted_until: from, consecutive_results: 0, last_succeeded: false, next_succeeds: succeeds }
+    /// Returns a probe state whose attempts start at `start_time`, and succeed if `attempts_succeed` is set.
+    pub(super) const fn new_probing_since(start_time: Time, attempts_succeed: bool) -> ProbeState {
+        ProbeState {
+            counted_until: start_time,
+            consecutive_results: 0,
+            last_succeeded: false,
+            next_succeeds: attempts_succeed,
+        }
     }
     /// Returns a probe that has been succeeding for a long time.
     pub(super) const fn succeeding() -> ProbeState {
@@ -65,7 +70,7 @@ impl ProbeState {
         self.next_succeeds && reached_threshold && self.counted_until <= now
     }
     /// Whether a probe attempt would succeed now.
-    pub(super) const fn would_succeed(self) -> bool {
+    pub(super) const fn next_attempt_would_succeed(self) -> bool {
         self.next_succeeds
     }
     /// Counts the probe attempts before `to` that have not been counted yet.
@@ -117,11 +122,11 @@ mod tests {
 
     /// Reference implementation that runs every probe attempt. Returns the time and new value of each change of
     /// outcome.
-    fn reference_probe_changes(
+    fn probe_transitions_by_brute_force(
         result_change_times: &[u64],
         start_nanos: u64,
         schedule: ProbeSchedule,
-        thresholds: (u32, u32),
+        success_and_failure_thresholds: (u32, u32),
         end_nanos: u64,
     ) -> Vec<(Time, bool)> {
         let (mut outcome, mut last, mut run) = (false, None, 0);
@@ -131,7 +136,7 @@ mod tests {
             let succeeds = result_change_times.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
             run = if last == Some(succeeds) { run + 1 } else { 1 };
             last = Some(succeeds);
-            let threshold = if succeeds { thresholds.0 } else { thresholds.1 };
+            let threshold = if succeeds { success_and_failure_thresholds.0 } else { success_and_failure_thresholds.1 };
             if run >= threshold && outcome != succeeds {
                 outcome = succeeds;
                 changes.push((at, succeeds));
@@ -141,31 +146,35 @@ mod tests {
         changes
     }
 
-    /// Computes the same changes as `reference_probe_changes` using `ProbeState`, with one step per change of the
+    /// Computes the same changes as `probe_transitions_by_brute_force` using `ProbeState`, with one step per change of the
     /// probe's result.
-    fn computed_probe_changes(
+    fn probe_transitions_using_probe_state(
         result_change_times: &[u64],
         start_nanos: u64,
         schedule: ProbeSchedule,
-        thresholds: (u32, u32),
+        success_and_failure_thresholds: (u32, u32),
         end_nanos: u64,
     ) -> Vec<(Time, bool)> {
         let mut changes = Vec::new();
         let mut outcome = false;
         let early = result_change_times.iter().filter(|flip| **flip <= start_nanos).count();
-        let mut probe = ProbeState::starting_at(Time::from_nanos(start_nanos), early % 2 == 1);
+        let mut probe = ProbeState::new_probing_since(Time::from_nanos(start_nanos), early % 2 == 1);
         for next in result_change_times[early..].iter().copied().chain([end_nanos]) {
-            if probe.would_succeed() != outcome {
-                let threshold = if probe.would_succeed() { thresholds.0 } else { thresholds.1 };
+            if probe.next_attempt_would_succeed() != outcome {
+                let threshold = if probe.next_attempt_would_succeed() {
+                    success_and_failure_thresholds.0
+                } else {
+                    success_and_failure_thresholds.1
+                };
                 let at = probe.threshold_reached_at(threshold, schedule);
                 if at.nanos() < next {
                     probe.count_attempts_until(at + Span::nanos(1), schedule);
-                    outcome = probe.would_succeed();
+                    outcome = probe.next_attempt_would_succeed();
                     changes.push((at, outcome));
                 }
             }
             probe.count_attempts_until(Time::from_nanos(next), schedule);
-            probe.set_result(!probe.would_succeed());
+            probe.set_result(!probe.next_attempt_would_succeed());
         }
         changes
     }
@@ -183,8 +192,8 @@ mod tests {
             result_change_times.sort_unstable();
             result_change_times.dedup();
             let ticks = ProbeSchedule { first_probe_at: Time::from_nanos(phase), period: Span::nanos(period) };
-            let eager = reference_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500);
-            let computed = computed_probe_changes(&result_change_times, first, ticks, (successes, failures), 2_500);
+            let eager = probe_transitions_by_brute_force(&result_change_times, first, ticks, (successes, failures), 2_500);
+            let computed = probe_transitions_using_probe_state(&result_change_times, first, ticks, (successes, failures), 2_500);
             prop_assert_eq!(computed, eager);
         }
     }
@@ -201,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_probe_success_between_failures_resets_the_failure_count() {
-        let mut probe = ProbeState::starting_at(Time::ZERO, false);
+        let mut probe = ProbeState::new_probing_since(Time::ZERO, false);
         probe.count_attempts_until(Time::from_nanos(20), TEST_PROBE_SCHEDULE);
         probe.set_result(true);
         probe.count_attempts_until(Time::from_nanos(30), TEST_PROBE_SCHEDULE);
@@ -211,7 +220,7 @@ mod tests {
 
     #[test]
     fn no_probe_attempt_counts_before_the_initial_delay() {
-        let probe = ProbeState::starting_at(Time::from_nanos(18), true);
+        let probe = ProbeState::new_probing_since(Time::from_nanos(18), true);
         assert_eq!(probe.threshold_reached_at(1, TEST_PROBE_SCHEDULE), Time::from_nanos(27));
     }
 }

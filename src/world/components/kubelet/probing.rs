@@ -45,9 +45,11 @@ impl Kubelets {
         worker.liveness = ProbeState::not_probing();
         worker.readiness = ProbeState::not_probing();
         if let Some(probe) = app.startup {
-            worker.readiness =
-                ProbeState::starting_at(probe_initial_delay_ends_at(worker, probe, ctx.now), ctx.serving.answers(pod));
-            return self.schedule_probe_thresholds(pod, ctx);
+            worker.readiness = ProbeState::new_probing_since(
+                probe_initial_delay_ends_at(worker, probe, ctx.now),
+                ctx.serving.answers(pod),
+            );
+            return self.schedule_probe_threshold_reached_events(pod, ctx);
         }
         self.on_startup_passed(pod, ctx);
     }
@@ -62,16 +64,17 @@ impl Kubelets {
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
             let from = probe_initial_delay_ends_at(worker, probe, ctx.now);
-            worker.readiness = ProbeState::starting_at(from, succeeds);
+            worker.readiness = ProbeState::new_probing_since(from, succeeds);
             // From 1.22, the kubelet runs the readiness probe at once when it syncs a container that is not ready.
             if from == ctx.now && self.nodes[worker.node].version_behaviour().probe_on_sync {
                 worker.readiness.count_extra_probe_attempt();
             }
         }
         if let Some(probe) = app.liveness {
-            worker.liveness = ProbeState::starting_at(probe_initial_delay_ends_at(worker, probe, ctx.now), succeeds);
+            worker.liveness =
+                ProbeState::new_probing_since(probe_initial_delay_ends_at(worker, probe, ctx.now), succeeds);
         }
-        self.schedule_probe_thresholds(pod, ctx);
+        self.schedule_probe_threshold_reached_events(pod, ctx);
     }
 
     /// Resumes probing a running container after a kubelet restart.
@@ -91,7 +94,7 @@ impl Kubelets {
             if let Some(worker) = self.workers.get_mut(pod) {
                 worker.ready |= ready;
             }
-            self.schedule_probe_thresholds(pod, ctx);
+            self.schedule_probe_threshold_reached_events(pod, ctx);
         } else {
             worker.ready = false;
             self.begin_probes(pod, ctx);
@@ -112,7 +115,7 @@ impl Kubelets {
                 worker.readiness.set_result(ctx.serving.answers(pod) && !fails_readiness);
                 worker.liveness.set_result(ctx.serving.answers(pod));
             }
-            self.schedule_probe_thresholds(pod, ctx);
+            self.schedule_probe_threshold_reached_events(pod, ctx);
         }
     }
 
@@ -134,7 +137,7 @@ impl Kubelets {
 
     /// Schedules an event for when each of the pod's probes will reach its success or failure threshold, if that would
     /// change the container's readiness, complete its startup or restart it.
-    fn schedule_probe_thresholds(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn schedule_probe_threshold_reached_events(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.probe_generation = worker.probe_generation.wrapping_add(1);
         let generation = worker.probe_generation;
@@ -145,14 +148,14 @@ impl Kubelets {
         let probes_startup =
             gate == ContainerProbeKind::Startup && worker.stage == PodWorkerStage::Running && !worker.is_deleted();
         let may_change_readiness = probes_startup
-            || (gate == ContainerProbeKind::Readiness && worker.readiness.would_succeed() != worker.ready);
+            || (gate == ContainerProbeKind::Readiness && worker.readiness.next_attempt_would_succeed() != worker.ready);
         if may_change_readiness && let Some((spec, schedule)) = self.probe_schedule(pod, &worker, gate, app, ctx) {
             let at = probe_threshold_reached_at(worker.readiness, spec, schedule, ctx.serving.of(pod));
             ctx.at(at, Event::Kubelet(KubeletEvent::Readiness { pod, generation }));
         }
         let probes_liveness = worker.stage == PodWorkerStage::Running && !worker.is_deleted() && worker.startup_passed;
         if probes_liveness
-            && !worker.liveness.would_succeed()
+            && !worker.liveness.next_attempt_would_succeed()
             && let Some((spec, schedule)) = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx)
         {
             let at = probe_threshold_reached_at(worker.liveness, spec, schedule, ctx.serving.of(pod));
@@ -163,7 +166,7 @@ impl Kubelets {
     pub(super) fn on_readiness_probe_threshold_reached(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.count_probe_attempts(pod, ctx.now + Span::nanos(1), ctx);
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        match (worker.startup_or_readiness_probe_kind(), worker.readiness.would_succeed()) {
+        match (worker.startup_or_readiness_probe_kind(), worker.readiness.next_attempt_would_succeed()) {
             (ContainerProbeKind::Startup, true) => {
                 self.on_startup_passed(pod, ctx);
                 self.send_status_if_changed(pod, ctx);
@@ -171,7 +174,7 @@ impl Kubelets {
             (ContainerProbeKind::Startup, false) => self.stop_container_for_restart(pod, ctx),
             (ContainerProbeKind::Readiness | ContainerProbeKind::Liveness, succeeds) => {
                 worker.ready = succeeds;
-                self.schedule_probe_thresholds(pod, ctx);
+                self.schedule_probe_threshold_reached_events(pod, ctx);
                 self.send_status_if_changed(pod, ctx);
             }
         }
@@ -180,7 +183,7 @@ impl Kubelets {
     /// Stops the liveness and startup probes of a container that is being stopped. The readiness probe continues.
     pub(super) fn stop_non_readiness_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.workers.get(pod).is_some_and(|worker| worker.seen_by_pleg) {
-            self.schedule_probe_thresholds(pod, ctx);
+            self.schedule_probe_threshold_reached_events(pod, ctx);
         }
     }
 
@@ -222,7 +225,7 @@ fn probe_initial_delay_ends_at(worker: &PodWorker, probe: ProbeSpec, now: Time) 
 /// Returns when the probe reaches its threshold if its result does not change. A probe that gets no response fails only
 /// after its timeout.
 fn probe_threshold_reached_at(probe: ProbeState, spec: ProbeSpec, schedule: ProbeSchedule, serving: Serving) -> Time {
-    let threshold = if probe.would_succeed() { spec.successes } else { spec.failures };
+    let threshold = if probe.next_attempt_would_succeed() { spec.successes } else { spec.failures };
     let at = probe.threshold_reached_at(threshold, schedule);
     match serving {
         Serving::Silent => at + spec.timeout,

@@ -8,10 +8,10 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 
-const NODE_REGISTER_REQUEST_TOKEN: u32 = u32::MAX;
+const NODE_REGISTRATION_CORRELATION_ID: u32 = u32::MAX;
 /// Tags a kubelet's API request as a Node status update, so that the kubelet can recognize the response. Other requests
-/// are tagged with `NODE_REGISTER_REQUEST_TOKEN` or a pod id.
-pub(super) const NODE_STATUS_REQUEST_TOKEN: u32 = u32::MAX - 1;
+/// are tagged with `NODE_REGISTRATION_CORRELATION_ID` or a pod id.
+pub(super) const NODE_STATUS_UPDATE_CORRELATION_ID: u32 = u32::MAX - 1;
 
 impl Kubelets {
     pub(super) fn register_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
@@ -25,7 +25,7 @@ impl Kubelets {
             return self.schedule_register_retry(node, ctx);
         }
         let (client, version) = (kubelet.client, kubelet.version);
-        let reply = ReplyPolicy::Always(ReplyTo::Kubelet { node, token: NODE_REGISTER_REQUEST_TOKEN });
+        let reply = ReplyPolicy::Always(ReplyTo::Kubelet { node, token: NODE_REGISTRATION_CORRELATION_ID });
         ctx.write(client, Change::RegisterNode { node, version }, reply);
     }
 
@@ -39,8 +39,8 @@ impl Kubelets {
     /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
     pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: ApiResult, ctx: &mut Ctx<'_>) {
         match token {
-            NODE_REGISTER_REQUEST_TOKEN => self.on_register_response(node, result, ctx),
-            NODE_STATUS_REQUEST_TOKEN => {
+            NODE_REGISTRATION_CORRELATION_ID => self.on_register_response(node, result, ctx),
+            NODE_STATUS_UPDATE_CORRELATION_ID => {
                 if result.is_err() {
                     self.schedule_status_sync(node, ctx);
                 }
@@ -101,7 +101,7 @@ impl Kubelets {
     pub(super) fn send_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.has_api_access {
-            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_REQUEST_TOKEN });
+            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_UPDATE_CORRELATION_ID });
             ctx.write(kubelet.client, Change::NodeStatus { node, ready: NodeReady::True }, reply);
         }
     }
@@ -109,7 +109,7 @@ impl Kubelets {
     /// Checks the Node object at revision `revision`. If it is wrongly not Ready, schedules a status sync to correct
     /// it.
     pub(super) fn on_node_observed(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
-        if self.is_ready_node_shown_as_not_ready(node, revision, ctx) {
+        if self.is_node_ready_but_not_ready_in_api(node, revision, ctx) {
             self.schedule_status_sync(node, ctx);
         }
     }
@@ -117,12 +117,12 @@ impl Kubelets {
     /// During a status sync, reports the node Ready if the Node object wrongly says otherwise.
     pub(super) fn reconcile_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let at = ctx.cursor(self.nodes[node].client);
-        if self.is_ready_node_shown_as_not_ready(node, at, ctx) {
+        if self.is_node_ready_but_not_ready_in_api(node, at, ctx) {
             self.send_node_status(node, ctx);
         }
     }
 
-    pub(super) fn is_ready_node_shown_as_not_ready(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn is_node_ready_but_not_ready_in_api(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
         let object = ctx.store.nodes().at(node, revision);
         self.nodes[node].startup_complete
             && object.is_some_and(|object| object.exists && object.ready != NodeReady::True)

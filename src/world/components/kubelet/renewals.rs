@@ -35,7 +35,8 @@ impl Kubelets {
         // If the node is healthy but its Node object says NotReady, correct that now: the real kubelet syncs the node
         // status as often as it renews its Lease. Source: kubelet `pkg/kubelet/kubelet_node_status.go`,
         // `syncNodeStatus`, nodeStatusUpdateFrequency.
-        if self.nodes[node].is_initialized() && self.is_ready_node_shown_as_not_ready(node, ctx.store.revision(), ctx) {
+        if self.nodes[node].is_initialized() && self.is_node_ready_but_not_ready_in_api(node, ctx.store.revision(), ctx)
+        {
             self.send_node_status(node, ctx);
         }
         let next = ctx.pulses.next(node, ctx.now + Span::nanos(1));

@@ -23,7 +23,7 @@ impl Kubelets {
         worker.never_ready = ctx.store.pod_health(pod) != PodHealth::Ready;
         self.workers.insert(pod, worker);
         push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
-        self.schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
+        self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
     }
 
     /// Handles a pod that is already terminating when first observed: nothing is started, and the Pod object is removed
@@ -81,7 +81,7 @@ impl Kubelets {
     pub(super) fn retry_waiting_pods(&mut self, node: NodeId, filter: impl Fn(PodId) -> bool, ctx: &mut Ctx<'_>) {
         for pod in self.nodes[node].pods.clone() {
             if self.workers.get(pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting) && filter(pod) {
-                self.schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
+                self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
             }
         }
     }

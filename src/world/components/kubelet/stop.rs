@@ -110,12 +110,12 @@ impl Kubelets {
         match worker.stage {
             PodWorkerStage::PreStopHook => {
                 let at = (worker.stage_timestamp + self.pre_stop_duration(pod, ctx)).min(ctx.now + grace);
-                self.enter_stage_until(pod, PodWorkerStage::PreStopHook, at, ctx);
+                self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::PreStopHook, at, ctx);
             }
             PodWorkerStage::Stopping => {
                 let at = worker.stage_timestamp.min(ctx.now + grace.max(MIN_SIGTERM_GRACE));
                 worker.stage_timestamp = at;
-                self.enter_stage_until(pod, PodWorkerStage::Stopping, at, ctx);
+                self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Stopping, at, ctx);
             }
             PodWorkerStage::Waiting
             | PodWorkerStage::CreatingSandbox
@@ -133,7 +133,7 @@ impl Kubelets {
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.schedule_pod_sync(pod, PodWorkerStage::DeletionObserved, ctx);
+        self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::DeletionObserved, ctx);
         self.stop_non_readiness_probes(pod, ctx);
     }
 
@@ -149,7 +149,7 @@ impl Kubelets {
         if hook.is_zero() || grace.is_zero() {
             return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
         }
-        self.enter_stage_until(pod, PodWorkerStage::PreStopHook, ctx.now + hook.min(grace), ctx);
+        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::PreStopHook, ctx.now + hook.min(grace), ctx);
         if ctx.spec.apps[ctx.store.pods().app(pod)].unready_at_stop {
             self.serving_changed(pod, ctx);
         }
@@ -183,7 +183,7 @@ impl Kubelets {
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
         self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_DURATION, ctx);
-        self.enter_stage_until(pod, PodWorkerStage::Stopping, ctx.now + remaining_grace, ctx);
+        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Stopping, ctx.now + remaining_grace, ctx);
         if ctx.store.layout().network.is_unready_in_lameduck(ctx.store.pods().app(pod)) {
             self.serving_changed(pod, ctx);
         }
@@ -194,14 +194,14 @@ impl Kubelets {
         worker.process_running = false;
         ctx.note(Fact::PodKilled { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
-        self.advance_worker_after_container_exit(pod, ctx);
+        self.advance_pod_worker_on_container_exit(pod, ctx);
     }
 
     /// Handles the exit of a terminating pod's container: the sandbox is removed in the same pod worker sync.
     pub(super) fn on_container_stopped(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.remove_sandbox(pod, ctx);
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].pod_operation_rng_key(&worker);
+        let ordinal = self.nodes[worker.node].rng_key_for_pod_lifecycle_delays(&worker);
         let name = ctx.store.pods().name(pod);
         let report_delay = CONTAINER_EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
@@ -240,7 +240,7 @@ impl Kubelets {
             true => self.on_pleg_relist(pod, ctx),
             false => self.schedule_pleg_check(pod, ctx),
         }
-        self.begin_pod_cleanup_after_exit(pod, exit, ctx);
+        self.begin_pod_cleanup_after_container_exit(pod, exit, ctx);
         self.finish_node_shutdown_if_pods_stopped(node, ctx);
     }
 
@@ -263,7 +263,8 @@ impl Kubelets {
     fn pre_stop_duration(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
         let (pods, name) = (ctx.store.pods(), ctx.store.pods().name(pod));
         let app = &ctx.spec.apps[pods.app(pod)];
-        let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].pod_operation_rng_key(&worker));
+        let ordinal =
+            self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].rng_key_for_pod_lifecycle_delays(&worker));
         match app.pre_stop_kind {
             _ if app.pre_stop.is_zero() => Span::ZERO,
             PreStopKind::Exec => {

@@ -11,7 +11,7 @@ use crate::world::spec::AppSpec;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodWorkers {
-    /// Each pod's index in `full` or, with `COMPACT_POD_WORKER_BIT` set, in `compact`. `NO_POD_WORKER_INDEX` if it has
+    /// Each pod's index in `full` or, with `POD_WORKER_STORED_COMPACTLY_FLAG` set, in `compact`. `NO_POD_WORKER_INDEX` if it has
     /// no worker.
     locations: IdVec<PodId, u32>,
     full: SlotPool<PodWorker>,
@@ -33,7 +33,7 @@ enum PodWorkerLocation {
 /// Value in `PodWorkers::locations` for a pod that has no worker.
 const NO_POD_WORKER_INDEX: u32 = u32::MAX;
 /// Bit in a `PodWorkers::locations` entry that marks the worker as idle and stored in compact form.
-const COMPACT_POD_WORKER_BIT: u32 = 1 << 31;
+const POD_WORKER_STORED_COMPACTLY_FLAG: u32 = 1 << 31;
 
 /// Compact form (16 bytes) of an idle pod worker.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +107,7 @@ impl PodWorkers {
         }
         if let Some(compact) = CompactPodWorker::try_compact(&self.full[index], app, now) {
             self.full.free(index);
-            self.locations[pod] = COMPACT_POD_WORKER_BIT | self.compact.put(compact);
+            self.locations[pod] = POD_WORKER_STORED_COMPACTLY_FLAG | self.compact.put(compact);
             self.compact_pods.set_membership(pod, true);
         }
     }
@@ -122,8 +122,8 @@ impl PodWorkers {
     fn location(&self, pod: PodId) -> PodWorkerLocation {
         match self.locations.get(pod).copied().unwrap_or(NO_POD_WORKER_INDEX) {
             NO_POD_WORKER_INDEX => PodWorkerLocation::Absent,
-            index if index & COMPACT_POD_WORKER_BIT == 0 => PodWorkerLocation::Full(index),
-            index => PodWorkerLocation::Compact(index & !COMPACT_POD_WORKER_BIT),
+            index if index & POD_WORKER_STORED_COMPACTLY_FLAG == 0 => PodWorkerLocation::Full(index),
+            index => PodWorkerLocation::Compact(index & !POD_WORKER_STORED_COMPACTLY_FLAG),
         }
     }
 }
@@ -132,7 +132,7 @@ impl CompactPodWorker {
     /// Returns the 16-byte form of a pod worker, or `None` if the worker could not be rebuilt from it.
     fn try_compact(worker: &PodWorker, app: &AppSpec, now: Time) -> Option<CompactPodWorker> {
         let mut normalized = worker.clone();
-        normalized.clear_termination_fields_if_running();
+        normalized.clear_stage_time_and_grace_if_running();
         // A container's start time matters only until the `initialDelaySeconds` of all its probes have passed.
         let delays = [app.startup, app.readiness, app.liveness].into_iter().flatten().map(|probe| probe.initial_delay);
         if worker.started_at + delays.max().unwrap_or(Span::ZERO) <= now {
@@ -158,7 +158,7 @@ impl CompactPodWorker {
             added_at: self.added_at,
             generation: u32::from(self.generation),
             probe_generation: u32::from(self.probe_generation),
-            ..PodWorker::ready_before_simulation_start(self.node)
+            ..PodWorker::new_for_initially_ready_pod(self.node)
         }
     }
 }
@@ -189,7 +189,7 @@ mod tests {
         let spec = small_spec();
         let (app, now) = (&spec.apps[crate::world::ids::AppId(0)], Time::ZERO + Span::secs(9));
         let mut workers = PodWorkers::default();
-        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::ready_before_simulation_start(NodeId(5)) };
+        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::new_for_initially_ready_pod(NodeId(5)) };
         workers.insert(TEST_POD_ID, PodWorker { started_at: now, ..worker.clone() });
         let before = Some(worker);
         workers.compact_if_idle(TEST_POD_ID, app, now);
@@ -209,7 +209,7 @@ mod tests {
         let spec = small_spec();
         let app = &spec.apps[crate::world::ids::AppId(0)];
         let mut workers = PodWorkers::default();
-        let worker = PodWorker { status_confirmed: false, ..PodWorker::ready_before_simulation_start(NodeId(5)) };
+        let worker = PodWorker { status_confirmed: false, ..PodWorker::new_for_initially_ready_pod(NodeId(5)) };
         workers.insert(TEST_POD_ID, worker);
         workers.compact_if_idle(TEST_POD_ID, app, Time::ZERO);
         assert!(workers.compact.is_empty());

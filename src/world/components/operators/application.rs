@@ -2,22 +2,22 @@
 //! leader, and which pods its PodDisruptionBudgets protect.
 
 use super::leader::{AppLeaderElectionInputs, LeadershipState};
-use super::members::{AppMembers, ReplicatedAppMember};
+use super::members::{ReplicatedAppMember, ReplicatedAppMembers};
 use super::volumes::ReplicatedVolumes;
-use super::{QuorumCount, RandomSampler};
+use super::{RandomSampler, UpAndRequiredReplicas};
 use crate::base::Time;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp};
 use crate::world::store::ReplicatedAppStatus;
-use crate::world::tables::app_availability::ReplicaAvailability;
+use crate::world::tables::app_availability::ReplicatedAppServingState;
 
 /// Where a replicated application stores its data: with its member pods, or in volumes on the nodes.
 #[derive(Clone, Debug)]
 enum ReplicatedDataLocation {
     /// Each member, such as a database instance, holds its own data, wherever its pod runs.
-    Members(AppMembers),
+    Members(ReplicatedAppMembers),
     /// The data is in replicated volumes that stay on the nodes' disks.
     Volumes(ReplicatedVolumes),
 }
@@ -30,7 +30,7 @@ pub(crate) struct ReplicatedAppState {
     labelled_leader: Option<PodId>,
     /// The application's quorum as last written to the trace. `None` until it first has quorum, because an application
     /// that is broken from the start says nothing about the upgrade.
-    quorum: Option<QuorumCount>,
+    quorum: Option<UpAndRequiredReplicas>,
     /// When the application became unable to serve requests. `None` while it is available.
     unavailable_since: Option<Time>,
     has_been_available: bool,
@@ -47,7 +47,7 @@ impl ReplicatedAppState {
             Some(storage) => {
                 ReplicatedDataLocation::Volumes(ReplicatedVolumes::new(application, storage, &mut sampler, ctx))
             }
-            None => ReplicatedDataLocation::Members(AppMembers::new(application, ctx)),
+            None => ReplicatedDataLocation::Members(ReplicatedAppMembers::new(application, ctx)),
         };
         let labelled = ctx.store.replicated_app_status(application.app).and_then(|status| status.leader);
         if labelled.is_some() {
@@ -65,7 +65,7 @@ impl ReplicatedAppState {
         }
     }
 
-    fn members(&self) -> Option<&AppMembers> {
+    fn members(&self) -> Option<&ReplicatedAppMembers> {
         match &self.data {
             ReplicatedDataLocation::Members(members) => Some(members),
             ReplicatedDataLocation::Volumes(_) => None,
@@ -97,9 +97,10 @@ impl ReplicatedAppState {
                 (volumes.worst_volume_quorum(application), 0)
             }
         };
-        let is_reported =
-            |quorum: &QuorumCount| self.quorum.map_or(quorum.tolerable_failures() >= 0, |known| known != *quorum);
-        if let Some(QuorumCount { up, needed }) = quorum.filter(is_reported) {
+        let is_reported = |quorum: &UpAndRequiredReplicas| {
+            self.quorum.map_or(quorum.tolerable_failures() >= 0, |known| known != *quorum)
+        };
+        if let Some(UpAndRequiredReplicas { up, needed }) = quorum.filter(is_reported) {
             self.quorum = quorum;
             ctx.note(Fact::AppQuorumIs { app: application.app, up, needed, lagging });
         }
@@ -159,7 +160,7 @@ impl ReplicatedAppState {
 
     /// Whether the application can serve its clients. If its Service routes only to followers (read replicas), a
     /// running member is enough. Otherwise it also needs its leader and quorum.
-    fn is_available(&self, application: &ReplicatedApp, quorum: Option<QuorumCount>) -> bool {
+    fn is_available(&self, application: &ReplicatedApp, quorum: Option<UpAndRequiredReplicas>) -> bool {
         let is_running = self
             .members()
             .is_none_or(|members| application.members.iter().any(|app| members.running_pods_of(*app).next().is_some()));
@@ -169,11 +170,16 @@ impl ReplicatedAppState {
     }
 
     /// Returns which pods of `app`, one of the application's workloads, can currently serve requests.
-    pub(crate) fn app_availability(&self, application: &ReplicatedApp, app: AppId, now: Time) -> ReplicaAvailability {
+    pub(crate) fn app_availability(
+        &self,
+        application: &ReplicatedApp,
+        app: AppId,
+        now: Time,
+    ) -> ReplicatedAppServingState {
         let retries = !application.client_retry_period.is_zero();
         let members = self.members().filter(|_| retries).into_iter();
         let routes_to_leader = !retries && application.roles_selected_by_service() == PodsSelectedByService::Leader;
-        ReplicaAvailability {
+        ReplicatedAppServingState {
             is_unavailable: self.unavailable_since.is_some_and(|since| since + application.client_retry_period <= now),
             only_serving_pod: self.leadership.leader().filter(|_| routes_to_leader),
             failover_pods: members.flat_map(|members| members.running_pods_of(app)).collect(),

@@ -1,7 +1,7 @@
 //! The leader of a replicated application: planned handovers (switchovers) and elections after a loss (failovers).
 
 use super::RandomSampler;
-use super::members::AppMembers;
+use super::members::ReplicatedAppMembers;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
@@ -29,7 +29,7 @@ pub(super) enum LeadershipState {
 pub(super) struct AppLeaderElectionInputs<'a> {
     pub(super) application: &'a ReplicatedApp,
     pub(super) spec: &'a AppLeadershipSpec,
-    pub(super) members: &'a AppMembers,
+    pub(super) members: &'a ReplicatedAppMembers,
     /// Whether the application's operator can reach the Kubernetes API, which it needs to notice a cordoned node.
     pub(super) can_reach_api: bool,
 }
@@ -72,7 +72,7 @@ impl LeadershipState {
         ctx: &Ctx<'_>,
     ) -> LeadershipState {
         let AppLeaderElectionInputs { application, spec, members, .. } = inputs;
-        if members.voter_quorum_count(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
+        if members.up_and_required_voters(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
             return LeadershipState::Vacant;
         }
         let candidates: Vec<PodId> = members.leader_candidates().collect();
@@ -114,7 +114,9 @@ impl AppLeaderElectionInputs<'_> {
                 self.members.leader_candidates().collect()
             }
             LeaderSwitchover::OnCordon
-                if self.can_reach_api && is_cordoned(leader) && self.are_followers_ready_or_stuck(leader, ctx) =>
+                if self.can_reach_api
+                    && is_cordoned(leader)
+                    && self.are_followers_ready_elsewhere_or_stuck(leader, ctx) =>
             {
                 let is_eligible = |pod: &PodId| !is_cordoned(*pod) && ctx.store.pods().now(*pod).is_healthy();
                 self.members.leader_candidates().filter(is_eligible).collect()
@@ -125,7 +127,7 @@ impl AppLeaderElectionInputs<'_> {
 
     /// Whether each follower is either Ready on a different node from the leader, or not expected to become Ready.
     /// Source: cloudnative-pg `internal/controller/replicas.go`, which postpones a switchover until then.
-    fn are_followers_ready_or_stuck(self, leader: PodId, ctx: &Ctx<'_>) -> bool {
+    fn are_followers_ready_elsewhere_or_stuck(self, leader: PodId, ctx: &Ctx<'_>) -> bool {
         let leader_node = ctx.store.pods().now(leader).node;
         let has_settled = |pod: &&PodId| {
             let object = ctx.store.pods().now(**pod);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{QuorumCount, RandomSampler, is_pod_up_and_reachable};
+use super::{RandomSampler, UpAndRequiredReplicas, is_pod_up_and_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -61,18 +61,18 @@ impl ReplicatedAppMember {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct AppMembers(Vec<ReplicatedAppMember>);
+pub(super) struct ReplicatedAppMembers(Vec<ReplicatedAppMember>);
 
-impl AppMembers {
+impl ReplicatedAppMembers {
     /// Creates one application member for each replica of the replicated application's workloads. No member is running
     /// yet.
-    pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> AppMembers {
+    pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> ReplicatedAppMembers {
         let of_workload = |app: AppId| {
             let (holds_data, votes) = (application.members.contains(&app), application.voters.contains(&app));
             let member = ReplicatedAppMember { app, holds_data, is_voter: votes, node: None, process: None };
             std::iter::repeat_n(member, ctx.spec.apps[app].replicas as usize)
         };
-        AppMembers(application.workloads().flat_map(of_workload).collect())
+        ReplicatedAppMembers(application.workloads().flat_map(of_workload).collect())
     }
 
     pub(super) fn len(&self) -> usize {
@@ -159,12 +159,12 @@ impl AppMembers {
     }
 
     /// Counts the application's available voting members and the majority that it needs. Only members for which
-    /// `stays_up` is true count as available. `None` if the application has no voters.
-    pub(super) fn voter_quorum_count(
+    /// `member_stays_up` is true count as available. `None` if the application has no voters.
+    pub(super) fn up_and_required_voters(
         &self,
         application: &ReplicatedApp,
-        stays_up: impl Fn(&ReplicatedAppMember) -> bool,
-    ) -> Option<QuorumCount> {
+        member_stays_up: impl Fn(&ReplicatedAppMember) -> bool,
+    ) -> Option<UpAndRequiredReplicas> {
         let voters = self.0.iter().filter(|member| member.is_voter);
         // If the application requires a minimum number of in-sync data copies, its voters replicate only metadata,
         // which syncs quickly. A voter then counts as soon as its process runs; otherwise it must be in sync and have
@@ -172,9 +172,11 @@ impl AppMembers {
         let can_vote = |member: &&ReplicatedAppMember| {
             if application.min_in_sync > 0 { member.process.is_some() } else { member.is_in_sync_and_has_been_ready() }
         };
-        let (all, up) =
-            (voters.clone().count() as u32, voters.filter(can_vote).filter(|member| stays_up(member)).count() as u32);
-        (all > 0).then_some(QuorumCount { up, needed: all / 2 + 1 })
+        let (all, up) = (
+            voters.clone().count() as u32,
+            voters.filter(can_vote).filter(|member| member_stays_up(member)).count() as u32,
+        );
+        (all > 0).then_some(UpAndRequiredReplicas { up, needed: all / 2 + 1 })
     }
 
     /// Returns how many copies of the application's data are in sync in the worst case, where every unavailable member
@@ -183,14 +185,14 @@ impl AppMembers {
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&ReplicatedAppMember) -> bool,
-    ) -> Option<QuorumCount> {
+    ) -> Option<UpAndRequiredReplicas> {
         let holders = || self.0.iter().filter(|member| member.holds_data);
         let all = failure_domain_count(holders(), application);
         let unavailable =
             failure_domain_count(holders().filter(|member| !(member.is_in_sync() && stays_up(member))), application);
         let copies = application.replication_factor.map_or(all, |copies| copies.min(all));
         let needed = application.min_in_sync.min(copies);
-        (needed > 0).then_some(QuorumCount { up: copies.saturating_sub(unavailable), needed })
+        (needed > 0).then_some(UpAndRequiredReplicas { up: copies.saturating_sub(unavailable), needed })
     }
 
     /// Returns the quorum that is closest to being lost: the voter majority or the minimum of in-sync data copies. Only
@@ -199,8 +201,9 @@ impl AppMembers {
         &self,
         application: &ReplicatedApp,
         stays_up: impl Fn(&ReplicatedAppMember) -> bool,
-    ) -> Option<QuorumCount> {
-        let both = [self.in_sync_copy_quorum(application, &stays_up), self.voter_quorum_count(application, &stays_up)];
+    ) -> Option<UpAndRequiredReplicas> {
+        let both =
+            [self.in_sync_copy_quorum(application, &stays_up), self.up_and_required_voters(application, &stays_up)];
         both.into_iter().flatten().min_by_key(|count| count.tolerable_failures())
     }
 

@@ -30,12 +30,12 @@ pub(crate) const OPERATOR_TIMER_ACTOR_ID: ActorId = ActorId(u32::MAX / 2);
 
 /// How many members or copies count towards a quorum (`up`), and how many the quorum requires (`needed`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct QuorumCount {
+struct UpAndRequiredReplicas {
     up: u32,
     needed: u32,
 }
 
-impl QuorumCount {
+impl UpAndRequiredReplicas {
     /// How many more members or copies may fail without losing quorum. Negative if quorum is already lost.
     fn tolerable_failures(self) -> i64 {
         i64::from(self.up) - i64::from(self.needed)

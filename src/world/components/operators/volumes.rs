@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{QuorumCount, RandomSampler, is_pod_up_and_reachable};
+use super::{RandomSampler, UpAndRequiredReplicas, is_pod_up_and_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{LastVolumeCopyPolicy, NodeReplicatedStorage, OperatorPdbPolicy, ReplicatedApp};
+use crate::world::spec::{OperatorPdbPolicy, ReplicatedApp, ReplicatedVolumesSpec, VolumeReplicaDrainPolicy};
 use crate::world::store::PdbDecision;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,7 +89,7 @@ impl StorageNodes {
     }
 
     /// Whether a volume has a healthy copy on a node that is not being drained.
-    fn has_healthy_copy_on_undrained_node(&self, copies: &[VolumeCopy]) -> bool {
+    fn has_healthy_copy_on_non_draining_node(&self, copies: &[VolumeCopy]) -> bool {
         copies.iter().any(|copy| copy.is_healthy() && self.is_up_and_not_draining(copy.node))
     }
 }
@@ -104,17 +104,17 @@ impl ReplicatedVolumes {
     /// Creates the storage system's volumes, with healthy copies spread over the nodes on which its pods are up.
     pub(super) fn new(
         application: &ReplicatedApp,
-        storage: &NodeReplicatedStorage,
+        storage: &ReplicatedVolumesSpec,
         sampler: &mut RandomSampler,
         ctx: &Ctx<'_>,
     ) -> ReplicatedVolumes {
         let nodes: Vec<NodeId> = StorageNodes::from_serving_pods(application, ctx).0.into_keys().collect();
         let copies = application.replication_factor.map_or(nodes.len(), |copies| nodes.len().min(copies as usize));
-        let count = storage.volumes.filter(|_| !nodes.is_empty()).map_or(nodes.len(), |count| count as usize);
+        let count = storage.volume_count.filter(|_| !nodes.is_empty()).map_or(nodes.len(), |count| count as usize);
         let first = sampler.choose(&nodes, ctx).and_then(|node| nodes.binary_search(&node).ok()).unwrap_or(0);
         let place = |at: usize| VolumeCopy { node: nodes[(first + at) % nodes.len()], state: VolumeCopyState::Healthy };
         let all = (0..count).map(|volume| (volume..volume + copies).map(place).collect()).collect();
-        ReplicatedVolumes { copies_by_volume: all, replace_after: storage.replace_after }
+        ReplicatedVolumes { copies_by_volume: all, replace_after: storage.rebuild_failed_copy_after }
     }
 
     /// Updates each volume copy's state (failed, rebuilding, moving) as nodes go down, return or are drained.
@@ -125,7 +125,11 @@ impl ReplicatedVolumes {
         ctx: &Ctx<'_>,
     ) {
         let hosts = StorageNodes::from_serving_pods(application, ctx);
-        let planner = VolumeCopyStateMachine { application, hosts: &hosts, replace_after: self.replace_after };
+        let planner = VolumeCopyStateMachine {
+            application,
+            storage_nodes: &hosts,
+            rebuild_failed_copy_after: self.replace_after,
+        };
         for copies in &mut self.copies_by_volume {
             let mut index = 0;
             while index < copies.len() {
@@ -149,8 +153,8 @@ impl ReplicatedVolumes {
 
     /// Counts the healthy and required copies of the volume that is closest to losing quorum. `None` if there are no
     /// volumes.
-    pub(super) fn worst_volume_quorum(&self, application: &ReplicatedApp) -> Option<QuorumCount> {
-        let count = |copies: &Vec<VolumeCopy>| QuorumCount {
+    pub(super) fn worst_volume_quorum(&self, application: &ReplicatedApp) -> Option<UpAndRequiredReplicas> {
+        let count = |copies: &Vec<VolumeCopy>| UpAndRequiredReplicas {
             up: copies.iter().filter(|copy| copy.is_healthy()).count() as u32,
             needed: application.min_in_sync.min(copies.len() as u32).max(1),
         };
@@ -165,7 +169,7 @@ impl ReplicatedVolumes {
         match application.pdb {
             OperatorPdbPolicy::None | OperatorPdbPolicy::ByRole => Vec::new(),
             OperatorPdbPolicy::PerNode(policy) => {
-                let needed = self.nodes_needing_pdb_while_cordoned(policy, application, &hosts, ctx);
+                let needed = self.nodes_where_storage_pdb_blocks_drain(policy, application, &hosts, ctx);
                 let has_pdb = |node: NodeId| !ctx.store.nodes().now(node).unschedulable || needed.contains(&node);
                 placed.filter(|it| has_pdb(it.1)).map(|(pod, _)| PdbDecision { pod, is_protected: true }).collect()
             }
@@ -183,24 +187,24 @@ impl ReplicatedVolumes {
     /// Returns the nodes whose storage pod (such as a Longhorn instance manager) keeps its PodDisruptionBudget after a
     /// cordon, blocking the drain: nodes where a pod uses a volume, or with a volume copy that the drain `policy`
     /// protects.
-    fn nodes_needing_pdb_while_cordoned(
+    fn nodes_where_storage_pdb_blocks_drain(
         &self,
-        policy: LastVolumeCopyPolicy,
+        policy: VolumeReplicaDrainPolicy,
         application: &ReplicatedApp,
         storage_nodes: &StorageNodes,
         ctx: &Ctx<'_>,
     ) -> BTreeSet<NodeId> {
         let is_protected = |copies: &&Vec<VolumeCopy>| match policy {
-            LastVolumeCopyPolicy::Block | LastVolumeCopyPolicy::Move => {
-                !storage_nodes.has_healthy_copy_on_undrained_node(copies)
+            VolumeReplicaDrainPolicy::Block | VolumeReplicaDrainPolicy::Move => {
+                !storage_nodes.has_healthy_copy_on_non_draining_node(copies)
             }
-            LastVolumeCopyPolicy::MoveAll => true,
-            LastVolumeCopyPolicy::Allow => false,
+            VolumeReplicaDrainPolicy::MoveAll => true,
+            VolumeReplicaDrainPolicy::Allow => false,
         };
         let holding = self.copies_by_volume.iter().filter(is_protected).flatten().filter(|copy| copy.is_healthy());
         // Find the pods that use the volumes. Skip DaemonSet pods: a drain never evicts them, so keeping the storage
         // pod's PodDisruptionBudget until they are gone would block the drain forever.
-        let volume_users = application.node_storage.iter().flat_map(|storage| &storage.used_by);
+        let volume_users = application.node_storage.iter().flat_map(|storage| &storage.mounted_by);
         let pods = volume_users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
         holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect_set()
     }
@@ -209,8 +213,8 @@ impl ReplicatedVolumes {
 /// Decides when each copy of a replicated volume fails, is rebuilt or moves to another node.
 struct VolumeCopyStateMachine<'a> {
     application: &'a ReplicatedApp,
-    hosts: &'a StorageNodes,
-    replace_after: Span,
+    storage_nodes: &'a StorageNodes,
+    rebuild_failed_copy_after: Span,
 }
 
 impl VolumeCopyStateMachine<'_> {
@@ -224,19 +228,22 @@ impl VolumeCopyStateMachine<'_> {
     ) -> VolumeCopy {
         let (copy, now) = (copies[copy_index], ctx.now);
         let has_source = copies.iter().enumerate().any(|(other, copy)| other != copy_index && copy.is_healthy());
-        let is_up = self.hosts.is_up(copy.node);
+        let is_up = self.storage_nodes.is_up(copy.node);
         let mut finish_time = || now + sampler.sample_duration(&self.application.catch_up_time, ctx);
         let state = match copy.state {
             VolumeCopyState::Healthy | VolumeCopyState::Moving { .. } if !is_up => {
                 VolumeCopyState::Failed { since: now, is_current: !has_source }
             }
             VolumeCopyState::Healthy => {
-                match self.must_leave_node(copies, copy).then(|| self.hosts.node_for_new_copy(copies, copy.node)) {
+                match self
+                    .must_leave_node(copies, copy)
+                    .then(|| self.storage_nodes.node_for_new_copy(copies, copy.node))
+                {
                     Some(Some(to)) => VolumeCopyState::Moving { to, until: finish_time() },
                     Some(None) | None => VolumeCopyState::Healthy,
                 }
             }
-            VolumeCopyState::Moving { to, .. } if !self.hosts.is_up(to) => VolumeCopyState::Healthy,
+            VolumeCopyState::Moving { to, .. } if !self.storage_nodes.is_up(to) => VolumeCopyState::Healthy,
             VolumeCopyState::Moving { to, until } if until <= now => {
                 return VolumeCopy { node: to, state: VolumeCopyState::Healthy };
             }
@@ -248,9 +255,9 @@ impl VolumeCopyStateMachine<'_> {
             VolumeCopyState::Failed { .. } if is_up && has_source => {
                 VolumeCopyState::Rebuilding { until: finish_time() }
             }
-            VolumeCopyState::Failed { since, .. } if has_source && since + self.replace_after <= now => {
+            VolumeCopyState::Failed { since, .. } if has_source && since + self.rebuild_failed_copy_after <= now => {
                 let rebuilt = |node| VolumeCopy { node, state: VolumeCopyState::Rebuilding { until: finish_time() } };
-                return self.hosts.node_for_new_copy(copies, copy.node).map_or(copy, rebuilt);
+                return self.storage_nodes.node_for_new_copy(copies, copy.node).map_or(copy, rebuilt);
             }
             VolumeCopyState::Moving { .. } | VolumeCopyState::Rebuilding { .. } | VolumeCopyState::Failed { .. } => {
                 copy.state
@@ -261,13 +268,13 @@ impl VolumeCopyStateMachine<'_> {
 
     /// Whether the storage system's node drain policy moves this healthy volume copy off its node.
     fn must_leave_node(&self, copies: &[VolumeCopy], copy: VolumeCopy) -> bool {
-        let is_cordoned = self.hosts.0.get(&copy.node).is_some_and(|host| host.is_cordoned);
+        let is_cordoned = self.storage_nodes.0.get(&copy.node).is_some_and(|host| host.is_cordoned);
         match self.application.pdb {
-            OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::MoveAll) => is_cordoned,
-            OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Move) => {
-                is_cordoned && !self.hosts.has_healthy_copy_on_undrained_node(copies)
+            OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::MoveAll) => is_cordoned,
+            OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move) => {
+                is_cordoned && !self.storage_nodes.has_healthy_copy_on_non_draining_node(copies)
             }
-            OperatorPdbPolicy::PerNode(LastVolumeCopyPolicy::Block | LastVolumeCopyPolicy::Allow)
+            OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Block | VolumeReplicaDrainPolicy::Allow)
             | OperatorPdbPolicy::None
             | OperatorPdbPolicy::ByRole
             | OperatorPdbPolicy::UntilInSync => false,

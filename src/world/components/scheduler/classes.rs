@@ -14,7 +14,7 @@ use crate::world::spec::AppSpec;
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const MAX_NODE_SCORE: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const DEBUG_NODES_RESCORED_PER_POD: usize = 64;
+const NODES_RESCORED_TO_VERIFY_SCORE_CACHE: usize = 64;
 
 /// The scheduler's cached node scores. Workloads whose pods have the same resource requests and node constraints form
 /// one class and share their scores.
@@ -97,9 +97,9 @@ impl NodeScoreCache {
         }
         if cfg!(debug_assertions) {
             self.refresh_count += 1;
-            let from = self.refresh_count % nodes.len().div_ceil(DEBUG_NODES_RESCORED_PER_POD).max(1)
-                * DEBUG_NODES_RESCORED_PER_POD;
-            for node in (from..nodes.len()).take(DEBUG_NODES_RESCORED_PER_POD).map(NodeId::from_index) {
+            let from = self.refresh_count % nodes.len().div_ceil(NODES_RESCORED_TO_VERIFY_SCORE_CACHE).max(1)
+                * NODES_RESCORED_TO_VERIFY_SCORE_CACHE;
+            for node in (from..nodes.len()).take(NODES_RESCORED_TO_VERIFY_SCORE_CACHE).map(NodeId::from_index) {
                 let (word, bit) = word_index_and_bit_mask(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),

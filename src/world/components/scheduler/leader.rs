@@ -13,7 +13,7 @@ use super::{SchedulerEvent, preemption};
 use crate::base::{Id, IdVec, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::lease::ElectedProcess;
+use crate::world::lease::LeaderElectionParticipant;
 use crate::world::messages::effects::{ApiResult, Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
@@ -24,13 +24,13 @@ use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 const POD_BINDING_REQUEST_TAG: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
-const FIRST_MINOR_FILTERING_NODE_EVENTS: u16 = 22;
+const FIRST_K8S_MINOR_WITH_REQUEUE_PRECHECK: u16 = 22;
 
 /// The working state of one kube-scheduler. It exists only for the leader, and for placing the cluster's pods before
 /// the simulation starts.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
-    process: ElectedProcess,
+    process: LeaderElectionParticipant,
     behaviour: Behaviour,
     /// Whether a Node update retries only the unschedulable pods that may fit that node, instead of all of them.
     filters_node_events: bool,
@@ -47,12 +47,12 @@ pub(super) struct Scheduler {
 }
 
 impl Scheduler {
-    pub(super) fn new(process: ElectedProcess, ctx: &Ctx<'_>) -> Scheduler {
+    pub(super) fn new(process: LeaderElectionParticipant, ctx: &Ctx<'_>) -> Scheduler {
         let behaviour = Behaviour::of(process.version);
         Scheduler {
             process,
             behaviour,
-            filters_node_events: process.version.minor >= FIRST_MINOR_FILTERING_NODE_EVENTS,
+            filters_node_events: process.version.minor >= FIRST_K8S_MINOR_WITH_REQUEUE_PRECHECK,
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),

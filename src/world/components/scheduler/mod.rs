@@ -20,7 +20,7 @@ mod volume_affinity;
 
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::lease::{ElectedProcess, Election, LeadershipChange, LeaseEvent, RoutedResponse};
+use crate::world::lease::{Election, ElectionOrWriteResponse, LeaderElectionParticipant, LeadershipChange, LeaseEvent};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{ApiResult, Ctx};
 use crate::world::spec::NodeLocation;
@@ -104,7 +104,7 @@ impl Schedulers {
 
     /// Loads the cluster's nodes before the simulation starts, so that [`Schedulers::place`] can pick among them.
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
-        let process = ElectedProcess::placeholder(Component::Scheduler, ctx.spec.control_plane.from);
+        let process = LeaderElectionParticipant::placeholder(Component::Scheduler, ctx.spec.control_plane.from);
         let mut scheduler = Scheduler::new(process, ctx);
         scheduler.list_nodes_and_pods(ctx.store.revision(), false, &self.node_infos, ctx);
         self.initial_scheduler = Some(Box::new(scheduler));
@@ -148,8 +148,8 @@ impl Schedulers {
         match event {
             SchedulerEvent::Answer { master, token, result } => {
                 match self.election.route_response(master, token, result, ctx) {
-                    RoutedResponse::Election(change) => self.apply_leadership_change(change, ctx),
-                    RoutedResponse::ComponentWrite { index, .. } => {
+                    ElectionOrWriteResponse::Election(change) => self.apply_leadership_change(change, ctx),
+                    ElectionOrWriteResponse::ComponentWrite { index, .. } => {
                         if let Some(scheduler) = &mut self.leaders[master] {
                             scheduler.on_bind_response(PodId::from_index(index), result, ctx);
                         }

@@ -26,7 +26,7 @@ const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// `numFeasibleNodesToFind`.
 const BASE_PERCENTAGE_OF_NODES_TO_SCORE: usize = 50;
 const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
-const PERCENT_TO_SCORE_NODE_COUNT_DIVISOR: usize = 125;
+const NODES_PER_SCORING_PERCENTAGE_DECREMENT: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
 /// `maxSkew` over nodes in kube-scheduler's default topology spread constraints. Source: `podtopologyspread/plugin.go`.
@@ -39,7 +39,7 @@ fn feasible_nodes_to_find(nodes: usize) -> usize {
         return nodes;
     }
     let percent = BASE_PERCENTAGE_OF_NODES_TO_SCORE
-        .saturating_sub(nodes / PERCENT_TO_SCORE_NODE_COUNT_DIVISOR)
+        .saturating_sub(nodes / NODES_PER_SCORING_PERCENTAGE_DECREMENT)
         .max(MIN_FEASIBLE_NODES_PERCENT);
     (nodes * percent / 100).max(MIN_FEASIBLE_NODES_TO_FIND)
 }
@@ -116,7 +116,7 @@ impl NodePicker {
         self.score_nodes(pod_counts, class, cache.search_order.zone_count());
         // Like kube-scheduler, apply the default topology spread constraints only to pods that define none.
         if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
-            self.score_spread(pod_counts, feasible);
+            self.score_default_topology_spread(pod_counts, feasible);
         }
         let total =
             |candidate: &EqualScoreNodes| candidate.score + self.spread_scores[candidate.spread_score_index].score;
@@ -205,11 +205,11 @@ impl NodePicker {
     /// Scores the default soft topology spread constraints. Fewer of the workload's pods on the node and in the zone
     /// are better, and each count is weighted by the logarithm of the number of domains. Source:
     /// `podtopologyspread/scoring.go`.
-    fn score_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible: usize) {
+    fn score_default_topology_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible_node_count: usize) {
         let count_values = pod_counts.pod_count_table_len();
         let zones =
             self.spread_scores.chunks(count_values).filter(|zone| zone.iter().any(|spread| spread.fits)).count();
-        let host_weight = libm::log(feasible as f64 + 2.0);
+        let host_weight = libm::log(feasible_node_count as f64 + 2.0);
         let zone_weight = libm::log(zones as f64 + 2.0);
         let (mut least, mut most) = (f64::MAX, 0.0_f64);
         for (index, spread) in self.spread_scores.iter_mut().enumerate().filter(|(_, spread)| spread.fits) {

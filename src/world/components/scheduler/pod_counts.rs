@@ -6,11 +6,11 @@ use crate::world::ids::{NodeId, ZoneId};
 
 /// The three most common (total, non-terminating) pod counts of a workload on a node: no pod, one non-terminating pod,
 /// and one terminating pod. Each node stores a 2-bit index into this array; 3 means that it has several pods.
-const COMMON_PER_NODE_POD_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
+const COMMON_TOTAL_AND_NON_TERMINATING_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadPodCounts {
-    /// The workload's pod count on each node, as a 2-bit index into [`COMMON_PER_NODE_POD_COUNTS`]. Each element covers
+    /// The workload's pod count on each node, as a 2-bit index into [`COMMON_TOTAL_AND_NON_TERMINATING_COUNTS`]. Each element covers
     /// 64 nodes: one word holds their low bits and the other their high bits. This lets the scheduler process 64 nodes
     /// at a time, since most have at most one of the workload's pods.
     common_count_indices: Vec<[u64; 2]>,
@@ -29,7 +29,7 @@ impl WorkloadPodCounts {
         let (word, bit) = word_index_and_bit_mask(node);
         let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let common_index = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_PER_NODE_POD_COUNTS
+        COMMON_TOTAL_AND_NON_TERMINATING_COUNTS
             .get(common_index)
             .copied()
             .unwrap_or_else(|| self.pod_counts_from_overflow_list(node))
@@ -85,8 +85,8 @@ impl WorkloadPodCounts {
         let before = self.total_and_non_terminating_pods_on(node);
         let after =
             (before.0.saturating_add_signed(total_delta), before.1.saturating_add_signed(non_terminating_delta));
-        let common_index = COMMON_PER_NODE_POD_COUNTS.iter().position(|common| *common == after);
-        if common_index.is_none() || !COMMON_PER_NODE_POD_COUNTS.contains(&before) {
+        let common_index = COMMON_TOTAL_AND_NON_TERMINATING_COUNTS.iter().position(|common| *common == after);
+        if common_index.is_none() || !COMMON_TOTAL_AND_NON_TERMINATING_COUNTS.contains(&before) {
             match (self.search_pod_count_overflow_list(node), common_index) {
                 (Ok(index), Some(_)) => drop(self.overflow_list.remove(index)),
                 (Ok(index), None) => self.overflow_list[index].1 = after,
@@ -94,7 +94,7 @@ impl WorkloadPodCounts {
             }
         }
         let (word, bit) = word_index_and_bit_mask(node);
-        let stored_index = common_index.unwrap_or(COMMON_PER_NODE_POD_COUNTS.len());
+        let stored_index = common_index.unwrap_or(COMMON_TOTAL_AND_NON_TERMINATING_COUNTS.len());
         for (digit, bits) in get_or_grow(&mut self.common_count_indices, word).iter_mut().enumerate() {
             *bits = if stored_index >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
         }

@@ -19,7 +19,7 @@ use crate::world::store::{PodObject, Revision};
 const MIN_PREEMPTION_CANDIDATES_PERCENT: usize = 10;
 const MIN_PREEMPTION_CANDIDATES: usize = 100;
 /// Added to each victim's priority before summing, so that no term is negative: math.MaxInt32 + 1.
-const PREEMPTED_POD_PRIORITY_OFFSET: u64 = 1 << 31;
+const OFFSET_MAKING_PRIORITY_NON_NEGATIVE: u64 = 1 << 31;
 
 #[derive(Clone, Debug)]
 pub(super) struct PreemptionCandidate {
@@ -108,7 +108,7 @@ fn select_victims(
     }
     let priorities = found.victims.iter().map(|pod| pod_priority(*pod, ctx));
     let highest = priorities.clone().max()?;
-    let sum = priorities.map(|priority| u64::from(priority) + PREEMPTED_POD_PRIORITY_OFFSET).sum();
+    let sum = priorities.map(|priority| u64::from(priority) + OFFSET_MAKING_PRIORITY_NON_NEGATIVE).sum();
     let top = found.victims.iter().filter(|pod| pod_priority(**pod, ctx) == highest);
     let since = top.map(|pod| ctx.store.pods().now(*pod).created).min().unwrap_or(Time::ZERO);
     Some(((violations, highest, sum, found.victims.len(), std::cmp::Reverse(since)), found))

@@ -70,8 +70,8 @@ impl NodeSearchOrder {
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
     pub(super) fn for_each_node_bitmask_in_range(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
-        let from = self.locate_node_in_search_order(positions.start);
-        let to = self.locate_node_in_search_order(positions.end);
+        let from = self.index_in_zone_and_zone_at(positions.start);
+        let to = self.index_in_zone_and_zone_at(positions.end);
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(round, next): (usize, ZoneId)| nodes.len().min(round + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
@@ -85,13 +85,13 @@ impl NodeSearchOrder {
         }
     }
 
-    /// Finds the node at `position` in the scheduler's search order. Returns the node's index among its zone's nodes,
+    /// Finds the node at `search_position` in the scheduler's search order. Returns the node's index among its zone's nodes,
     /// and that zone.
-    fn locate_node_in_search_order(&self, position: usize) -> (usize, ZoneId) {
-        if position == 0 || position >= self.len {
-            return (position, ZoneId(0));
+    fn index_in_zone_and_zone_at(&self, search_position: usize) -> (usize, ZoneId) {
+        if search_position == 0 || search_position >= self.len {
+            return (search_position, ZoneId(0));
         }
-        let (mut round, mut remaining) = (0, position);
+        let (mut round, mut remaining) = (0, search_position);
         loop {
             // The scheduler searches in rounds, taking one node from each zone that has any left. Rounds have equal
             // length until the smallest remaining zone runs out, so skip all of those rounds in one step.
@@ -127,7 +127,7 @@ impl NodeSearchOrder {
         };
         let all: usize = blocks.iter().map(|block| block.len()).sum();
         let mut left =
-            if all > 1 { (count(blocks, self.locate_node_in_search_order(start)) + pick_index(all)) % all } else { 0 };
+            if all > 1 { (count(blocks, self.index_in_zone_and_zone_at(start)) + pick_index(all)) % all } else { 0 };
         while blocks.len() > 1 {
             // Find the node with the wanted rank in the scheduler's search order by quickselect: use the middle node of
             // one zone as the pivot, and discard the nodes on the wrong side of it.
@@ -153,10 +153,11 @@ impl NodeSearchOrder {
     }
 
     /// Returns the bitmask of the nodes in `block` that the scheduler searches before a given node. That node is number
-    /// `round` (from 0) among the nodes of `zone`.
+    /// `limit_index_in_zone` (from 0) among the nodes of `limit_zone`.
     #[inline]
-    fn mask_of_nodes_searched_before(&self, block: NodeBitmask, round: usize, zone: ZoneId) -> u64 {
-        let Some(first) = self.zones[block.zone].nodes.get(round + usize::from(block.zone < zone)) else {
+    fn mask_of_nodes_searched_before(&self, block: NodeBitmask, limit_index_in_zone: usize, limit_zone: ZoneId) -> u64 {
+        let Some(first) = self.zones[block.zone].nodes.get(limit_index_in_zone + usize::from(block.zone < limit_zone))
+        else {
             return block.bits;
         };
         let (word, bit) = word_index_and_bit_mask(*first);

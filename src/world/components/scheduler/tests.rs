@@ -57,7 +57,7 @@ impl Harness {
     }
     fn run_until(&mut self, end: Span) {
         self.flush_writes();
-        while let Some(event) = self.fake.next_event_by(Time::ZERO + end) {
+        while let Some(event) = self.fake.advance_to_next_event(Time::ZERO + end) {
             if let Event::Scheduler(event) = event {
                 self.schedulers.step(event, &mut self.fake.ctx());
             }

@@ -1,13 +1,13 @@
 //! Checks that counting requests per time interval gives the same losses as simulating each request.
 
-use super::harness::{Harness, at_ms, termination_spec, use_keep_alive};
+use super::harness::{Harness, at_ms, spec_with_sigterm_behavior, use_keep_alive};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
 use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, RequestModel, Spec};
 
-const SEEDS_PER_TRAFFIC_MODE: u32 = 300;
+const SEEDS_PER_REQUEST_SIMULATION_MODE: u32 = 300;
 
 /// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
 fn request_count_means_and_variances(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
@@ -27,8 +27,8 @@ fn request_count_means_and_variances(spec: &Spec, seeds: std::ops::Range<u32>) -
     sums.map(|(sum, squares)| (sum / count, (squares - sum * sum / count) / (count - 1.0)))
 }
 
-fn assert_modes_match_mean_and_variance(change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
-    assert_simulation_modes_agree(true, change);
+fn assert_request_modes_match_mean_and_var(customize: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
+    assert_simulation_modes_agree(true, customize);
 }
 
 /// Asserts that counting requests per interval and simulating each one give the same mean request counts. Variances are
@@ -40,18 +40,18 @@ fn assert_request_modes_match_in_mean(change: impl Fn(&mut Spec, &mut ClientGrou
 
 fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut Spec, &mut ClientGroupSpec)) {
     let spec = |settling| {
-        termination_spec(OnSigterm::Exit, 400, |spec, group| {
+        spec_with_sigterm_behavior(OnSigterm::Exit, 400, |spec, group| {
             group.settling = settling;
             change(spec, group);
         })
     };
-    let counts = request_count_means_and_variances(&spec(RequestModel::Interval), 0..SEEDS_PER_TRAFFIC_MODE);
+    let counts = request_count_means_and_variances(&spec(RequestModel::Interval), 0..SEEDS_PER_REQUEST_SIMULATION_MODE);
     let calls = request_count_means_and_variances(
         &spec(RequestModel::PerRequest),
-        SEEDS_PER_TRAFFIC_MODE..2 * SEEDS_PER_TRAFFIC_MODE,
+        SEEDS_PER_REQUEST_SIMULATION_MODE..2 * SEEDS_PER_REQUEST_SIMULATION_MODE,
     );
     for (index, (counted, simulated)) in counts.into_iter().zip(calls).enumerate() {
-        let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_TRAFFIC_MODE));
+        let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_REQUEST_SIMULATION_MODE));
         let z_score = (counted.0 - simulated.0) / error.max(1e-9);
         // Counting requests per time interval and simulating each one may give means that differ by 3.5 standard
         // errors. With 24 such comparisons, one test run in 90 fails by chance.
@@ -64,8 +64,10 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
         // that for heavier tails.
         let variance_ratio = counted.1.max(0.05) / simulated.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
-        let tolerance =
-            3.5 * libm::sqrt(2.0 * (of_one(counted.0) + of_one(simulated.0)) / f64::from(SEEDS_PER_TRAFFIC_MODE));
+        let tolerance = 3.5
+            * libm::sqrt(
+                2.0 * (of_one(counted.0) + of_one(simulated.0)) / f64::from(SEEDS_PER_REQUEST_SIMULATION_MODE),
+            );
         assert!(
             (libm::log(variance_ratio)).abs() < tolerance,
             "variances of {index}: {counted:?} against {simulated:?}"
@@ -75,14 +77,14 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
 
 #[test]
 fn interval_and_per_request_modes_agree_for_new_connections() {
-    assert_modes_match_mean_and_variance(|spec, _| {
+    assert_request_modes_match_mean_and_var(|spec, _| {
         spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(20) }
     });
 }
 
 #[test]
 fn interval_and_per_request_modes_agree_for_unbounded_pools() {
-    assert_modes_match_mean_and_variance(|spec, group| {
+    assert_request_modes_match_mean_and_var(|spec, group| {
         spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(10) };
         group.connections = Connections::LastUsed;
         group.idempotent = false;
@@ -106,7 +108,7 @@ fn interval_and_per_request_modes_agree_under_cpu_contention() {
         app.latency = Dist::Uniform { low: Span::millis(2), high: Span::millis(8) };
         app.latency_busy = Some(Dist::Uniform { low: Span::millis(15), high: Span::millis(60) });
     };
-    assert_modes_match_mean_and_variance(|spec, _| busy(spec));
+    assert_request_modes_match_mean_and_var(|spec, _| busy(spec));
     assert_request_modes_match_in_mean(|spec, group| {
         busy(spec);
         (group.connections, group.idempotent) = (Connections::LastUsed, false);
@@ -115,5 +117,5 @@ fn interval_and_per_request_modes_agree_under_cpu_contention() {
 
 #[test]
 fn interval_and_per_request_modes_agree_for_keep_alive_connections() {
-    assert_modes_match_mean_and_variance(|_, group| use_keep_alive(group, false));
+    assert_request_modes_match_mean_and_var(|_, group| use_keep_alive(group, false));
 }

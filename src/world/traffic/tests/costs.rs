@@ -1,6 +1,6 @@
 //! Checks that simulation cost depends on the number of cluster changes and not on the request rate.
 
-use super::harness::{Harness, set_request_rate, spec_with_one_group, termination_spec, use_keep_alive};
+use super::harness::{Harness, set_request_rate, spec_with_one_group, spec_with_sigterm_behavior, use_keep_alive};
 use crate::base::{Rate, Ratio, Span};
 use crate::world::spec::{Arrivals, OnSigterm, RateStep, Wave};
 use crate::world::traffic::TrafficEvent;
@@ -8,7 +8,7 @@ use crate::world::traffic::TrafficEvent;
 #[test]
 fn the_event_count_does_not_grow_with_the_request_rate() {
     let steps = |per_sec| {
-        let spec = termination_spec(OnSigterm::CloseIdle, per_sec, |_, _| {});
+        let spec = spec_with_sigterm_behavior(OnSigterm::CloseIdle, per_sec, |_, _| {});
         let mut harness = Harness::new(spec, 1, 4);
         harness.delete_first_pod(500);
         let new = harness.add_ready_pod(0, 20_000);

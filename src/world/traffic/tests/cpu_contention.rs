@@ -1,6 +1,6 @@
 //! Tests of hosts that share CPUs: how container runtime activity affects requests.
 
-use super::harness::{Harness, at_ms, set_on_sigterm, termination_spec};
+use super::harness::{Harness, at_ms, set_on_sigterm, spec_with_sigterm_behavior};
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
@@ -14,23 +14,26 @@ const SEEDS_TO_AVERAGE_OVER: u64 = 400;
 
 /// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `contended_latency` under CPU
 /// contention.
-fn cpu_contention_spec(contended_latency: Option<Dist>, change: impl FnOnce(&mut Spec, &mut ClientGroupSpec)) -> Spec {
-    termination_spec(OnSigterm::Exit, 200, |spec, group| {
+fn spec_with_latency_under_cpu_contention(
+    contended_latency: Option<Dist>,
+    customize: impl FnOnce(&mut Spec, &mut ClientGroupSpec),
+) -> Spec {
+    spec_with_sigterm_behavior(OnSigterm::Exit, 200, |spec, group| {
         let app = &mut spec.apps[AppId(0)];
         (app.latency, app.latency_busy, app.reaction) = (fixed_ms(5), contended_latency, fixed_ms(0));
         (group.arrivals, group.idempotent) = (Arrivals::Constant, false);
-        change(spec, group);
+        customize(spec, group);
     })
 }
 
 /// Returns the mean numbers of reset and refused requests when one of four pods exits at 10 s. CPUs are contended from
-/// `contention_lead_ms` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
-fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) {
+/// `cpu_contention_before_exit_ms` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
+fn mean_resets_and_refusals_on_pod_exit(spec: &Spec, cpu_contention_before_exit_ms: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
     for seed in 0..SEEDS_TO_AVERAGE_OVER {
         let mut harness = Harness::new(spec.clone(), seed, 4);
-        if contention_lead_ms > 0 {
-            harness.call_traffic_at(10_000 - contention_lead_ms, |traffic, ctx| {
+        if cpu_contention_before_exit_ms > 0 {
+            harness.call_traffic_at(10_000 - cpu_contention_before_exit_ms, |traffic, ctx| {
                 traffic.processors_work(at_ms(10_400), ctx)
             });
         }
@@ -46,25 +49,28 @@ fn mean_resets_and_refusals(spec: &Spec, contention_lead_ms: u64) -> (f64, f64) 
 fn an_exit_resets_more_requests_the_longer_cpus_have_been_contended() {
     // The pod gets 50 requests/s. Its exit resets those of the last 5 ms without CPU contention, of the last 30 ms
     // after 30 ms of contention, and of the last 50 ms (the service time under contention) after 200 ms.
-    let spec = cpu_contention_spec(Some(fixed_ms(50)), |_, _| {});
+    let spec = spec_with_latency_under_cpu_contention(Some(fixed_ms(50)), |_, _| {});
     for (lead, expected) in [(0, 0.25), (30, 1.5), (200, 2.5)] {
-        let (reset, _) = mean_resets_and_refusals(&spec, lead);
+        let (reset, _) = mean_resets_and_refusals_on_pod_exit(&spec, lead);
         assert!((reset - expected).abs() < 0.25, "lead {lead} ms: {reset} resets, expected {expected}");
     }
 }
 
 #[test]
 fn a_growing_connection_pool_connects_to_a_dead_pod_more_often() {
-    let kept = |busy| cpu_contention_spec(busy, |_, group| group.connections = Connections::LastUsed);
-    let (calm, busy) =
-        (mean_resets_and_refusals(&kept(None), 100), mean_resets_and_refusals(&kept(Some(fixed_ms(50))), 100));
+    let kept =
+        |busy| spec_with_latency_under_cpu_contention(busy, |_, group| group.connections = Connections::LastUsed);
+    let (calm, busy) = (
+        mean_resets_and_refusals_on_pod_exit(&kept(None), 100),
+        mean_resets_and_refusals_on_pod_exit(&kept(Some(fixed_ms(50))), 100),
+    );
     assert!(calm.0 < 1.0 && calm.1 < 0.5, "{calm:?}");
     assert!(busy.0 > 1.8 && busy.1 > 3.0 * calm.1 && busy.1 > 0.5, "{busy:?} against {calm:?}");
 }
 
 #[test]
 fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
-    let spec = cpu_contention_spec(None, |_, _| {});
+    let spec = spec_with_latency_under_cpu_contention(None, |_, _| {});
     let run = |contended: bool| {
         let mut harness = Harness::new(spec.clone(), 3, 4);
         if contended {
@@ -78,7 +84,7 @@ fn a_workload_on_dedicated_cpus_is_unaffected_by_contention() {
 
 #[test]
 fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
-    let mut harness = Harness::new(cpu_contention_spec(Some(fixed_ms(50)), |_, _| {}), 1, 4);
+    let mut harness = Harness::new(spec_with_latency_under_cpu_contention(Some(fixed_ms(50)), |_, _| {}), 1, 4);
     harness.call_traffic_at(1_000, |traffic, ctx| traffic.processors_work(at_ms(2_000), ctx));
     harness.call_traffic_at(1_500, |traffic, ctx| traffic.processors_work(at_ms(1_800), ctx));
     harness.call_traffic_at(1_900, |traffic, ctx| traffic.processors_work(at_ms(2_500), ctx));
@@ -91,7 +97,9 @@ fn cpu_contention_ends_with_the_last_overlapping_busy_period() {
 
 #[test]
 fn a_graceful_exit_waits_for_the_slow_requests() {
-    let spec = cpu_contention_spec(Some(fixed_ms(80)), |spec, _| set_on_sigterm(spec, OnSigterm::CloseIdle));
+    let spec = spec_with_latency_under_cpu_contention(Some(fixed_ms(80)), |spec, _| {
+        set_on_sigterm(spec, OnSigterm::CloseIdle)
+    });
     let exit = |contended: bool| {
         let mut harness = Harness::new(spec.clone(), 5, 4);
         if contended {

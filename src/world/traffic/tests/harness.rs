@@ -32,16 +32,16 @@ pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut ClientGrou
     spec
 }
 
-/// Returns a test spec whose pods react to SIGTERM with `on_sigterm` and get `per_sec` requests per second in total.
-pub(super) fn termination_spec(
+/// Returns a test spec whose pods react to SIGTERM with `on_sigterm` and get `requests_per_sec` requests per second in total.
+pub(super) fn spec_with_sigterm_behavior(
     on_sigterm: OnSigterm,
-    per_sec: u64,
-    change: impl FnOnce(&mut Spec, &mut ClientGroupSpec),
+    requests_per_sec: u64,
+    customize: impl FnOnce(&mut Spec, &mut ClientGroupSpec),
 ) -> Spec {
     spec_with_one_group(|spec, group| {
         set_on_sigterm(spec, on_sigterm);
-        set_request_rate(group, per_sec);
-        change(spec, group);
+        set_request_rate(group, requests_per_sec);
+        customize(spec, group);
     })
 }
 

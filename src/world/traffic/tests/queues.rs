@@ -1,6 +1,6 @@
 //! Tests of request queues and retries.
 
-use super::harness::{Harness, set_request_rate, spec_with_one_group, termination_spec};
+use super::harness::{Harness, set_request_rate, spec_with_one_group, spec_with_sigterm_behavior};
 use crate::base::{Ratio, Span};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
@@ -31,7 +31,7 @@ fn an_overloaded_workload_times_out_almost_every_request() {
 fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
     for settling in [RequestModel::Interval, RequestModel::PerRequest] {
         let lost = |retries| {
-            let spec = termination_spec(OnSigterm::Exit, 2_000, |_, group| {
+            let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 2_000, |_, group| {
                 (group.settling, group.retries, group.retry_backoff) = (settling, retries, Span::millis(10))
             });
             let mut harness = Harness::new(spec, 4, 4);
@@ -49,7 +49,7 @@ fn a_retry_reaches_a_healthy_pod_three_times_in_four() {
 
 #[test]
 fn a_retry_budget_bounds_the_retries() {
-    let spec = termination_spec(OnSigterm::Exit, 1_000, |_, group| {
+    let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 1_000, |_, group| {
         (group.retries, group.retry_budget) = (3, Some(Ratio::from_ppm(1_000)))
     });
     let mut harness = Harness::new(spec, 4, 4);

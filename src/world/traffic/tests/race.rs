@@ -1,6 +1,6 @@
 //! Checks the race between a listener closing and its endpoint's removal against a closed-form result.
 
-use super::harness::{Harness, termination_spec};
+use super::harness::{Harness, spec_with_sigterm_behavior};
 use crate::base::{Name, Span};
 use crate::engine::{Dist, Draws, normal_quantile};
 use crate::world::ids::AppId;
@@ -9,17 +9,17 @@ use crate::world::spec::OnSigterm;
 use crate::world::store::Endpoint;
 
 const MEAN_LISTENER_CLOSE_DELAY: Span = Span::millis(5_000);
-const MEAN_ENDPOINT_REMOVAL_DELAY: Span = Span::millis(15_000);
+const MEAN_SIGTERM_TO_ENDPOINT_REMOVAL_DELAY: Span = Span::millis(15_000);
 
 /// Returns the mean number of refused requests and the half-width of its 99.99% confidence interval. In each trial,
 /// with its own seed, the pod's exit and the rule update follow SIGTERM after independent exponential delays.
 fn simulated_refused_requests(trials: u64) -> (f64, f64) {
-    let spec = termination_spec(OnSigterm::Exit, 2, |spec, _| {
+    let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 2, |spec, _| {
         let app = &mut spec.apps[AppId(0)];
         (app.reaction, app.latency) =
             (Dist::Exponential { base: Span::ZERO, mean: MEAN_LISTENER_CLOSE_DELAY }, Dist::Fixed(Span::ZERO));
     });
-    let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_ENDPOINT_REMOVAL_DELAY };
+    let removal = Dist::Exponential { base: Span::ZERO, mean: MEAN_SIGTERM_TO_ENDPOINT_REMOVAL_DELAY };
     let (mut sum, mut squares) = (0.0, 0.0);
     for trial in 0..trials {
         let mut harness = Harness::new(spec.clone(), trial, 2);
@@ -45,7 +45,8 @@ fn simulated_refused_requests(trials: u64) -> (f64, f64) {
 /// delays until the listener closes and until kube-proxy removes the endpoint. The removal comes last with probability
 /// c / (c + r), and requests are then refused for 1/r on average.
 fn expected_refused_requests() -> f64 {
-    let [c, r] = [MEAN_LISTENER_CLOSE_DELAY, MEAN_ENDPOINT_REMOVAL_DELAY].map(|mean| 1.0 / mean.as_secs_f64());
+    let [c, r] =
+        [MEAN_LISTENER_CLOSE_DELAY, MEAN_SIGTERM_TO_ENDPOINT_REMOVAL_DELAY].map(|mean| 1.0 / mean.as_secs_f64());
     c / (r * (c + r))
 }
 

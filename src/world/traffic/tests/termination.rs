@@ -1,6 +1,6 @@
 //! Tests of the race between a pod stopping and its removal from the kube-proxy rules.
 
-use super::harness::{Harness, set_on_sigterm, spec_with_one_group, termination_spec, use_keep_alive};
+use super::harness::{Harness, set_on_sigterm, spec_with_one_group, spec_with_sigterm_behavior, use_keep_alive};
 use crate::base::Span;
 use crate::world::messages::effects::Notice;
 use crate::world::messages::fact::{Fact, LossCause};
@@ -17,7 +17,7 @@ fn run_pod_deletion(spec: Spec, seed: u64, rule_update_lag_ms: u64) -> RequestTo
 /// Simulates a pod that gets SIGTERM 5 s after kube-proxy has removed its endpoint. It closes its idle keep-alive
 /// connections, which races with the requests being sent on them.
 fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
-    let spec = termination_spec(OnSigterm::CloseIdle, 100_000, |_, group| use_keep_alive(group, idempotent));
+    let spec = spec_with_sigterm_behavior(OnSigterm::CloseIdle, 100_000, |_, group| use_keep_alive(group, idempotent));
     let mut harness = Harness::new(spec, seed, 4);
     let pod = harness.pods[0];
     harness.set_endpoint(pod, Endpoint::Absent);
@@ -28,10 +28,10 @@ fn run_idle_close_race(idempotent: bool, seed: u64) -> RequestTotals {
 
 #[test]
 fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
-    let spec = termination_spec(OnSigterm::Exit, 400, |_, _| {});
+    let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 400, |_, _| {});
     let mut lost = [0; 4];
-    const SEED_COUNT: u64 = 100;
-    for seed in 0..SEED_COUNT {
+    const POD_EXIT_TRIAL_COUNT: u64 = 100;
+    for seed in 0..POD_EXIT_TRIAL_COUNT {
         let mut harness = Harness::new(spec.clone(), seed, 4);
         harness.delete_first_pod(1_000);
         let ledger = harness.finish_run_at(11_000);
@@ -45,7 +45,7 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
     // unreachable for 795 ms. No source port is reused yet (that takes 7.8 s), so stale conntrack entries play no part.
     // Each count of lost requests may be off by five standard deviations.
     let assert_lost_about = |lost: u64, per_run: f64| {
-        let mean = per_run * SEED_COUNT as f64;
+        let mean = per_run * POD_EXIT_TRIAL_COUNT as f64;
         assert!((lost as f64 - mean).abs() < 5.0 * libm::sqrt(mean), "{lost} for {mean}");
     };
     assert_lost_about(lost[0], 100.0 * 0.2005);
@@ -57,7 +57,7 @@ fn an_exit_without_pre_stop_causes_refusals_resets_and_black_holes() {
 #[test]
 fn losses_grow_with_the_request_rate_and_the_endpoint_removal_lag() {
     let lost = |per_sec, lag| {
-        let spec = termination_spec(OnSigterm::Exit, per_sec, |_, _| {});
+        let spec = spec_with_sigterm_behavior(OnSigterm::Exit, per_sec, |_, _| {});
         run_pod_deletion(spec, 3, lag).expected_lost
     };
     assert!((lost(2_000, 105) / lost(1_000, 105) - 2.0).abs() < 1e-6);
@@ -113,14 +113,14 @@ fn non_idempotent_requests_lose_the_idle_close_race_for_one_network_delay() {
 #[test]
 fn expected_losses_equal_the_mean_over_seeds() {
     for keeps in [false, true] {
-        let spec = termination_spec(OnSigterm::Exit, 300, |_, group| {
+        let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 300, |_, group| {
             if keeps {
                 use_keep_alive(group, false);
             }
         });
         let (mut lost, mut squares, mut expected) = (0.0, 0.0, 0.0);
-        const SEED_COUNT: u32 = 400;
-        for seed in 0..SEED_COUNT {
+        const POD_DELETION_TRIAL_COUNT: u32 = 400;
+        for seed in 0..POD_DELETION_TRIAL_COUNT {
             let ledger = run_pod_deletion(spec.clone(), u64::from(seed), 700);
             let off = ledger.lost_in_all() as f64 - ledger.expected_lost;
             lost += off;
@@ -129,14 +129,15 @@ fn expected_losses_equal_the_mean_over_seeds() {
         }
         let z = lost / libm::sqrt(squares);
         assert!(z.abs() < 3.5, "kept alive: {keeps}, z = {z}");
-        assert!(expected > 0.5 * f64::from(SEED_COUNT), "{expected}");
+        assert!(expected > 0.5 * f64::from(POD_DELETION_TRIAL_COUNT), "{expected}");
     }
 }
 
 #[test]
 fn the_time_in_which_requests_can_be_lost_does_not_depend_on_the_request_rate() {
-    let exposed_with_lag =
-        |per_sec, lag| run_pod_deletion(termination_spec(OnSigterm::Exit, per_sec, |_, _| {}), 3, lag).exposed;
+    let exposed_with_lag = |per_sec, lag| {
+        run_pod_deletion(spec_with_sigterm_behavior(OnSigterm::Exit, per_sec, |_, _| {}), 3, lag).exposed
+    };
     let time_at_risk = |per_sec| exposed_with_lag(per_sec, 150);
     // Requests can be lost from 5.5 ms before the pod exits (5 ms after SIGTERM) until kube-proxy syncs at 150 ms.
     assert_eq!(time_at_risk(1), Span::micros(150_500));
@@ -154,7 +155,7 @@ fn the_time_in_which_requests_can_be_lost_does_not_depend_on_the_request_rate() 
 #[test]
 fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
     let exit = |per_sec| {
-        let spec = termination_spec(OnSigterm::CloseIdle, per_sec, |_, _| {});
+        let spec = spec_with_sigterm_behavior(OnSigterm::CloseIdle, per_sec, |_, _| {});
         let mut harness = Harness::new(spec, 3, 1);
         let pod = harness.pods[0];
         harness.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
@@ -172,7 +173,7 @@ fn a_graceful_exit_takes_longer_with_more_requests_in_flight() {
 #[test]
 fn connections_between_the_filter_and_nat_commits_are_black_holed() {
     for settling in [RequestModel::Interval, RequestModel::PerRequest] {
-        let spec = termination_spec(OnSigterm::Exit, 10_000, |_, group| group.settling = settling);
+        let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 10_000, |_, group| group.settling = settling);
         let mut harness = Harness::new(spec, 1, 1);
         let pod = harness.pods[0];
         harness.set_endpoint(pod, Endpoint::Absent);

@@ -7,8 +7,8 @@ use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
-    command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -43,35 +43,37 @@ pub(super) fn parse_delete(arguments: &mut CommandArguments, namespace: String) 
     let timeout = arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero());
     let (ignores_missing, has_all) =
         (arguments.take_bool_flag(&["--ignore-not-found"])?, arguments.take_bool_flag(&["--all"])?);
-    let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?.require_name_or_all(has_all)?;
+    let selection =
+        ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?.require_object_name_or_all_flag(has_all)?;
     Ok(DeleteCommand { selection, grace_period: grace, waits, timeout, ignores_missing })
 }
 
 /// The length of the random suffix in a pod's name. Source: kubernetes apiserver pkg/storage/names, `randomLength`.
 const POD_NAME_SUFFIX_LENGTH: usize = 5;
 
-fn has_generated_suffix(pod_name: &str) -> bool {
+fn has_random_pod_name_suffix(pod_name: &str) -> bool {
     pod_name.rsplit_once('-').is_some_and(|(_, suffix)| suffix.len() == POD_NAME_SUFFIX_LENGTH)
 }
 
 impl DeleteCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let pods = self.selection.existing_pods(context)?;
-        if self.selection.names.iter().any(|name| has_generated_suffix(name)) && self.selection.pods(context).is_err() {
+        if self.selection.names.iter().any(|name| has_random_pod_name_suffix(name))
+            && self.selection.pods(context).is_err()
+        {
             let failure =
                 CommandError::not_simulated("simulated pods are numbered, as in web-0, and have no random suffix");
-            return Err(
-                failure.with_fix("use -l app=NAME, or a name that `kubectl get pods` shows in `rollproof shell`")
-            );
+            return Err(failure
+                .with_suggested_fix("use -l app=NAME, or a name that `kubectl get pods` shows in `rollproof shell`"));
         }
         // If a named pod does not exist, kubectl still deletes the other pods and reports the error at the end.
         let not_found_error = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
-        command_still_running(RunningPodDelete {
+        running_command_as_start_result(RunningPodDelete {
             grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
             request_id: None,
-            poll_schedule: PollSchedule::new(context.turn.now(), WATCH_POLL, self.timeout),
+            poll_schedule: PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, self.timeout),
             not_found_error,
         })
     }
@@ -85,13 +87,13 @@ struct RunningPodDelete {
     request_id: Option<u32>,
     /// The pods that must be gone before `kubectl delete` returns.
     to_await: Vec<PodId>,
-    poll_schedule: PollSchedule,
+    poll_schedule: PollScheduleWithDeadline,
     /// The NotFound error to report if the command names a pod that does not exist.
     not_found_error: Option<CommandError>,
 }
 
 impl RunningCommand for RunningPodDelete {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&pod) = self.to_delete.front() {
             let order = *self
                 .request_id
@@ -112,7 +114,7 @@ impl RunningCommand for RunningPodDelete {
         self.to_await.retain(|pod| seen.api.is_err() || seen.pod(*pod).is_some());
         let Some(&pod) = self.to_await.first() else { return Some(Ok(())) };
         let timed_out = format!("error: timed out waiting for the condition on pods/{}", context.pod_name(pod));
-        (!context.keep_waiting(self.poll_schedule, WaitReason::Terminating { pod }))
+        (!context.schedule_recheck_unless_timed_out(self.poll_schedule, WaitReason::Terminating { pod }))
             .then(|| Err(CommandError::new(timed_out)))
     }
 }

@@ -9,7 +9,8 @@ use super::selection::find_nodes;
 use crate::base::{Collect, Span};
 use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
@@ -65,7 +66,7 @@ fn parse_drain_flags(arguments: &mut CommandArguments) -> Result<DrainSettings, 
 impl CordonOrDrainCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let nodes = VecDeque::from(find_nodes(&self.nodes, context)?);
-        command_still_running(RunningCordonOrDrain {
+        running_command_as_start_result(RunningCordonOrDrain {
             unschedulable: self.unschedulable,
             settings: self.drain,
             to_patch: nodes.clone(),
@@ -90,13 +91,14 @@ struct RunningCordonOrDrain {
 }
 
 impl RunningCommand for RunningCordonOrDrain {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&node) = self.to_patch.front() {
             self.cordon_or_uncordon_node(node, context)?;
             self.to_patch.pop_front();
         }
         while let (Some(&node), Some(settings)) = (self.to_drain.front(), self.settings) {
-            let current = self.current.get_or_insert_with(|| NodeDrain::begin(node, settings, context));
+            let current =
+                self.current.get_or_insert_with(|| NodeDrain::begin_draining_cordoned_node(node, settings, context));
             if let Err(failure) = current.step(context)? {
                 self.failure.get_or_insert(failure);
             }
@@ -120,7 +122,7 @@ impl RunningCordonOrDrain {
                 context.enter_phase(UpgradeUnit::Node(node), StepPhase::Cordoned);
                 // Record the cordon when it is requested, because the API server may apply it even if the request times
                 // out.
-                context.state.cordoned_by.insert(node, context.log_index);
+                context.state.cordon_log_index_by_node.insert(node, context.log_index);
             }
             let command = if self.unschedulable { Command::Cordon(node) } else { Command::Uncordon(node) };
             self.request_id = Some(context.turn.give(command));
@@ -148,7 +150,11 @@ struct NodeDrain {
 }
 
 impl NodeDrain {
-    fn begin(node: NodeId, settings: DrainSettings, context: &mut CommandContext<'_, '_, '_>) -> NodeDrain {
+    fn begin_draining_cordoned_node(
+        node: NodeId,
+        settings: DrainSettings,
+        context: &mut CommandContext<'_, '_, '_>,
+    ) -> NodeDrain {
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Draining);
         NodeDrain { node, settings, drain: Drain::of_cordoned(node, settings), pods: None, blocked: Vec::new() }
     }
@@ -207,7 +213,7 @@ impl NodeDrain {
 
     fn report_failure(&self, drained: &DrainResult, context: &mut CommandContext<'_, '_, '_>) -> CommandError {
         let name = context.node_name(self.node);
-        let filter = |error: &DrainError| error.filter_rejection_text_and_pod().map(|(text, _)| text);
+        let filter = |error: &DrainError| error.kubectl_cannot_delete_reason_and_pod().map(|(text, _)| text);
         let groups = drained.errors.chunk_by(|one, next| filter(one).is_some() && filter(one) == filter(next));
         let errors = groups.map(|errors| self.kubectl_error_message(errors, context)).collect_vec();
         context.print(format!(
@@ -231,7 +237,7 @@ impl NodeDrain {
         };
         match errors[0] {
             DrainError::DaemonSet(_) | DrainError::Unmanaged(_) | DrainError::LocalData(_) => {
-                let rejections = || errors.iter().filter_map(DrainError::filter_rejection_text_and_pod);
+                let rejections = || errors.iter().filter_map(DrainError::kubectl_cannot_delete_reason_and_pod);
                 let pods = rejections().map(|(_, pod)| context.qualified_pod_name(pod)).collect_vec();
                 format!("cannot delete {}: {}", rejections().next().map_or("", |(why, _)| why), pods.join(", "))
             }

@@ -2,7 +2,7 @@
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::{Collect, DynSort, Id, Time};
-use crate::strategy::machinery::rollout::RolloutCounts;
+use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
@@ -42,7 +42,7 @@ pub(super) fn parse_get(arguments: &mut CommandArguments, namespace: String) -> 
         Some("wide") => OutputFormat::Wide,
         Some("name") => OutputFormat::Name,
         Some(other) => {
-            return Err(UsageError::unsupported(&format!("kubectl get -o {other}"), other, &["wide", "name"]));
+            return Err(UsageError::unsupported_argument(&format!("kubectl get -o {other}"), other, &["wide", "name"]));
         }
     };
     let has_header = !arguments.take_bool_flag(&["--no-headers"])?;
@@ -109,8 +109,9 @@ impl GetCommand {
             ResourceKind::Pdb => {
                 let all = (0..spec.budgets.len())
                     .filter(|index| selection.includes_namespace(pdb_namespace(*index, context)));
-                let picked =
-                    selection.filter_by_names(all.collect_vec(), |index, name| spec.budgets[index].name == name)?;
+                let picked = selection.select_objects_named_on_command_line(all.collect_vec(), |index, name| {
+                    spec.budgets[index].name == name
+                })?;
                 picked.into_iter().map(|index| pdb_row(index, context)).collect_vec()
             }
         })
@@ -194,7 +195,7 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
 
 fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
     let seen = context.turn.seen;
-    let RolloutCounts { updated, ready, available, .. } = RolloutCounts::count_pods_of(app, seen);
+    let WorkloadRolloutPodCounts { updated, ready, available, .. } = WorkloadRolloutPodCounts::count_pods_of(app, seen);
     let wanted = seen.pods_wanted(app);
     let cells = match seen.spec.apps[app].is_daemon() {
         true => [wanted, ready, updated, available].map(|count| count.to_string()).to_vec(),

@@ -7,10 +7,12 @@ use std::collections::VecDeque;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
-use crate::strategy::machinery::rollout::{IncompleteRolloutReason, RolloutCounts, RolloutStatus, rollout_status};
+use crate::strategy::machinery::rollout::{
+    RolloutStatus, RolloutWaitingReason, WorkloadRolloutPodCounts, rollout_status,
+};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
-    command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -41,10 +43,10 @@ impl RolloutCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (resource, apps) = (self.selection.resource, self.selection.workloads(context)?.into());
         if self.is_restart {
-            return command_still_running(RunningRolloutRestart { resource, apps, request_id: None });
+            return running_command_as_start_result(RunningRolloutRestart { resource, apps, request_id: None });
         }
-        let poll_schedule = PollSchedule::new(context.turn.now(), WATCH_POLL, self.timeout);
-        command_still_running(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
+        let poll_schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, self.timeout);
+        running_command_as_start_result(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
     }
 }
 
@@ -57,7 +59,7 @@ struct RunningRolloutRestart {
 }
 
 impl RunningCommand for RunningRolloutRestart {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         while let Some(&app) = self.apps.front() {
             let order = *self.request_id.get_or_insert_with(|| context.turn.give(Command::RestartRollout(app)));
             if let Err(error) = context.turn.answer(order)? {
@@ -76,13 +78,13 @@ impl RunningCommand for RunningRolloutRestart {
 struct RunningRolloutStatus {
     resource: ResourceKind,
     apps: VecDeque<AppId>,
-    poll_schedule: PollSchedule,
+    poll_schedule: PollScheduleWithDeadline,
     /// The last rollout progress that `kubectl rollout status` printed.
-    last_printed: Option<IncompleteRolloutReason>,
+    last_printed: Option<RolloutWaitingReason>,
 }
 
 impl RunningCommand for RunningRolloutStatus {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let seen = context.turn.seen;
         while let Some(&app) = self.apps.front() {
             let object = format!("{} \"{}\"", self.resource.singular(), context.workload_name(app));
@@ -108,23 +110,23 @@ impl RunningCommand for RunningRolloutStatus {
                 }
                 None => WaitReason::ApiSilent,
             };
-            if !context.keep_waiting(self.poll_schedule, reason) {
+            if !context.schedule_recheck_unless_timed_out(self.poll_schedule, reason) {
                 return fail("timed out waiting for the condition");
             }
-            context.turn.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
+            context.turn.until(WorkloadRolloutPodCounts::count_pods_of(app, seen).next_available_at);
             return None;
         }
         Some(Ok(()))
     }
 }
 
-fn rollout_progress_message(wait: IncompleteRolloutReason) -> String {
+fn rollout_progress_message(wait: RolloutWaitingReason) -> String {
     match wait {
-        IncompleteRolloutReason::Updating { updated, desired } => {
+        RolloutWaitingReason::Updating { updated, desired } => {
             format!("{updated} out of {desired} new replicas have been updated")
         }
-        IncompleteRolloutReason::OldPods(old) => format!("{old} old replicas are pending termination"),
-        IncompleteRolloutReason::Starting { available, desired } => {
+        RolloutWaitingReason::OldPods(old) => format!("{old} old replicas are pending termination"),
+        RolloutWaitingReason::Starting { available, desired } => {
             format!("{available} of {desired} updated replicas are available")
         }
     }

@@ -31,7 +31,7 @@ impl ResourceKind {
     pub(super) const WORKLOADS: [ResourceKind; 3] =
         [ResourceKind::Deployment, ResourceKind::StatefulSet, ResourceKind::DaemonSet];
 
-    const fn names(self) -> ResourceNames {
+    const fn kubectl_names_and_api_group(self) -> ResourceNames {
         let (singular, short, group) = match self {
             ResourceKind::Node => ("node", "no", ""),
             ResourceKind::Pod => ("pod", "po", ""),
@@ -44,30 +44,31 @@ impl ResourceKind {
     }
 
     pub(super) const fn singular(self) -> &'static str {
-        self.names().singular
+        self.kubectl_names_and_api_group().singular
     }
 
     fn matches_name(self, word: &str) -> bool {
-        let (ResourceNames { singular, short, group }, word) = (self.names(), word.to_lowercase());
+        let (ResourceNames { singular, short, group }, word) =
+            (self.kubectl_names_and_api_group(), word.to_lowercase());
         let word = word.strip_suffix(group).unwrap_or(&word);
         word == singular || word == short || word.strip_suffix('s') == Some(singular)
     }
 
     /// An object as kubectl prints it, such as `deployment.apps/web`.
     pub(super) fn qualified_name(self, name: &str) -> String {
-        format!("{}{}/{name}", self.singular(), self.names().group)
+        format!("{}{}/{name}", self.singular(), self.kubectl_names_and_api_group().group)
     }
 
     pub(super) fn not_found_error(self, name: &str) -> CommandError {
-        let (singular, group) = (self.singular(), self.names().group);
+        let (singular, group) = (self.singular(), self.kubectl_names_and_api_group().group);
         let fix = format!("use a name that `kubectl get {singular}s -A` shows in `rollproof shell`");
         CommandError::new(format!("Error from server (NotFound): {singular}s{group} \"{name}\" not found"))
-            .with_fix(fix)
+            .with_suggested_fix(fix)
     }
 
     /// The kind of a workload's controller. `None` for Jobs and for pods without a controller.
-    fn of_controller(app: &AppSpec) -> Option<ResourceKind> {
-        (app.keeper == PodController::Controller).then_some(match app.kind {
+    fn of_workload_controller(workload: &AppSpec) -> Option<ResourceKind> {
+        (workload.keeper == PodController::Controller).then_some(match workload.kind {
             WorkloadKind::Deployment => ResourceKind::Deployment,
             WorkloadKind::StatefulSet { .. } => ResourceKind::StatefulSet,
             WorkloadKind::DaemonSet { .. } => ResourceKind::DaemonSet,
@@ -95,13 +96,20 @@ impl ObjectSelection {
         supported: &[ResourceKind],
     ) -> Result<ObjectSelection, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
-        let workload =
-            arguments.take_flag_value(&["--selector", "-l"])?.as_deref().map(workload_name_in_selector).transpose()?;
+        let workload = arguments
+            .take_flag_value(&["--selector", "-l"])?
+            .as_deref()
+            .map(workload_name_from_label_selector)
+            .transpose()?;
         let mut operands = arguments.take_operands(1.., "a resource type")?;
         let kind = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
         let Some(&resource) = supported.iter().find(|resource| resource.matches_name(&kind)) else {
             let supported = supported.iter().map(|resource| resource.singular()).collect_vec();
-            return Err(UsageError::unsupported(&format!("{} {kind}", arguments.command_name), &kind, &supported));
+            return Err(UsageError::unsupported_argument(
+                &format!("{} {kind}", arguments.command_name),
+                &kind,
+                &supported,
+            ));
         };
         let name = |word: &String| match word.split_once('/') {
             Some((kind, name)) if resource.matches_name(kind) => Ok(name.to_owned()),
@@ -121,7 +129,7 @@ impl ObjectSelection {
     }
 
     /// Checks that the command names its objects, unless it has the flag `--all`.
-    pub(super) fn require_name_or_all(self, has_all_flag: bool) -> Result<ObjectSelection, UsageError> {
+    pub(super) fn require_object_name_or_all_flag(self, has_all_flag: bool) -> Result<ObjectSelection, UsageError> {
         match has_all_flag || !self.names.is_empty() || self.workload.is_some() {
             true => Ok(self),
             false => {
@@ -134,17 +142,17 @@ impl ObjectSelection {
         self.namespace.as_ref().is_none_or(|own| own == namespace)
     }
 
-    /// Returns the objects in `all` that the kubectl command names, in command-line order, or all objects if it names
+    /// Returns the objects in `candidates` that the kubectl command names, in command-line order, or all objects if it names
     /// none. Fails if a name matches no object.
-    pub(super) fn filter_by_names<T: Copy>(
+    pub(super) fn select_objects_named_on_command_line<T: Copy>(
         &self,
-        all: Vec<T>,
+        candidates: Vec<T>,
         has_name: impl Fn(T, &str) -> bool,
     ) -> Result<Vec<T>, CommandError> {
         let find = |name: &String| {
-            all.iter().copied().find(|it| has_name(*it, name)).ok_or_else(|| self.resource.not_found_error(name))
+            candidates.iter().copied().find(|it| has_name(*it, name)).ok_or_else(|| self.resource.not_found_error(name))
         };
-        if self.names.is_empty() { Ok(all) } else { self.names.iter().map(find).collect() }
+        if self.names.is_empty() { Ok(candidates) } else { self.names.iter().map(find).collect() }
     }
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
@@ -165,7 +173,7 @@ impl ObjectSelection {
             // pods in the real cluster, so fail rather than select nothing.
             Some(name) => {
                 Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
-                    .with_fix("use the workload's name in the selector, and its namespace in -n"))
+                    .with_suggested_fix("use the workload's name in the selector, and its namespace in -n"))
             }
             None => Ok(apps),
         }
@@ -173,8 +181,10 @@ impl ObjectSelection {
 
     pub(super) fn workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
         let mut apps = self.matching_workloads(context)?;
-        apps.retain(|app| ResourceKind::of_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource));
-        self.filter_by_names(apps, |app, name| context.workload_name(app) == name)
+        apps.retain(|app| {
+            ResourceKind::of_workload_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource)
+        });
+        self.select_objects_named_on_command_line(apps, |app, name| context.workload_name(app) == name)
     }
 
     /// Returns the selected pods. A name matches either a pod's kubectl name or its name in rollproof's reports.
@@ -186,7 +196,7 @@ impl ObjectSelection {
         let pods = self.matching_workloads(context)?.into_iter().flat_map(|app| seen.store().pods_of(app)).copied();
         let is_called =
             |pod, name: &str| context.pod_name(pod) == name || seen.store().pod_label(pod, seen.spec) == name;
-        self.filter_by_names(pods.filter(is_visible).collect_vec(), is_called)
+        self.select_objects_named_on_command_line(pods.filter(is_visible).collect_vec(), is_called)
     }
 
     /// Returns the selected pods like [`ObjectSelection::pods`], but skips the names that no pod has.
@@ -200,13 +210,13 @@ impl ObjectSelection {
 
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
     let find = |name: &String| {
-        let node = context.state.nodes.find(name).filter(|node| context.turn.seen.node(*node).is_some());
+        let node = context.state.node_name_index.find(name).filter(|node| context.turn.seen.node(*node).is_some());
         node.ok_or_else(|| ResourceKind::Node.not_found_error(name))
     };
     names.iter().map(find).collect()
 }
 
-fn workload_name_in_selector(selector: &str) -> Result<String, UsageError> {
+fn workload_name_from_label_selector(selector: &str) -> Result<String, UsageError> {
     match selector.split_once('=').map(|(key, name)| (key, name.trim_start_matches('='))) {
         Some((key, name)) if WORKLOAD_NAME_LABEL_KEYS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),
         Some(_) | None => Err(UsageError::new(

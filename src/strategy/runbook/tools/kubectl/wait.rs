@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
-use crate::strategy::machinery::rollout::RolloutCounts;
+use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollSchedule, RunningCommand,
-    command_still_running,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
+    running_command_as_start_result,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -45,13 +45,13 @@ pub(super) fn parse_wait(arguments: &mut CommandArguments, namespace: String) ->
         "delete" => (WaitCondition::Deleted, &[ResourceKind::Pod]),
         _ => {
             let supported = ["condition=Ready", "condition=Available", "delete"];
-            return Err(UsageError::unsupported(&format!("kubectl wait --for={text}"), &text, &supported));
+            return Err(UsageError::unsupported_argument(&format!("kubectl wait --for={text}"), &text, &supported));
         }
     };
     let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(KUBECTL_WAIT_DEFAULT_TIMEOUT);
     let has_all = arguments.take_bool_flag(&["--all"])?;
     Ok(WaitCommand {
-        selection: ObjectSelection::parse(arguments, namespace, resources)?.require_name_or_all(has_all)?,
+        selection: ObjectSelection::parse(arguments, namespace, resources)?.require_object_name_or_all_flag(has_all)?,
         condition,
         timeout,
     })
@@ -75,8 +75,13 @@ impl WaitCommand {
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
         }
-        let poll_schedule = PollSchedule::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
-        command_still_running(RunningKubectlWait { resource: selection.resource, objects, condition, poll_schedule })
+        let poll_schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
+        running_command_as_start_result(RunningKubectlWait {
+            resource: selection.resource,
+            objects,
+            condition,
+            poll_schedule,
+        })
     }
 }
 
@@ -111,7 +116,7 @@ impl KubectlWaitObject {
                 } else {
                     rollout.max_unavailable.of_rounding_down(wanted)
                 };
-                RolloutCounts::count_pods_of(app, cluster_view).available + spare >= wanted
+                WorkloadRolloutPodCounts::count_pods_of(app, cluster_view).available + spare >= wanted
             }
         })
     }
@@ -123,11 +128,11 @@ struct RunningKubectlWait {
     /// The objects that have not met the condition yet. kubectl waits for them one after another.
     objects: VecDeque<KubectlWaitObject>,
     condition: WaitCondition,
-    poll_schedule: PollSchedule,
+    poll_schedule: PollScheduleWithDeadline,
 }
 
 impl RunningCommand for RunningKubectlWait {
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         let seen = context.turn.seen;
         while let Some(&object) = self.objects.front() {
             let name = object.name(context);
@@ -139,12 +144,12 @@ impl RunningCommand for RunningKubectlWait {
                 Some(false) => {
                     let why = format!("timed out waiting for the condition on {}s/{name}", self.resource.singular());
                     let reason = WaitReason::Gate(format!("{name} does not meet the condition"));
-                    if !context.keep_waiting(self.poll_schedule, reason) {
+                    if !context.schedule_recheck_unless_timed_out(self.poll_schedule, reason) {
                         let error = CommandError::new(format!("error: {why}"));
-                        return Some(Err(error.with_fix("wait with a longer --timeout")));
+                        return Some(Err(error.with_suggested_fix("wait with a longer --timeout")));
                     }
                     if let KubectlWaitObject::Deployment(app) = object {
-                        context.turn.until(RolloutCounts::count_pods_of(app, seen).next_available_at);
+                        context.turn.until(WorkloadRolloutPodCounts::count_pods_of(app, seen).next_available_at);
                     }
                     return None;
                 }

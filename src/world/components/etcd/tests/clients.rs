@@ -20,7 +20,7 @@ fn a_write_forwarded_to_a_dead_leader_fails_after_7_s() {
     harness.propose(survivors[0], 1);
     harness.run_for(Span::secs(20));
     assert_eq!(harness.write_result(1), Some((at + Span::millis(7_100), Err(ApiError::Unavailable))));
-    assert!(!harness.write_committed_after_error(1), "the write was never in any log");
+    assert!(!harness.was_write_committed_despite_client_error(1), "the write was never in any log");
 }
 
 // etcd raft/node.go: while no leader is known, proposals wait at the member that received them.
@@ -55,7 +55,7 @@ fn a_leader_crash_resets_its_clients_but_replicated_writes_commit_later() {
     harness.send_signal(leader, Signal::Kill);
     assert_eq!(harness.write_result(1), Some((harness.fake.now, Err(ApiError::Reset))));
     harness.run_for(Span::secs(5));
-    assert!(harness.write_committed_after_error(1));
+    assert!(harness.was_write_committed_despite_client_error(1));
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn without_quorum_writes_fail_after_7_s_but_may_commit_once_it_returns() {
     harness.start_member(others[0]);
     harness.run_for(Span::secs(10));
     assert!(harness.etcd.leader().is_some());
-    assert!(harness.write_committed_after_error(1), "the write commits because the old leader's log wins");
+    assert!(harness.was_write_committed_despite_client_error(1), "the write commits because the old leader's log wins");
 }
 
 #[test]

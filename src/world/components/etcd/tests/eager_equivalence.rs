@@ -29,18 +29,18 @@ proptest! {
     fn simulating_every_raft_message_gives_the_same_results_under_faults(
         (setup, seed) in any_etcd_test_config(), script in any_fault_script(40),
     ) {
-        assert_simulating_every_message_agrees(setup, seed, &script)?;
+        assert_fast_and_full_simulation_match(setup, seed, &script)?;
     }
 
     #[test]
     fn simulating_every_raft_message_gives_the_same_results_as_members_change(
         (setup, seed) in any_etcd_test_config(), script in any_membership_script(40)
     ) {
-        assert_simulating_every_message_agrees(setup, seed, &script)?;
+        assert_fast_and_full_simulation_match(setup, seed, &script)?;
     }
 }
 
-fn assert_simulating_every_message_agrees(
+fn assert_fast_and_full_simulation_match(
     setup: HarnessConfig,
     seed: u64,
     script: &EtcdActionScript,

@@ -182,7 +182,8 @@ fn removing_the_leader_causes_an_election_unless_it_transfers_leadership_first()
         assert_eq!(harness.change_membership(MemberChange::Remove(leader), 1), Ok(()));
         harness.run_for(Span::secs(10));
         assert!(harness.etcd.serves(heir));
-        let lost = harness.serving_changes(heir, asked).iter().find(|(_, serves)| !serves).map(|(at, _)| *at);
+        let lost =
+            harness.member_serving_state_transitions(heir, asked).iter().find(|(_, serves)| !serves).map(|(at, _)| *at);
         lost.map(|lost| harness.elections_since(lost).first().expect("a leader is elected").0.since(lost))
     };
     assert!(gap(false).expect("an election takes place") > Span::millis(500));

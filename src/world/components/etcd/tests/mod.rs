@@ -176,7 +176,7 @@ impl EtcdHarness {
         assert_eq!(ends.next(), None, "request {request} ended twice");
         end
     }
-    fn write_committed_after_error(&self, request: u32) -> bool {
+    fn was_write_committed_despite_client_error(&self, request: u32) -> bool {
         self.notices.iter().any(|(_, notice)| *notice == Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))))
     }
     /// Returns the time, winner and term of each election won after `since`.
@@ -188,7 +188,7 @@ impl EtcdHarness {
         self.trace_events.iter().filter_map(leads).collect()
     }
     /// Returns the times from `since` on at which the member started (`true`) or stopped (`false`) serving.
-    fn serving_changes(&self, member: MasterId, since: Time) -> Vec<(Time, bool)> {
+    fn member_serving_state_transitions(&self, member: MasterId, since: Time) -> Vec<(Time, bool)> {
         let serves = |(at, notice): &(Time, Notice)| match *notice {
             Notice::Etcd(EtcdNotice::Serves(m, serves)) if m == member && *at >= since => Some((*at, serves)),
             _ => None,

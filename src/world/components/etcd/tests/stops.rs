@@ -1,8 +1,8 @@
 use super::*;
 use crate::world::components::etcd::EtcdNotice;
 
-fn at_least_secs_elapsed_since(harness: &EtcdHarness, since: Time, seconds: u64) -> bool {
-    harness.fake.now.since(since) >= Span::secs(seconds)
+fn has_sim_time_elapsed(harness: &EtcdHarness, since: Time, min_seconds: u64) -> bool {
+    harness.fake.now.since(since) >= Span::secs(min_seconds)
 }
 
 // etcd server/embed/etcd.go, Close: shutdown first waits for clients (7 s with open watches), then transfers
@@ -23,8 +23,12 @@ fn leader_sigterm_needs_no_election_but_that_member_is_unavailable_for_7_s() {
             assert_eq!(elected.len(), 1, "seed {seed}");
             assert!(elected[0].0 < asked + Span::millis(7_050), "seed {seed}: {elected:?}");
             for other in harness.other_members(leader) {
-                let [(lost, false), (regained, true)] = harness.serving_changes(other, asked)[..] else {
-                    panic!("{other:?} should stop serving exactly once: {:?}", harness.serving_changes(other, asked))
+                let [(lost, false), (regained, true)] = harness.member_serving_state_transitions(other, asked)[..]
+                else {
+                    panic!(
+                        "{other:?} should stop serving exactly once: {:?}",
+                        harness.member_serving_state_transitions(other, asked)
+                    )
                 };
                 assert!(regained.since(lost) < Span::millis(60), "seed {seed}: {}", regained.since(lost));
             }
@@ -87,7 +91,7 @@ fn stopping_two_of_three_members_loses_quorum_until_it_is_restored() {
     assert_eq!(harness.etcd.leader(), None);
     harness.start_member(two);
     let back = harness.fake.now;
-    while !harness.etcd.serves(two) && !at_least_secs_elapsed_since(&harness, back, 20) {
+    while !harness.etcd.serves(two) && !has_sim_time_elapsed(&harness, back, 20) {
         harness.run_for(Span::millis(10));
     }
     assert!(harness.fake.now.since(back) < Span::secs(4), "{}", harness.fake.now.since(back));

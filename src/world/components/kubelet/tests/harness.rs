@@ -101,11 +101,11 @@ impl Harness {
     pub(crate) fn delete_pod(&mut self, pod: PodId) {
         self.apply_write(Change::DeletePod { pod, grace: None });
     }
-    /// Deletes the pod and runs for `span`. Returns the time of the deletion, in seconds.
-    pub(crate) fn delete_pod_and_run(&mut self, pod: PodId, span: Span) -> f64 {
+    /// Deletes the pod and runs for `duration`. Returns the time of the deletion, in seconds.
+    pub(crate) fn delete_pod_and_simulate_for(&mut self, pod: PodId, duration: Span) -> f64 {
         let deleted = self.now_secs();
         self.delete_pod(pod);
-        self.run_for(span);
+        self.run_for(duration);
         deleted
     }
     pub(crate) fn pod_object(&self, pod: PodId) -> PodObject {

@@ -183,7 +183,7 @@ fn shared_cpus_are_busy_from_pod_deletion_until_its_resources_are_reclaimed() {
         harness.notices.iter().filter_map(|(_, notice)| until(notice)).collect()
     };
     let before = seen(&harness).len();
-    let began = harness.delete_pod_and_run(pod, Span::secs(60));
+    let began = harness.delete_pod_and_simulate_for(pod, Span::secs(60));
     let told: Vec<f64> = seen(&harness)[before..].iter().map(|until| until - began).collect();
     let [heard, .., removed, reclaimed] = told[..] else { panic!("{told:?}") };
     assert!((heard - 0.01).abs() < 0.003 && reclaimed > removed + 0.4, "{told:?}");

@@ -152,7 +152,7 @@ fn a_pod_that_exits_abruptly_is_not_ready_after_0_6_s_on_average() {
         });
         let pod = harness.start_ready_pod();
         harness.run_for(Span::millis(idle));
-        let deleted = harness.delete_pod_and_run(pod, Span::secs(40));
+        let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(40));
         harness.readiness_changes(pod)[1].0 - deleted
     };
     let all: Vec<f64> = (0..100).map(|n| unready(n * 137)).collect();

@@ -18,7 +18,7 @@ fn sigterm_follows_the_pre_stop_hook_and_the_next_relist_reports_not_ready() {
     });
     let pod = harness.bind_new_pod();
     harness.run_for(Span::secs(200));
-    let deleted = harness.delete_pod_and_run(pod, Span::secs(40));
+    let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(40));
     let sigterm = harness.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
     assert!((5.04..=5.16).contains(&sigterm), "{sigterm}");
     let unready = harness.readiness_changes(pod)[1].0 - deleted;
@@ -33,7 +33,7 @@ fn a_pre_stop_hook_that_uses_the_whole_grace_period_leaves_two_seconds() {
         app.on_sigterm = OnSigterm::Ignore;
     });
     let pod = harness.start_ready_pod();
-    let deleted = harness.delete_pod_and_run(pod, Span::secs(60));
+    let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(60));
     let sigterm = harness.first_emitted_at_secs(Fact::PodTerminating { pod }, deleted) - deleted;
     let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
     assert!((sigterm - 30.01).abs() < 1e-6, "the preStop hook ends at the grace period: {sigterm}");
@@ -50,7 +50,7 @@ fn a_process_that_ignores_sigterm_runs_for_the_whole_grace_period() {
             app.on_sigterm = OnSigterm::Ignore;
         });
         let pod = harness.start_ready_pod();
-        let deleted = harness.delete_pod_and_run(pod, Span::secs(60));
+        let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(60));
         let killed = harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted;
         assert!((killed - total).abs() < 1e-6, "{killed}");
         assert!(harness.pod_object(pod).gone);
@@ -65,7 +65,7 @@ fn pod_object_removal_waits_for_the_status_sync_only_up_to_1_26() {
         let mut harness = Harness::new(version, |app| app.pre_stop = Span::ZERO);
         let pod = harness.start_ready_pod();
         harness.run_for(Span::millis(idle));
-        let deleted = harness.delete_pod_and_run(pod, Span::secs(90));
+        let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(90));
         (harness.readiness_changes(pod)[1].0 - deleted, harness.pod_removal_time_secs(pod) - deleted)
     };
     let ends: Vec<_> = (0..20).map(|n| end(V1_20, n * 730)).collect();
@@ -82,7 +82,7 @@ fn pod_deletion_durations(version: Version) -> Vec<f64> {
     let last = |n| {
         let pod = harness.start_ready_pod();
         harness.run_for(Span::millis(n * 770 % 60_000));
-        let deleted = harness.delete_pod_and_run(pod, Span::secs(90));
+        let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(90));
         harness.pod_removal_time_secs(pod) - deleted
     };
     (0..300_u64).map(last).collect()
@@ -120,7 +120,7 @@ fn a_garbage_collected_sandbox_lets_the_next_status_sync_remove_the_pod() {
     for n in 0..60_u64 {
         let pod = harness.start_ready_pod();
         harness.run_for(Span::millis(n * 730));
-        let deleted = harness.delete_pod_and_run(pod, Span::secs(90));
+        let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(90));
         let after = (harness.pod_removal_time_secs(pod) - begun) % 60.0;
         if harness.pod_removal_time_secs(pod) - deleted > 13.5 {
             waited += 1;
@@ -180,7 +180,7 @@ fn only_newer_kubelets_shorten_the_grace_period_of_a_terminating_pod() {
             app.on_sigterm = OnSigterm::Ignore;
         });
         let pod = harness.start_ready_pod();
-        let deleted = harness.delete_pod_and_run(pod, Span::secs(5));
+        let deleted = harness.delete_pod_and_simulate_for(pod, Span::secs(5));
         harness.apply_write(Change::DeletePod { pod, grace: Some(Span::secs(4)) });
         harness.run_for(Span::secs(60));
         harness.first_emitted_at_secs(Fact::PodKilled { pod }, deleted) - deleted
