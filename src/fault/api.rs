@@ -6,7 +6,7 @@ use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::api::ApiDisturbance;
-use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
+use crate::world::messages::{ControlPlaneProcess, Disturbance};
 
 pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     entry: &CatalogEntry {

@@ -5,7 +5,7 @@ use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::cloud::CloudDisturbance;
-use crate::world::messages::disturbance::{Disturbance, InstanceDefect, LaunchProblem};
+use crate::world::messages::{Disturbance, InstanceDefect, LaunchProblem};
 
 pub(super) static CLOUD_QUOTA_EXHAUSTED: FaultEntry = FaultEntry {
     entry: &CatalogEntry {

@@ -3,7 +3,7 @@
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, SettingValues};
-use crate::world::messages::disturbance::Disturbance;
+use crate::world::messages::Disturbance;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FaultActions as Strike, FaultDuration as Lasting};

@@ -7,7 +7,7 @@ use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::api::ApiDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
-use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
+use crate::world::messages::{ControlPlaneProcess, Disturbance};
 
 pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
     entry: &CatalogEntry {

@@ -5,7 +5,7 @@ use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
-use crate::world::messages::disturbance::Disturbance;
+use crate::world::messages::Disturbance;
 
 pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
     entry: &CatalogEntry {

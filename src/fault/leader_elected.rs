@@ -5,7 +5,7 @@ use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, cont
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance};
+use crate::world::messages::{ControlPlaneProcess, Disturbance};
 
 pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     entry: &CatalogEntry {

@@ -5,7 +5,7 @@ use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::cloud::CloudDisturbance;
-use crate::world::messages::disturbance::Disturbance;
+use crate::world::messages::Disturbance;
 
 pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     entry: &CatalogEntry {

@@ -5,7 +5,7 @@ use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
-use crate::world::messages::disturbance::{CrashTarget, Disturbance};
+use crate::world::messages::{CrashTarget, Disturbance};
 use crate::world::traffic::TrafficDisturbance;
 
 pub(super) static POD_DELETE: FaultEntry = FaultEntry {

@@ -4,7 +4,7 @@ use super::entry::{FaultActions, FaultDuration};
 use super::target::ResolvedTarget;
 use crate::base::Span;
 use crate::config::{Setting, SettingKind, SettingValues};
-use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
+use crate::world::messages::{ControlPlaneProcess, Disturbance, Signal};
 
 /// The `signal` setting, which selects SIGKILL or SIGTERM.
 pub(super) static PROCESS_KILL_SIGNAL_SETTINGS: [Setting; 1] = [Setting {

@@ -6,7 +6,7 @@ use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::world::components::kubelet::KubeletDisturbance;
-use crate::world::messages::disturbance::{CrashTarget, Disturbance, Registry};
+use crate::world::messages::{CrashTarget, Disturbance, Registry};
 use crate::world::traffic::TrafficDisturbance;
 
 pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {

@@ -6,7 +6,7 @@ use super::target::{FaultTarget, ResolvedTarget};
 use super::trigger::Trigger;
 use crate::base::Span;
 use crate::config::SettingValues;
-use crate::world::messages::disturbance::Disturbance;
+use crate::world::messages::Disturbance;
 use crate::world::spec::Spec;
 
 /// One fault in a scenario: its kind, settings, target, trigger and duration.

@@ -4,7 +4,7 @@ use super::target::{checked_one_based_to_zero_based, split_number_suffix};
 use crate::base::{Collect, Id, Span, Time};
 use crate::config::nearest;
 use crate::world::ids::{MasterId, PoolId};
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 use crate::world::spec::Spec;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

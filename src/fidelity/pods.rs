@@ -8,7 +8,7 @@ use super::row::{MetricCategory, Metrics, least, most};
 use crate::base::{Collect, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::PodId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::Endpoint;
 
 /// One pod's lifecycle times, in seconds after the drain or rollout began. `None` if the event was not observed.

@@ -17,7 +17,7 @@ use super::row::{MetricCategory, Metrics};
 use crate::base::{Id, Span, Time};
 use crate::observe::trace::{Record, Trace};
 use crate::sim::Outcome;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause};
 
 const SUCCESSFUL_REQUESTS_METRIC: &str = "ok";
 

@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{Fact, StepPhase, UpgradeUnit};
+use crate::world::messages::{Fact, StepPhase, UpgradeUnit};
 
 /// The name that a check in `lab.toml` uses for a successful pod eviction. The eviction counts for the pod's node.
 pub(super) const EVICTION_EVENT_NAME: &str = "eviction";

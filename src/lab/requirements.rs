@@ -10,7 +10,7 @@ use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::sim::{self, FinishedRun, Outcome};
 use crate::world::ids::{AppId, NodeId};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::spec::PdbRule;
 
 /// Checks the rules that all labs share, such as that every node is upgraded, and describes the first that the

@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use super::trace::{DisplayNames, Trace};
 use crate::base::Collect;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId};
-use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
+use crate::world::messages::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::store::Endpoint;
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::causal_chain_indices as leading_to;

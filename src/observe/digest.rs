@@ -7,9 +7,9 @@
 use super::ObservedEvent;
 use crate::base::{Id, Name, Version, name::mix};
 use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, PoolId, ProbeId};
-use crate::world::messages::fact::{Fact, UpgradeUnit};
+use crate::world::messages::{Fact, UpgradeUnit};
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::StableNames as Named;

@@ -2,7 +2,7 @@
 
 use crate::base::Time;
 use crate::world::ids::MasterId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::Component;
 
 /// The kind of brief interruption that occurs when work moves from one control-plane node to another.

@@ -13,7 +13,7 @@ use super::{ConditionTimer, ObservedEvent};
 use crate::base::vec_growth::push_growing_in_large_steps;
 use crate::base::{IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
-use crate::world::messages::fact::{Fact, LossCause, StepPhase, UpgradeUnit};
+use crate::world::messages::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::spec::PdbRule;
 use crate::world::store::{ApiError, PodObject, Store};
 

@@ -11,7 +11,7 @@ use super::covered::IntervalUnion;
 use super::figures::RunStatistics;
 use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{AppId, GroupId, PodId};
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause};
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 

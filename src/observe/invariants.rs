@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::ObservedEvent;
 use crate::base::{Collect, Id, IdVec, Span, Time};
 use crate::world::ids::{GroupId, NodeId, PodId};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::{Endpoint, NodeReady, Phase, Revision, Store};
 
@@ -320,7 +320,7 @@ mod tests {
     use super::*;
     use crate::base::Version;
     use crate::world::ids::{BudgetId, SetId};
-    use crate::world::messages::fact::LossCause;
+    use crate::world::messages::LossCause;
     use crate::world::store::{Change, NodeObject};
     use crate::world::testkit::small_spec;
 

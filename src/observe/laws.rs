@@ -6,7 +6,7 @@ use super::figures::{Occurrence, RunStatistics};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::config::CatalogEntry;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::spec::Spec;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

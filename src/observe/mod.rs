@@ -20,7 +20,7 @@ pub mod tell;
 pub mod trace;
 
 use crate::base::{Span, Time};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ConditionTimer as Lasting, ObservedEvent as Heard};

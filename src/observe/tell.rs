@@ -4,9 +4,9 @@ pub use super::causes::{causal_chain_indices, causal_chain_indices as leading_to
 use super::trace::{DisplayNames, Record, Trace};
 use crate::base::{Collect, Id, Span};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId};
-use crate::world::messages::fact::{Fact, RolloutStage, StepPhase, UpgradeUnit};
+use crate::world::messages::{Fact, RolloutStage, StepPhase, UpgradeUnit};
 use crate::world::store::{Component, Endpoint, NodeReady};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 /// Maximum number of events shown in a causal chain. The root cause and the latest events are kept.
 const MAX_CAUSAL_CHAIN_EVENTS: usize = 12;

@@ -9,7 +9,7 @@ use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::{LIMIT, Reason};
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::CausalStep as Step;

@@ -66,7 +66,7 @@ use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, OutcomeDetailLevel, RunOptions};
-use crate::strategy::catalog::CATALOG;
+use crate::strategy::CATALOG;
 
 /// The changes of an [`Advice`] as Kubernetes patches.
 #[derive(Clone, Debug, Serialize)]

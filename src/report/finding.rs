@@ -5,7 +5,7 @@ use crate::base::{Collect, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{DURATION, Reason, UpgradeResult, Verdict};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 /// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
 pub fn finding(outcome: &Outcome) -> String {

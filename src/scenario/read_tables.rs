@@ -17,7 +17,7 @@ use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
-use super::workload::workload_limit::collect_request_loss_risk_time_limits;
+use super::workload::workload_limit::loss_risk_limits_by_workload;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, IdVec, Span};
@@ -146,11 +146,7 @@ pub(super) fn read_scenario_tables(
         layout: Arc::new(layout),
         object_names: objects,
         accepted_findings: accepted,
-        time_at_risk_limits: collect_request_loss_risk_time_limits(
-            &apps,
-            objectives.without_faults.max_exposed,
-            problems,
-        ),
+        time_at_risk_limits: loss_risk_limits_by_workload(&apps, objectives.without_faults.max_exposed, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook: None,

@@ -9,7 +9,7 @@ use crate::base::{Span, Time};
 use crate::fault::{FaultTarget, Trigger, UpgradeUnitRef};
 use crate::observe::laws::Completion;
 use crate::world::ids::{AppId, MasterId, PoolId};
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 use crate::world::spec::{ClientPlacement, Connections, PdbRule, Spread};
 
 /// A minimal valid scenario. It ends inside `[app.web]`, so that tests can append keys and tables.

@@ -17,12 +17,9 @@ use crate::strategy::{Actor, Orders, WaitReason, Wakeups};
 use crate::world::cluster::World;
 use crate::world::components::api::WebhookRejection;
 use crate::world::ids::{ActorId, AppId, ClientId, PodId, WebhookId};
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::disturbance::Disturbance;
-use crate::world::messages::effects::ApiResult;
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, LossCause};
-use crate::world::messages::reported::{StaticPod, VisibleChanges};
+use crate::world::messages::{
+    ApiResult, CommandResponse, Disturbance, Event, Fact, LossCause, StaticPod, VisibleChanges,
+};
 use crate::world::store::ApiError;
 
 /// The runtime state of one actor (an upgrade tool, rollout or autoscaler), including the condition that it waits for.

@@ -11,7 +11,7 @@ use crate::fault::UpgradeUnitRef;
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// A fault-free reference run: the cluster state at the start of each upgrade phase, and at the end.
 #[derive(Clone, Debug)]

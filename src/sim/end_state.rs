@@ -10,7 +10,7 @@ use crate::strategy::TargetVersionUse;
 use crate::strategy::machinery::Window;
 use crate::world::cluster::World;
 use crate::world::ids::PoolId;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 use crate::world::store::NodeReady;
 
 const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;

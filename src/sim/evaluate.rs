@@ -19,7 +19,7 @@ use crate::scenario::{Scenario, Severity};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::none::NONE;
 use crate::world::ids::{MasterId, ProbeId};
-use crate::world::messages::fact::{Fact, LossCause, UpgradeUnit};
+use crate::world::messages::{Fact, LossCause, UpgradeUnit};
 use crate::world::spec::{ControlPlaneProbeSpec, Spec};
 use crate::world::store::ApiError;
 

@@ -16,9 +16,7 @@ use crate::observe::ObservedEvent;
 use crate::scenario::{RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, Scenario};
 use crate::world::cluster::World;
 use crate::world::ids::{FaultId, MasterId};
-use crate::world::messages::disturbance::Disturbance;
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, UpgradeUnit};
+use crate::world::messages::{Disturbance, Event, Fact, UpgradeUnit};
 use crate::world::purpose::Purpose;
 use crate::world::store::Component;
 

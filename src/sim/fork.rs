@@ -7,7 +7,7 @@ use crate::base::Time;
 use crate::fault::{FaultSpec, UpgradeUnitRef};
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{StepPhase, UpgradeUnit};
 
 /// An upgrade phase that has just started for the first time on its node or node group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

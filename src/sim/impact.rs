@@ -9,7 +9,7 @@ use crate::base::{Collect, Span};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::figures::StepSpan;
 use crate::world::ids::{AppId, GroupId};
-use crate::world::messages::fact::UpgradeUnit;
+use crate::world::messages::UpgradeUnit;
 
 /// How long after the last control-plane step a leader failover or API reconnection can still begin because of that
 /// step. An estimate: the longest graceful shutdown of an API server.

@@ -8,7 +8,7 @@ use crate::observe::trace::{DisplayNames, Trace};
 use crate::world::cluster::World;
 use crate::world::components::etcd::Etcd;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TraceRecorder {

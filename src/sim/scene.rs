@@ -8,7 +8,7 @@ use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec};
 use crate::fault::FaultTarget;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Component, NodeReady};
 

@@ -22,7 +22,7 @@ use crate::scenario::Scenario;
 use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::spec::{AppSpec, MachineSpec, NodeGroupSpec, PdbSpec, Spec};
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.

@@ -9,8 +9,7 @@ pub use super::wait::{
     Poll, SubtaskWakeups, SubtaskWakeups as Part, WaitReason, WaitReason as NotYet, Wakeups, Wakeups as Wait,
 };
 use crate::base::Span;
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{CommandResponse, ReportedState};
 
 /// An upgrade tool, operator or controller that acts on the cluster from outside. Its state must be cloneable.
 ///

@@ -3,8 +3,7 @@
 
 use super::actor::{Actor, Orders, Wakeups};
 use crate::base::Collect;
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{CommandResponse, ReportedState};
 
 /// Runs several upgrade tools one after another, and holds the one that is currently running.
 #[derive(Clone, Debug)]

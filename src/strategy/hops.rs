@@ -11,8 +11,7 @@ use super::checks::skew::SkewPolicy;
 pub use super::patch_releases::each_minor;
 use super::plan_check::{VersionSkewError, plan_check};
 use crate::base::Version;
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::reported::{ReportedState, TargetVersions};
+use crate::world::messages::{CommandResponse, ReportedState, TargetVersions};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};

@@ -9,8 +9,7 @@ use super::managed_provider::ManagedProvider;
 use super::providers::eks_managed::EKS_MANAGED;
 use super::runbook::RunbookRun;
 use crate::base::Span;
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{CommandResponse, ReportedState};
 
 impl ManagedProvider {
     /// Returns the upgrade plan's stage for the control plane, the same as in the provider's built-in strategies.

@@ -2,8 +2,7 @@
 
 use super::wait::WaitReason;
 use crate::world::ids::AppId;
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::{RolloutStage, StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, RolloutStage, StepPhase, UpgradeUnit};
 
 /// The commands, progress reports and result that an upgrade tool or controller produces in one call to `Actor::act`.
 #[derive(Clone, Debug, Default)]

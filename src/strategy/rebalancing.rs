@@ -12,9 +12,7 @@ use super::machinery::parts::WATCH_POLL;
 use super::turn::{ActorTurn, CommandIds};
 use crate::base::{Span, Time};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::{Command, CommandResponse, ReportedState, StepPhase, UpgradeUnit, WatchedState};
 
 /// Delay before zone rebalancing restarts a node drain that failed. Estimate.
 const NODE_DRAIN_RETRY_DELAY: Span = Span::secs(10);

@@ -5,9 +5,9 @@ use super::orders::Orders;
 use super::wait::{Poll, SubtaskWakeups, WaitReason, Wakeups};
 use crate::base::{Name, Span, Time};
 use crate::engine::Dist;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::{ReportedState, TargetVersions, WatchedState};
+use crate::world::messages::{
+    Command, CommandResponse, ReportedState, StepPhase, TargetVersions, UpgradeUnit, WatchedState,
+};
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 

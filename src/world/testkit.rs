@@ -3,18 +3,11 @@
 use crate::base::{IdVec, IntOrPercent, Rate, Span, Time, Version};
 use crate::engine::{Dist, Draws};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId};
-use crate::world::messages::effects::{ApiResult, Ctx, Effects, ReplyPolicy, ReplyTo, Request};
-use crate::world::messages::event::Event;
+use crate::world::messages::{ApiResult, Ctx, Effects, Event, ReplyPolicy, ReplyTo, Request};
 use crate::world::purpose::Purpose;
 use crate::world::spec::*;
 use crate::world::store::{ApiError, Change, Component, NodeObject, NodeReady, Phase, Store};
-use crate::world::tables::network::Network;
-use crate::world::tables::pulse::Heartbeats;
-use crate::world::tables::rules::ProxyRules;
-use crate::world::tables::runtimes::Runtimes;
-use crate::world::tables::serving::ServingTable;
-use crate::world::tables::targets::LbTargets;
-use crate::world::tables::watch::Watches;
+use crate::world::tables::{Heartbeats, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
 
 /// A test cluster without components, which owns the shared state that a simulation step's `Ctx` borrows.
 pub(crate) struct FakeCluster {

@@ -15,7 +15,7 @@ use crate::fidelity::row::{MetricCategory, Metrics, least, most};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::ids::MasterId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "masters",

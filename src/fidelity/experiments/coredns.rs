@@ -10,7 +10,7 @@ use crate::fidelity::params::ParamReader;
 use crate::fidelity::requests::{self, LostRequests};
 use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "coredns",

@@ -7,7 +7,7 @@ use crate::base::{Collect, Time};
 use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 /// The statistics of one drain, in the format of the `drain` field of a measured result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]

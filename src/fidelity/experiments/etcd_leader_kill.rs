@@ -13,7 +13,7 @@ use crate::fidelity::params::ParamReader;
 use crate::fidelity::row::{MetricCategory, Metrics, least, most};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::ProbeFigures;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "etcdkill",

@@ -7,7 +7,7 @@ use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::row::{MetricCategory, Metrics, least, most};
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 pub(super) static EXPERIMENT: Experiment = Experiment {
     name: "etcdset",

@@ -10,7 +10,7 @@ use crate::fidelity::params::ParamReader;
 use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::{Endpoint, NodeReady};
 
 pub(super) static EXPERIMENT: Experiment = Experiment {

@@ -5,7 +5,7 @@ use super::trace_search::{first_event_time_secs, first_fault_time_secs, trace_re
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
 use crate::base::Collect;
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::{Component, NodeReady};
 
 const API_PARTITION_SCENARIO_FILE: (&str, &str) =

@@ -3,7 +3,7 @@
 use super::trace_search::{last_event_time_secs, trace_records};
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause};
 
 /// Maximum seconds from the last cordon until the load balancer has no targets: the service controller's next node sync
 /// (100 s), deregistration (5 s) and a 5 s margin for operations in flight.

@@ -4,7 +4,7 @@ use super::trace_search::trace_records;
 use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::UpgradeResult;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 const WORKER_NODE_COUNT: f64 = 3.0;
 

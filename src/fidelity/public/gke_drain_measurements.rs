@@ -4,7 +4,7 @@ use super::trace_search::{belongs_to_workload, first_event_time_secs, request_lo
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures};
 use crate::base::Collect;
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 const GKE_DRAIN_SCENARIO_FILE: (&str, &str) =
     ("public/drain-table.toml", include_str!("../../../scenarios/public/drain-table.toml"));

@@ -5,7 +5,7 @@ use super::trace_search::{first_fault_time_secs, last_event_time_secs, trace_rec
 use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::base::Collect;
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::NodeReady;
 
 const SCENARIO_WORKER_NODE_COUNT: f64 = 30.0;

@@ -4,7 +4,7 @@
 use super::trace_search::trace_records;
 use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
 const EXPECTED_RESET_REQUEST_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);

@@ -4,7 +4,7 @@
 use super::trace_search::{belongs_to_workload, first_event_time_secs, first_fault_time_secs};
 use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 const NODE_LOSS_SCENARIO_FILE: (&str, &str) =
     ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));

@@ -3,7 +3,7 @@
 use super::trace_search::{first_event_time_secs, first_fault_time_secs};
 use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
 use crate::sim::FinishedRun;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 /// The published outage duration after a pod sandbox crash, and how far a simulated run may deviate, in seconds.
 const EXPECTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);

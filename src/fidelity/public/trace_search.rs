@@ -4,7 +4,7 @@ use crate::base::Time;
 use crate::observe::trace::{Record, Trace};
 use crate::sim::FinishedRun;
 use crate::world::ids::PodId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 /// Returns all trace events of a run. Empty if tracing was off.
 pub(super) fn trace_records(finished: &FinishedRun) -> &[Record] {

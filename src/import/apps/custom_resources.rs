@@ -6,7 +6,7 @@ use super::App;
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind};
+use crate::import::output::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::syntax::tree::YamlRef;
 
 /// Custom resource fields that operators use for a pod count.

@@ -6,7 +6,7 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::ValueWithOrigin;
 
 /// The custom resource fields that operators use for the pod count.
 const CUSTOM_RESOURCE_POD_COUNT_PATHS: [&str; 5] =

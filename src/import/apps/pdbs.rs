@@ -7,9 +7,8 @@ use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::output::gaps::UnsimulatedInput;
-use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_int_or_percent, toml_string};
+use crate::import::output::{UniqueNameAllocator, UnsimulatedInput};
 use crate::import::syntax::tree::YamlRef;
 
 const MIN_AVAILABLE_KEY: &str = "min_available";

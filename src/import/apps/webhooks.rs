@@ -8,7 +8,7 @@ use crate::base::{Collect, DynSort};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object};
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, UnsupportedField, toml_seconds, toml_string};
 use crate::import::syntax::tree::YamlRef;
 

@@ -9,8 +9,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, labels_at, template_lacks_containers};
-use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::{UniqueNameAllocator, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 
 /// The workloads, sorted by namespace and name, and a warning for each one that is skipped.

@@ -5,7 +5,7 @@ use super::upgrade_tools::toml_duration;
 use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, to_owned_pairs};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::parse_version_with_optional_patch;

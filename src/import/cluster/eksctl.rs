@@ -6,7 +6,7 @@ use super::{Cluster, NodePool, Taint, UpgradeTool, read_version, to_owned_pairs}
 use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::YamlRef;
 

@@ -9,7 +9,7 @@ use crate::base::Collect;
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::ValueWithOrigin;
 use crate::import::syntax::quantity::CpuAndMemory;
 use crate::import::syntax::tree::{Location, YamlRef};
 

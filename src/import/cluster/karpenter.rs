@@ -10,8 +10,7 @@ use super::{Cluster, NodePool, Taint, UpgradeTool, karpenter_budgets, to_owned_p
 use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::UnsupportedField;
+use crate::import::output::{UniqueNameAllocator, UnsupportedField};
 use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::YamlRef;
 

@@ -4,7 +4,7 @@ use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Upgra
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::ValueWithOrigin;
 use crate::import::syntax::versions::version_from_image_tag;
 
 /// The allocatable millicores of a kind node on a small host. An estimate.

@@ -7,7 +7,7 @@ use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, rea
 use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{
     Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent, toml_string,
 };

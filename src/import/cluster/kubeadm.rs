@@ -3,7 +3,7 @@
 use super::{Cluster, UpgradeTool, flags, read_version};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
+use crate::import::output::{UnsupportedField, ValueWithOrigin};
 
 pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();

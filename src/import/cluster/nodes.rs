@@ -11,8 +11,7 @@ use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
-use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::{UniqueNameAllocator, ValueWithOrigin};
 use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
 use crate::import::syntax::tree::{Location, YamlRef};
 

@@ -5,7 +5,7 @@
 use super::Cluster;
 use crate::base::Collect;
 use crate::import::objects::Object;
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 

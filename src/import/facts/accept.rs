@@ -4,7 +4,7 @@ use super::{FactsFile, did_you_mean_hint};
 use crate::base::Collect;
 use crate::config::escaped;
 use crate::import::message::Message;
-use crate::import::output::gaps::UnsimulatedInputWithFileAndLine;
+use crate::import::output::UnsimulatedInputWithFileAndLine;
 use crate::import::output::tables::{ScenarioTable, toml_string};
 
 /// The id prefixes of the reported upgrade problems (findings) that a user can mark as accepted.

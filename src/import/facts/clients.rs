@@ -8,7 +8,7 @@ use crate::import::apps::App;
 use crate::import::apps::network::clients;
 use crate::import::apps::scheduling::live;
 use crate::import::message::Message;
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 
 const CLIENT_TRAFFIC_TOML_KEY_PREFIX: &str = "traffic.";

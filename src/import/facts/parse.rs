@@ -6,7 +6,7 @@ use crate::config::printed::printed_value;
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, SourceId, Sources, code, parse};
 use crate::import::message::UnusableInput;
-use crate::import::output::tables::{Origin, TomlLine};
+use crate::import::output::{Origin, TomlLine};
 use crate::import::syntax::tree::Location;
 use crate::observe::laws;
 use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};

@@ -7,7 +7,7 @@ use super::{FactsFile, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
 use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::message::{Message, code};
-use crate::import::output::tables::{Origin, TomlLine};
+use crate::import::output::{Origin, TomlLine};
 
 /// The entries of a facts file (user-supplied values) that name a workload of the input.
 pub(crate) struct UserOverridesByWorkload<'f> {

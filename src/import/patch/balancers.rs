@@ -13,7 +13,7 @@ use crate::import::apps::network::balancers::{
 use crate::import::apps::network::routes::collect_backend_service_names;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::tables::Origin;
+use crate::import::output::Origin;
 
 const CONNECTION_DRAINING_PATCH_COMMENT: &str =
     "Lets requests in flight finish when the load balancer removes a target.";

@@ -9,7 +9,7 @@ use crate::base::{Collect, DynSort};
 use crate::config::escape::shell_quote;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::sources::kustomize::PATCH_KUSTOMIZATION_HEADER;
 
 pub(crate) const APPLY_SCRIPT_FILE_NAME: &str = "apply.sh";

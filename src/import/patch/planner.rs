@@ -11,8 +11,8 @@ use crate::import::apps::network::services::Service;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, ObjectId};
+use crate::import::output::Origin;
 use crate::import::output::naming::to_dns_label;
-use crate::import::output::tables::Origin;
 use crate::import::syntax::tree::YamlRef;
 
 /// Labels and annotations of deployment tools such as Helm, each with the warning to show when patching an object.

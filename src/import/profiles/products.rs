@@ -18,7 +18,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::UnsimulatedInput;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;

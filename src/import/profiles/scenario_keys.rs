@@ -5,7 +5,7 @@ use super::expression::{ExprValue, ExprVariables, Expression};
 use super::operator_rule::{LiteralOrComputedValue, ReplicationAndOperatorRule, ScenarioKeyAssignment};
 use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Sources, parse};
 use crate::import::objects::Object;
-use crate::import::output::gaps::UnsimulatedInput;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{Origin, TomlLine, toml_string};
 use crate::import::syntax::tree::Location;
 use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;

@@ -8,10 +8,9 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
-use super::trials::NormalAndSlowPodStartResults;
 use super::trials::{
-    CandidateFixRunner, MultiSeedResults, ScenarioFixStep, ScenarioWithSeeds, last_change_per_setting,
-    none_if_cluster_never_healthy, with_slow_pod_starts,
+    CandidateFixRunner, MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep, ScenarioWithSeeds,
+    last_change_per_setting, none_if_cluster_never_healthy, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem};

@@ -239,7 +239,7 @@ impl FaultKindAndNodeRole {
 
 /// The runs with randomly timed faults of one kind, on either control-plane nodes or all other targets.
 #[derive(Debug, Default)]
-pub(crate) struct RunsForFaultKindAndNodeRole {
+pub(crate) struct FaultCategoryRuns {
     pub(crate) targets: u64,
     pub(crate) runs: u64,
     pub(crate) violations: Violations,
@@ -250,7 +250,7 @@ pub(crate) struct RunsForFaultKindAndNodeRole {
 pub(crate) struct FaultVulnerabilityMeasurements {
     /// The length of the period over which the randomly timed faults were spread. It begins at the start of the run.
     pub(crate) injection_period: Span,
-    pub(crate) runs_by_fault_kind_and_node_role: BTreeMap<FaultKindAndNodeRole, RunsForFaultKindAndNodeRole>,
+    pub(crate) runs_by_fault_kind_and_node_role: BTreeMap<FaultKindAndNodeRole, FaultCategoryRuns>,
     /// For how long a fault on one target causes each violation, found by moving a known harmful fault earlier and
     /// later. Only for violations that none of the randomly timed faults reproduced.
     pub(crate) searched_durations: BTreeMap<ViolationGroupingKey, Span>,
@@ -353,7 +353,7 @@ impl Risks {
 }
 
 impl Window {
-    fn new(violating_runs: u64, sampled: &RunsForFaultKindAndNodeRole, period: Span, confidence: f64) -> Window {
+    fn new(violating_runs: u64, sampled: &FaultCategoryRuns, period: Span, confidence: f64) -> Window {
         let whole = period.as_secs_f64() * sampled.targets as f64;
         let share = clopper_pearson(violating_runs.min(sampled.runs), sampled.runs, confidence);
         Window {

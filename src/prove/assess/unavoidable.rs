@@ -12,7 +12,7 @@ use crate::sim::ReplayedFailoverChange;
 use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
 use crate::world::ids::MasterId;
-use crate::world::messages::disturbance::{ControlPlaneProcess, Disturbance, Signal};
+use crate::world::messages::{ControlPlaneProcess, Disturbance, Signal};
 use crate::world::spec::Spec;
 
 /// Time offsets, in seconds, at which an upgrade's leader failovers and API reconnections are replayed in runs without

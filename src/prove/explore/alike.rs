@@ -15,7 +15,7 @@ use crate::prove::placement::TargetedFault;
 use crate::sim::scene::{FaultTargetState, RunSnapshot, equivalence_classes};
 use crate::sim::{Simulation, StartedPhase};
 use crate::world::ids::AppId;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 use crate::world::spec::Spec;
 
 pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};

@@ -22,7 +22,7 @@ use crate::sim::{
     FaultFreeReference, FinishedRun, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation,
     StartedPhase,
 };
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
 const MAX_RUN_FORKS_PER_BATCH: usize = 48;

@@ -8,7 +8,7 @@ use crate::observe::trace::Trace;
 use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::world::ids::PodId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};

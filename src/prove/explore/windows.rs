@@ -9,7 +9,7 @@ use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, Trigger};
 use crate::prove::assess::risk::{
-    FaultKindAndNodeRole, FaultVulnerabilityMeasurements, RunsForFaultKindAndNodeRole, group_by_failure_mechanism,
+    FaultCategoryRuns, FaultKindAndNodeRole, FaultVulnerabilityMeasurements, group_by_failure_mechanism,
 };
 use crate::prove::assess::violations::{ViolationGroup, Violations};
 use crate::prove::placement::TargetedFault;
@@ -18,7 +18,7 @@ use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 
 /// The name prefix of stored batches of runs that measure for how long during the upgrade a fault does harm.
-pub(crate) const FAULT_TIMING_RUNS_BATCH_NAME_PREFIX: &str = "windows/";
+pub(crate) const FAULT_TIMING_BATCH_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
 const FAULT_RUNS_PER_BATCH: u64 = 256;
 /// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
@@ -78,19 +78,12 @@ fn sample_and_bisect_vulnerable_periods(
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
         let targets = faults_matching_kind_and_node_role(options.targeted_faults, &stratum);
-        let mut sampled = RunsForFaultKindAndNodeRole {
-            targets: targets.len() as u64,
-            runs,
-            ..RunsForFaultKindAndNodeRole::default()
-        };
+        let mut sampled = FaultCategoryRuns { targets: targets.len() as u64, runs, ..FaultCategoryRuns::default() };
         let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
         let period_ms = windows.injection_period.as_nanos() / 1_000_000;
         let one = |index: &u64| {
-            let mut draw = Draws::new(index + 1, 1).at(
-                0,
-                Name::new(FAULT_TIMING_RUNS_BATCH_NAME_PREFIX).with(Name::new(&name)),
-                0,
-            );
+            let mut draw =
+                Draws::new(index + 1, 1).at(0, Name::new(FAULT_TIMING_BATCH_PREFIX).with(Name::new(&name)), 0);
             let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
             let targeted = targets[draw.below(targets.len() as u64) as usize];
             options.simulator.run(index + 1, &[(targeted.when(Trigger::At(at)), at)])
@@ -99,7 +92,7 @@ fn sample_and_bisect_vulnerable_periods(
             runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
             let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
             let batch = runner
-                .run_batch_if_time_left(&format!("{FAULT_TIMING_RUNS_BATCH_NAME_PREFIX}{name}/{from}"), |runner| {
+                .run_batch_if_time_left(&format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}"), |runner| {
                     aggregate_runs(runner.map_parallel(&indices, one))
                 })?;
             totals.add_tally(&batch.tally);
@@ -120,10 +113,9 @@ fn sample_and_bisect_vulnerable_periods(
         .take(MAX_VULNERABLE_PERIOD_EDGE_SEARCHES)
         .collect_vec();
     for (number, group) in missed.into_iter().enumerate() {
-        let batch = runner
-            .run_batch_if_time_left(&format!("{FAULT_TIMING_RUNS_BATCH_NAME_PREFIX}search/{number}"), |_| {
-                find_harmful_fault_time_bounds(options, group)
-            })?;
+        let batch = runner.run_batch_if_time_left(&format!("{FAULT_TIMING_BATCH_PREFIX}search/{number}"), |_| {
+            find_harmful_fault_time_bounds(options, group)
+        })?;
         totals.add_tally(&batch.tally);
         let [first, last] = batch
             .violations

@@ -13,7 +13,7 @@ use crate::sim::outcome::{LIMIT, Reason, UpgradeResult};
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::spec::{OnSigterm, PodController, RolloutKind, Spread};
 
 const VERSION_SKEW_INVARIANT: &str = "version-skew";

@@ -20,7 +20,7 @@ use crate::prove::{edit, explain};
 use crate::scenario::Scenario;
 use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, FinishedRun, RunOptions};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::OriginalFailure as PlansOwn;

@@ -102,14 +102,11 @@ impl ScenarioIndex<'_> {
     }
 
     fn workload_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
-        let protect = |text: &str| {
-            Remedy::with_only_manual_steps(text)
-                .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
-        };
+        let is_inherent = || self.is_inherent_in_workload_design(app, cause);
+        let best_practices = || self.missing_best_practices(app);
+        let protect = |text: &str| Remedy::with_only_manual_steps(text).with_best_practice_changes(best_practices());
         match cause {
-            RootCause::SingleReplica | RootCause::PdbAllowsNoEviction
-                if self.is_inherent_in_workload_design(app, cause) =>
-            {
+            RootCause::SingleReplica | RootCause::PdbAllowsNoEviction if is_inherent() => {
                 self.cannot_scale_remedy(app, cause)
             }
             RootCause::SingleReplica => protect("run two replicas on different nodes, with a PodDisruptionBudget"),
@@ -185,7 +182,7 @@ impl ScenarioIndex<'_> {
     fn colocated_pods_remedy(&self, app: AppId) -> Remedy {
         Remedy::with_only_manual_steps("remove the pod affinity, and spread the pods across nodes")
             .with_best_practice_changes(self.node_spread_change(app))
-            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+            .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     fn drain_timeout_remedy(&self, app: AppId) -> Remedy {
@@ -221,7 +218,7 @@ impl ScenarioIndex<'_> {
             return Remedy::with_only_manual_steps(format!("add a PodDisruptionBudget with minAvailable: {least}"));
         }
         Remedy::with_only_manual_steps("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
-            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+            .with_best_practice_changes(self.missing_best_practices(app))
             .with_best_practice_changes(self.replicas_and_pdb_changes(app))
             .with_each_as_alternative(self.standalone_pdb_max_unavailable_changes(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))

@@ -105,7 +105,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
         let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
         Remedy::with_only_manual_steps("keep terminating DNS pods answering until kube-proxy stops routing to them")
-            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+            .with_best_practice_changes(self.missing_best_practices(app))
             .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
             .with_alternative(self.lameduck_changes(app, doubled))
     }
@@ -142,7 +142,7 @@ impl ScenarioIndex<'_> {
             "make clients look up the pods more often, or call them through a Service with a cluster IP",
         )
         .with_best_practice_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-        .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+        .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
@@ -150,7 +150,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
         Remedy::with_only_manual_steps("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
             .with_best_practice_changes(self.cluster_traffic_policy_change(app))
-            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+            .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.

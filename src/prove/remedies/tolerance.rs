@@ -29,7 +29,7 @@ impl ScenarioIndex<'_> {
         let is_short = self.app(app).replicas < FAULT_TOLERANT_REPLICAS;
         Remedy::with_only_manual_steps("run three or more replicas on different nodes and in different zones")
             .with_best_practice_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
-            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+            .with_best_practice_changes(self.missing_best_practices(app))
             .with_alternative(self.node_spread_change(app))
             .with_alternative(self.zone_spread_change(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))

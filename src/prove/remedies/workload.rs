@@ -119,7 +119,7 @@ impl ScenarioIndex<'_> {
 
     /// The changes that add the standard protections which a workload lacks: a second replica, a PodDisruptionBudget, a
     /// preStop hook and probes. They are suggested together, because a single seed may not show the need for each.
-    pub(super) fn changes_adding_workload_best_practices(&self, app: AppId) -> Vec<SettingChange> {
+    pub(super) fn missing_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
@@ -204,7 +204,7 @@ impl ScenarioIndex<'_> {
         Remedy::with_only_manual_steps("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
             .with_best_practice_changes(self.replicas_and_pdb_changes(app))
             .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
-            .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+            .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     pub(super) fn one_more_replica_changes(&self, app: AppId) -> Vec<SettingChange> {
@@ -305,7 +305,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
-        let safeguards = self.changes_adding_workload_best_practices(app);
+        let safeguards = self.missing_best_practices(app);
         Remedy::with_only_manual_steps(
             "keep terminating pods serving until kube-proxy and load balancers stop routing to them",
         )
@@ -328,7 +328,7 @@ impl ScenarioIndex<'_> {
         Remedy::with_only_manual_steps(
             "make clients reconnect and retry, because a terminating pod must close its connections",
         )
-        .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+        .with_best_practice_changes(self.missing_best_practices(app))
         .with_alternative(self.connection_draining_change(app))
         .with_alternative(self.graceful_shutdown_change(app))
         .with_alternative((Span::secs(grace) > spec.grace).then_some(longer))
@@ -368,7 +368,7 @@ impl ScenarioIndex<'_> {
         Remedy::with_only_manual_steps(
             "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
         )
-        .with_best_practice_changes(self.changes_adding_workload_best_practices(app))
+        .with_best_practice_changes(self.missing_best_practices(app))
         .with_best_practice_changes(lacks_gate.then_some(gate))
         .with_alternative(self.cluster_traffic_policy_change(app))
         .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))

@@ -23,7 +23,7 @@ use crate::scenario::assumed::{AssumedValueKind, GuessedSettingValues};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 /// The infrastructure settings that are guessed when imported manifests do not give them. If the upgrade fails, it is
 /// simulated again with more node capacity or connection draining, to see whether the guess is to blame.

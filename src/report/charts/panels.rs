@@ -7,7 +7,7 @@ use crate::base::{Collect, DynSort};
 use crate::report::figures::{format_count, format_duration};
 use crate::report::history::api_clients::ApiClientSeries;
 use crate::report::history::series::{ApiHealth, Interval, LostRequestBatch, ReadyPodSeries, StepSeries};
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 
 /// Minimum width of a mark in pixels, so that even the shortest event is visible.
 const MIN_EVENT_MARK_WIDTH_PX: i32 = 2;

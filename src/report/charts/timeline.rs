@@ -25,7 +25,7 @@ use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::sections::phase_timeline::upgrade_phase_legend_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
-use crate::world::messages::fact::{LossCause, StepPhase};
+use crate::world::messages::{LossCause, StepPhase};
 
 const CHART_HEIGHT_PX: i32 = 800;
 const TIME_AXIS_LEFT_PX: i32 = 212;

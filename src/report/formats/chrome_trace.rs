@@ -11,7 +11,7 @@ use crate::observe::trace::Trace;
 use crate::report::history::series;
 use crate::report::json;
 use crate::sim::Outcome;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 pub static FORMAT: Format = Format {
     name: "trace",

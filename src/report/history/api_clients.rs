@@ -6,8 +6,8 @@ use super::series::StepSeries;
 use crate::base::{Collect, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::Fact;
-use crate::world::tables::watch::ClientKind;
+use crate::world::messages::Fact;
+use crate::world::tables::ClientKind;
 
 /// How many API clients of one kind exist, and how many of them an API server is serving.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

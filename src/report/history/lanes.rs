@@ -7,7 +7,7 @@ use crate::base::{Collect, DynSort, Id, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{Fact, StepPhase};
+use crate::world::messages::{Fact, StepPhase};
 use crate::world::store::NodeReady;
 
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.

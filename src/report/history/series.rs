@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::{AppId, GroupId, PodId};
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause};
 
 /// A step function: each value holds from its time, in seconds, until the next entry.
 pub(crate) type StepSeries<T> = Vec<(f64, T)>;

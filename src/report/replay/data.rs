@@ -24,8 +24,7 @@ use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Share, Verdict};
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::StepPhase;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause, StepPhase};
 
 /// In runs with more pods than this, the HTML replay page shows pod counts per node instead of individual pods.
 const MAX_PODS_SHOWN_INDIVIDUALLY: usize = 3_000;

@@ -10,7 +10,7 @@ use crate::base::Collect;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{Fact, UpgradeUnit};
+use crate::world::messages::{Fact, UpgradeUnit};
 
 /// The most events that the HTML replay page lists. Pod events are dropped first. In large clusters, only a sample of
 /// the nodes is listed, each with its complete history.

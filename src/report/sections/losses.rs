@@ -9,7 +9,7 @@ use crate::report::layout::page::Page;
 use crate::report::safe::padded;
 use crate::sim::Outcome;
 use crate::sim::outcome::Share;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 
 /// The maximum number of rows in each list of lost requests: the one by workload and the one by client group.
 const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;

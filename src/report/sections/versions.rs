@@ -9,7 +9,7 @@ use crate::report::finding::versions;
 use crate::report::layout::page::Page;
 use crate::report::safe::padded;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 
 const MAX_LISTED_NODE_GROUPS: usize = 8;
 const CONTROL_PLANE_LABEL: &str = "control plane";

@@ -8,7 +8,7 @@ use crate::config::quantity::{MAX_DURATION, span};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::fault::{FaultEntry, FaultSpec, FaultTarget, FaultTargetKind, Trigger, UpgradeUnitRef};
 use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 
 const PERMANENT_FAULT_KEYWORD: &str = "never";

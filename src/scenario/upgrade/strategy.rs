@@ -16,7 +16,7 @@ use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
 use crate::strategy::{Actor, MultiVersionUpgrade, own_plan};
-use crate::world::messages::reported::TargetVersions;
+use crate::world::messages::TargetVersions;
 
 /// A scenario's upgrade strategy and its settings.
 #[derive(Clone, Debug)]

@@ -25,7 +25,7 @@ pub(crate) fn read_request_loss_risk_time_limit(
 /// Collects each workload's own `max_exposed`: how long it may be at risk of dropping requests. A value below the
 /// scenario-wide `scenario_wide_limit` is an error, because it would have no effect: a workload that exceeds its own limit
 /// still passes if it stays within the scenario-wide one.
-pub(crate) fn collect_request_loss_risk_time_limits(
+pub(crate) fn loss_risk_limits_by_workload(
     apps: &[ParsedWorkload<'_>],
     scenario_wide_limit: Option<Span>,
     problems: &Diagnostics,

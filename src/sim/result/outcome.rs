@@ -9,7 +9,7 @@ use super::caveats::{ASSUMPTION, Caveats, GAP};
 use super::commands::{CommandResult, RunbookFailureCause};
 use super::findings::{Finding, ObjectName};
 use super::workloads::{ProblemsByWorkload, RunClientImpact};
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 
 /// The result of one simulated upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]

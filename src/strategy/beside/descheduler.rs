@@ -8,8 +8,7 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::{Command, CommandResponse, ReportedState, WatchedState};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{PodController, Spread};
 

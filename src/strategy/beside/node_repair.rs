@@ -10,9 +10,7 @@ use crate::strategy::drain::{Drain, DrainSettings};
 use crate::strategy::machinery::unless_zero;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{MasterId, NodeId, PoolId};
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
+use crate::world::messages::{Command, CommandResponse, ControlPlaneProcess, Instance, ReportedState, WatchedState};
 use crate::world::store::NodeReady;
 
 /// The `gke-auto-repair` actor: drains and replaces an unhealthy node.

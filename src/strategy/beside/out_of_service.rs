@@ -6,8 +6,7 @@ use crate::config::constructors::setting;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::{Command, CommandResponse, ReportedState, WatchedState};
 use crate::world::store::{NodeObject, NodeReady};
 
 /// The background controller that applies the out-of-service taint to dead nodes, described in

@@ -3,7 +3,7 @@
 
 use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::ReportedState;
 use crate::world::spec::{ClusterView, NodeCapacity, NodeLocation, SchedulingRuleFilter, Spec, WorkloadPodsOnNode};
 use crate::world::store::NodeReady;
 

@@ -9,8 +9,7 @@ use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::drain::{Drain, DrainSettings};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{Command, CommandResponse, ReportedState};
 use crate::world::purpose::Purpose;
 
 /// The `ec2-spot` actor: Amazon EC2 Spot interruptions.

@@ -3,7 +3,7 @@
 use crate::base::{Id, IntOrPercent};
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::ReportedState;
 use crate::world::spec::{PdbRule, Spec, UnhealthyEviction};
 use crate::world::store::ApiError;
 

@@ -4,7 +4,7 @@
 //! PodDisruptionBudgets.
 
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
-use crate::world::messages::reported::{Instance, ReportedState};
+use crate::world::messages::{Instance, ReportedState};
 use crate::world::store::{NodeReady, Phase};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -20,9 +20,7 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::fact::RolloutStage;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{Command, CommandResponse, ReportedState, RolloutStage};
 use crate::world::store::DeliveryChange;
 
 /// The `argo-blue-green` rollout tool.

@@ -2,7 +2,7 @@
 
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, SetId};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::ReportedState;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ReplicaSetCounts as Count, next_scaling_step as toward};

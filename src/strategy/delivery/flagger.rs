@@ -12,9 +12,7 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::fact::RolloutStage;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{Command, CommandResponse, ReportedState, RolloutStage};
 use crate::world::purpose::Purpose;
 use crate::world::store::DeliveryChange;
 

@@ -5,8 +5,7 @@ use std::collections::VecDeque;
 use crate::base::{Span, Time};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
-use crate::world::messages::command::Command;
-use crate::world::messages::reported::WatchedState;
+use crate::world::messages::{Command, WatchedState};
 use crate::world::store::ApiError;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

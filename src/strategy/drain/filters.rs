@@ -8,7 +8,7 @@
 use super::{DrainError, DrainSettings};
 use crate::base::DynSort;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::ReportedState;
 use crate::world::spec::PodController;
 use crate::world::store::Phase;
 

@@ -28,8 +28,7 @@ use super::turn::ActorTurn;
 use super::wait::{Poll, SubtaskWakeups, TaskWakeupConditions, WaitReason};
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::command::Command;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{Command, ReportedState};
 use crate::world::store::{ApiError, Revision};
 use task::{CachedEvictionPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
 

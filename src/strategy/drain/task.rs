@@ -7,8 +7,7 @@ use crate::strategy::checks::annotations::ActiveDoNotDisruptAnnotation;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, TaskWakeupConditions, WaitReason};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::command::Command;
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::{Command, ReportedState, WatchedState};
 use crate::world::store::{ApiError, NodeReady, Revision};
 
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@ use crate::base::Span;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::tests::harness::{StrategyHarness, cluster_spec, time_at_secs};
 use crate::strategy::turn::CommandIds;
-use crate::world::messages::command::CommandResponse;
+use crate::world::messages::CommandResponse;
 use crate::world::store::{Change, Phase};
 
 #[derive(Clone, Debug)]

@@ -3,8 +3,7 @@
 
 use crate::base::{Collect, Id, Time};
 use crate::world::ids::{MasterId, NodeId, PoolId};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::{Instance, RefusedLaunch, ReportedState};
+use crate::world::messages::{Instance, RefusedLaunch, ReportedState, StepPhase, UpgradeUnit};
 use crate::world::store::NodeReady;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

@@ -4,8 +4,7 @@ use crate::base::{Collect, Span};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
-use crate::world::messages::reported::WatchedState;
+use crate::world::messages::{Command, WatchedState};
 use crate::world::store::ApiError;
 
 /// Delay before a failed node command, such as a cordon, is retried, if the upgrade tool retries.

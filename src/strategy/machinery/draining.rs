@@ -6,7 +6,7 @@ use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::{self, DrainError, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
+use crate::world::messages::Command;
 use crate::world::store::ApiError;
 
 /// Drain options that only built-in strategies use. They are kept out of `Plan`, which is public API.
@@ -25,7 +25,7 @@ impl BuiltInStrategyDrainOptions {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct NodeDrainWithFailureHandling {
+pub(super) struct RunningNodeDrain {
     drain: drain::Drain,
     /// Whether the drain has timed out and is now deleting the remaining pods, bypassing PodDisruptionBudgets.
     is_force_deleting: bool,
@@ -41,14 +41,14 @@ pub(super) struct DrainFailure {
     pub(super) retry_is_futile: bool,
 }
 
-impl NodeDrainWithFailureHandling {
+impl RunningNodeDrain {
     /// Starts to drain a node, without cordoning it.
     pub(super) fn begin(
         node: NodeId,
         drain_config: Drain,
         annotations: DoNotDisruptAnnotationPolicy,
-    ) -> NodeDrainWithFailureHandling {
-        NodeDrainWithFailureHandling {
+    ) -> RunningNodeDrain {
+        RunningNodeDrain {
             drain: drain::Drain::of_cordoned(node, drain_config.how).honoring_annotations(annotations),
             is_force_deleting: false,
             uncordon_after_failure: None,

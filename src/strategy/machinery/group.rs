@@ -20,8 +20,7 @@ use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_co
 use crate::base::{Collect, Time};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::{Command, StepPhase};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct GroupUpgradeAbortReason {

@@ -4,7 +4,7 @@ mod wakeups;
 
 use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
 use super::condition::{HealthCheckScope, launched_instance_count, lowest_free_node_ordinal_in_zone};
-use super::draining::NodeDrainWithFailureHandling;
+use super::draining::RunningNodeDrain;
 use super::health_check::RunningHealthCheck;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
@@ -15,10 +15,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::membership::Membership;
+use crate::world::messages::{Command, ControlPlaneProcess, Membership, NodeProcess, StepPhase, UpgradeUnit};
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
@@ -80,7 +77,7 @@ pub(super) struct NodeUpgrade {
 enum NodeStepState {
     Begin,
     AwaitingResponse(u32),
-    Drain(NodeDrainWithFailureHandling),
+    Drain(RunningNodeDrain),
     UpgradingStaticPods(StaticPodUpgrade),
     HealthCheck(RunningHealthCheck),
     WaitingUntil(Time),
@@ -252,19 +249,13 @@ impl NodeUpgrade {
                 self.launch_replacement(ctx, turn);
                 Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(until, now)))
             }
-            Step::Taint => {
-                Some(self.enter_phase_and_send_command(StepPhase::Premarked, Command::TaintForUpdate(current), turn))
-            }
+            Step::Taint => Some(self.send_phase_command(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
             Step::Untaint => Some(NodeStepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
-            Step::Cordon => {
-                Some(self.enter_phase_and_send_command(StepPhase::Cordoned, Command::Cordon(current), turn))
-            }
+            Step::Cordon => Some(self.send_phase_command(StepPhase::Cordoned, Command::Cordon(current), turn)),
             Step::Uncordon => Some(NodeStepState::AwaitingResponse(turn.give(Command::Uncordon(current)))),
-            Step::Exclude => Some(self.enter_phase_and_send_command(
-                StepPhase::Detaching,
-                Command::ExcludeFromBalancers(current),
-                turn,
-            )),
+            Step::Exclude => {
+                Some(self.send_phase_command(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
+            }
             Step::Include => Some(NodeStepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
             Step::Deregister => {
                 self.deregister_from_load_balancer(current, turn);
@@ -278,17 +269,13 @@ impl NodeUpgrade {
             }
             Step::QuorumGuard => turn.seen.instance(current).master.map(|_| NodeStepState::WaitingAtQuorumGuard),
             Step::RemoveMember => self.remove_etcd_member(current, turn),
-            Step::Snapshot => Some(self.enter_phase_and_send_command(StepPhase::Premarked, Command::Snapshot, turn)),
-            Step::Restore => Some(self.enter_phase_and_send_command(StepPhase::Transition, Command::Restore, turn)),
+            Step::Snapshot => Some(self.send_phase_command(StepPhase::Premarked, Command::Snapshot, turn)),
+            Step::Restore => Some(self.send_phase_command(StepPhase::Transition, Command::Restore, turn)),
             Step::Drain(config) => {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
                 let config = self.cap_drain_timeout(*config, ctx, now);
-                Some(NodeStepState::Drain(NodeDrainWithFailureHandling::begin(
-                    current,
-                    config,
-                    ctx.honored_annotations,
-                )))
+                Some(NodeStepState::Drain(RunningNodeDrain::begin(current, config, ctx.honored_annotations)))
             }
             Step::Wait(phase, span) => {
                 self.enter_phase(Some(*phase), turn);
@@ -347,7 +334,7 @@ impl NodeUpgrade {
         min + draw.span_below(max.saturating_sub(min))
     }
 
-    fn enter_phase_and_send_command(
+    fn send_phase_command(
         &mut self,
         phase: StepPhase,
         command: Command,

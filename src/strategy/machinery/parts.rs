@@ -7,8 +7,7 @@ use crate::base::{IntOrPercent, Span};
 use crate::config::SettingValues;
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::shell::kubectl_drain_settings;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{

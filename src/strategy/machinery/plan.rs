@@ -10,8 +10,7 @@ use super::condition::Condition;
 use crate::base::{IntOrPercent, Span, Version};
 pub use crate::strategy::actor::Window;
 use crate::strategy::drain::DrainSettings;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{

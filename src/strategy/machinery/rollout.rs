@@ -10,8 +10,7 @@ use crate::base::{Span, Time};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::AppId;
-use crate::world::messages::command::Command;
-use crate::world::messages::reported::{ReportedState, WatchedState};
+use crate::world::messages::{Command, ReportedState, WatchedState};
 use crate::world::spec::{PodController, RolloutKind};
 
 /// Delay before the simulated operator reruns a failed `kubectl rollout restart`. Estimate.

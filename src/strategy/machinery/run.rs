@@ -15,8 +15,7 @@ use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::start::waits_for_start;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{CommandResponse, ReportedState};
 
 /// An upgrade tool that executes a `Plan`: an upgrade procedure described as stages of per-node steps.
 #[derive(Clone, Debug)]

@@ -7,8 +7,7 @@ use super::plan::{NodeSelection, Stage, Step};
 use crate::base::{Collect, Time};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
-use crate::world::messages::reported::{Instance, ReportedState};
+use crate::world::messages::{Command, Instance, ReportedState};
 
 /// The nodes to upgrade, in order. `partly_upgraded` holds the nodes that an interrupted upgrade left half done (still
 /// cordoned, or removed from etcd), each with the index of the upgrade step to resume at.

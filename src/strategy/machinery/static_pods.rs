@@ -8,9 +8,7 @@ use crate::base::{Collect, Span, Time, Version};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::MasterId;
-use crate::world::messages::command::Command;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::reported::WatchedState;
+use crate::world::messages::{Command, ControlPlaneProcess, WatchedState};
 
 impl StaticPodSwap {
     /// Returns a static pod step that only restarts the node's API server: it sends SIGTERM, and the kubelet starts the

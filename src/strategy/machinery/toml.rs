@@ -7,8 +7,7 @@ use super::settings::unless_zero;
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::{Diagnostic, Item, Reader, SettingValues, code};
 use crate::strategy::drain::{DrainAttempts, DrainSettings, PdbBypass, SkipWait};
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
 const MAX_INTEGER_VALUE_IN_CUSTOM_PLAN: u32 = 1_000_000;

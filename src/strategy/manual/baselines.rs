@@ -9,7 +9,7 @@ use crate::strategy::machinery::parts::{SCRIPT_POLL, drain_within, node_ready, r
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, kubectl_drain_settings};
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::ControlPlaneProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
 pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {

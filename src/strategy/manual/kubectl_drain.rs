@@ -16,9 +16,7 @@ use crate::strategy::shell::{
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{Command, CommandResponse, ReportedState, StepPhase, UpgradeUnit};
 
 /// The `kubectl-drain` strategy.
 pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {

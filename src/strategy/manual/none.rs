@@ -5,8 +5,7 @@ use crate::config::{CatalogEntry, Setting};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::start::START;
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{CommandResponse, ReportedState};
 
 /// The `none` strategy: runs the simulation without upgrading anything.
 pub static NONE: StrategyEntry = StrategyEntry {

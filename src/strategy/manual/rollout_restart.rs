@@ -4,8 +4,7 @@ use crate::base::Time;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::machinery::rollout::ROLLOUT_RESTART_RETRY_DELAY;
 use crate::world::ids::AppId;
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{Command, CommandResponse, ReportedState};
 
 /// Restarts a workload once. A failed request is retried after 5 s, as an operator would.
 #[derive(Clone, Debug, PartialEq, Eq)]

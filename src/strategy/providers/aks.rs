@@ -7,7 +7,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_within, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `aks-rolling` strategy: AKS's default node pool upgrade.
 pub static AKS_ROLLING: StrategyEntry = StrategyEntry {

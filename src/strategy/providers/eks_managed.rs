@@ -7,7 +7,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, node_ready, reverting_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {

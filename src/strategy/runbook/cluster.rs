@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::base::{Id, Version};
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::{ControlPlaneProcess, ReportedState};
 
 /// The namespace of a command without `-n`, and of a workload that was not imported from Kubernetes manifests.
 pub(super) const DEFAULT_NAMESPACE: &str = "default";

@@ -11,8 +11,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::WatchedState;
+use crate::world::messages::{StepPhase, UpgradeUnit, WatchedState};
 use crate::world::spec::PodController;
 use crate::world::store::ApiError;
 

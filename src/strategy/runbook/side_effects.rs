@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::cluster::NodeNameIndex;
 use crate::base::{Time, Version};
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{StepPhase, UpgradeUnit};
 
 /// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
 /// snapshots. Commands are identified by their index in the runbook's log.

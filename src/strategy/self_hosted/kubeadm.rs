@@ -7,8 +7,7 @@ use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_re
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {

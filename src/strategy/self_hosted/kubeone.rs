@@ -11,7 +11,7 @@ use crate::strategy::machinery::parts::{
 };
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {

@@ -7,7 +7,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `kured` strategy.
 pub static KURED: StrategyEntry = StrategyEntry {

@@ -6,7 +6,7 @@ use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_re
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {

@@ -8,7 +8,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::ControlPlaneProcess;
 
 /// The `openshift-mco` strategy.
 pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {

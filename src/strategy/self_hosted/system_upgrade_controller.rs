@@ -8,7 +8,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, single_binary_swap};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {

@@ -8,7 +8,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{NON_ETCD_STATIC_PODS, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {

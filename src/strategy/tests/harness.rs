@@ -7,14 +7,14 @@ use crate::engine::Draws;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::catalog::find;
 use crate::world::ids::{BudgetId, MasterId, NodeId, PodId, PoolId, SetId, ZoneId};
-use crate::world::messages::command::{Command, CommandResponse, NodeProcess};
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::UpgradeUnit;
-use crate::world::messages::reported::{Instance, MemberList, ReportedState, StaticPod, TargetVersions};
+use crate::world::messages::{
+    Command, CommandResponse, ControlPlaneProcess, Instance, MemberList, NodeProcess, ReportedState, StaticPod,
+    TargetVersions, UpgradeUnit,
+};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store};
-use crate::world::tables::instance_index::CloudInstancesByNodeGroup;
+use crate::world::tables::CloudInstancesByNodeGroup;
 use crate::world::testkit::small_spec;
 
 const API_LATENCY: Span = Span::millis(10);

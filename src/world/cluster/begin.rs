@@ -20,19 +20,12 @@ use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{Filter, Schedulers};
 use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ClientId, MasterId, NodeId, PoolId, ZoneId};
-use crate::world::messages::effects::{Ctx, Effects, Notice};
-use crate::world::messages::fact::Fact;
-use crate::world::messages::reported::{Instance, VisibleChanges};
+use crate::world::messages::{Ctx, Effects, Fact, Instance, Notice, VisibleChanges};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, ClientPlacement, ClusterLayout, ServiceKind, Spec};
 use crate::world::store::{Change, Component, NodeObject, NodeReady, Phase, Revision, Store};
-use crate::world::tables::network::Network;
 use crate::world::tables::pulse::{Heartbeats, LEASE_RENEW};
-use crate::world::tables::rules::ProxyRules;
-use crate::world::tables::runtimes::Runtimes;
-use crate::world::tables::serving::ServingTable;
-use crate::world::tables::targets::LbTargets;
-use crate::world::tables::watch::{ClientKind, Watches};
+use crate::world::tables::{ClientKind, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
 use crate::world::traffic::Traffic;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

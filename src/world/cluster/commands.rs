@@ -6,14 +6,12 @@ use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{ActorId, ClientId, MasterId, NodeId};
-use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
-use crate::world::messages::effects::{ApiResult, ReplyPolicy, ReplyTo, Request};
-use crate::world::messages::event::Event;
-use crate::world::messages::membership::MemberChange;
-use crate::world::messages::reported::{ReportedState, StaticPod, TargetVersions};
+use crate::world::messages::{
+    ApiResult, Command, ControlPlaneProcess, Event, MemberChange, NodeProcess, ReplyPolicy, ReplyTo, ReportedState,
+    Request, Signal, StaticPod, TargetVersions,
+};
 use crate::world::store::{ApiError, Change, Component};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 /// Whether an upgrade tool's command became an API write, has finished or is still in progress.
 enum UpgradeCommandOutcome {

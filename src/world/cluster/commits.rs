@@ -3,10 +3,9 @@
 use crate::world::behaviour::Behaviour;
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{PodId, RequestId};
-use crate::world::messages::effects::ApiResult;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{ApiResult, Fact};
 use crate::world::store::{Change, ModifiedObject, NodeReady, Revision};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 impl World {
     /// Handles etcd's result for a request: applies a committed write to the store, or passes the result to its sender.

@@ -3,9 +3,7 @@
 use crate::base::Id;
 use crate::world::cluster::{ControlPlaneReplica, World, ctx};
 use crate::world::ids::{MasterId, NodeId, RequestId, ZoneId};
-use crate::world::messages::effects::{ApiResult, ReplyTo};
-use crate::world::messages::event::Event;
-use crate::world::messages::membership::{MemberChange, MemberRefusal};
+use crate::world::messages::{ApiResult, Event, MemberChange, MemberRefusal, ReplyTo};
 use crate::world::store::ApiError;
 
 /// The request id of the first etcd membership change. API clients' ids are lower, and synthetic probes' are higher.

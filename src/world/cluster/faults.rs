@@ -3,10 +3,7 @@
 use crate::world::cluster::{World, ctx};
 use crate::world::components::kubelet::KubeletFlaw;
 use crate::world::ids::{MasterId, NodeId, PodId, ZoneId};
-use crate::world::messages::command::NodeProcess;
-use crate::world::messages::disturbance::Disturbance;
-use crate::world::messages::effects::Notice;
-use crate::world::messages::reported::Instance;
+use crate::world::messages::{Disturbance, Instance, NodeProcess, Notice};
 use crate::world::store::Change;
 
 impl World {

@@ -7,7 +7,7 @@ use crate::world::cluster::World;
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
 use crate::world::components::kubelet::{CrashTarget, KubeletDisturbance};
-use crate::world::messages::disturbance::Disturbance;
+use crate::world::messages::Disturbance;
 use crate::world::store::{Component, LeaseObject, Revision};
 
 /// Some injected faults have no effect until an event triggers them, such as a hanging boot until the next boot. This

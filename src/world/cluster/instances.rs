@@ -4,8 +4,7 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::cloud::CloudNotice;
 use crate::world::components::kubelet::KubeletFlaw;
 use crate::world::ids::{NodeId, PoolId, ZoneId};
-use crate::world::messages::command::NodeProcess;
-use crate::world::messages::disturbance::{ControlPlaneProcess, InstanceDefect, Signal};
+use crate::world::messages::{ControlPlaneProcess, InstanceDefect, NodeProcess, Signal};
 use crate::world::store::{Component, Revision};
 
 impl World {

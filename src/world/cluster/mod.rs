@@ -17,8 +17,7 @@ mod synthetic_probes;
 use std::sync::Arc;
 
 use crate::base::{CopyOnWrite, IdVec, Time};
-use crate::engine::Draws;
-use crate::engine::queue::PoppedEvent;
+use crate::engine::{Draws, PoppedEvent};
 use crate::world::cluster::etcd_members::PendingEtcdMemberChanges;
 use crate::world::cluster::restore::EtcdBackups;
 use crate::world::components::api::{Api, ApiEvent};
@@ -35,18 +34,10 @@ use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{SchedulerEvent, Schedulers, Unschedulable};
 use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ActorId, AppId, ClientId, FaultId, MasterId, NodeId, PodId};
-use crate::world::messages::effects::{ApiResult, Ctx, Effects, ReplyTo};
-use crate::world::messages::event::Event;
-use crate::world::messages::reported::VisibleChanges;
+use crate::world::messages::{ApiResult, Ctx, Effects, Event, ReplyTo, VisibleChanges};
 use crate::world::spec::Spec;
 use crate::world::store::{Component, Revision, Store};
-use crate::world::tables::network::Network;
-use crate::world::tables::pulse::Heartbeats;
-use crate::world::tables::rules::ProxyRules;
-use crate::world::tables::runtimes::Runtimes;
-use crate::world::tables::serving::ServingTable;
-use crate::world::tables::targets::LbTargets;
-use crate::world::tables::watch::{ClientKind, Watches};
+use crate::world::tables::{ClientKind, Heartbeats, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
 use crate::world::traffic::Traffic;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

@@ -4,7 +4,7 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::api::ApiEvent;
 use crate::world::components::operators::{Operators, initial_leader_pod};
 use crate::world::ids::{AppId, PodId, RequestId, WebhookId};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::{Change, Endpoint, ModifiedObject, ReplicatedAppStatus};
 
 impl World {

@@ -17,11 +17,7 @@
 use crate::base::{Id, Span, Time};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::command::NodeProcess;
-use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
-use crate::world::messages::effects::{ApiResult, ReplyTo};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{ApiResult, ControlPlaneProcess, Event, Fact, NodeProcess, ReplyTo, Signal};
 use crate::world::store::{ApiError, Change, NodeReady, Store};
 
 /// Time from stopping the API servers until the restored members start: copying files to each control-plane node,

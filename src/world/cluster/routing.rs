@@ -3,9 +3,9 @@
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::Revision;
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 impl World {
     #[inline(never)]

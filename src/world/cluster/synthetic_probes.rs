@@ -4,8 +4,7 @@ use crate::base::Span;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::probe::{ProbeEvent, ProbeRequest, Probes};
 use crate::world::ids::{MasterId, RequestId};
-use crate::world::messages::effects::ApiResult;
-use crate::world::messages::event::Event;
+use crate::world::messages::{ApiResult, Event};
 use crate::world::spec::ProbeKind;
 use crate::world::store::ApiError;
 

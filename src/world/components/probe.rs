@@ -10,9 +10,7 @@ use std::collections::BTreeMap;
 
 use crate::base::{IdVec, Name, Span, Time};
 use crate::world::ids::{MasterId, ProbeId, RequestId};
-use crate::world::messages::effects::{ApiResult, Ctx};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{ApiResult, Ctx, Event, Fact};
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 

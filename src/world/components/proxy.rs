@@ -7,8 +7,7 @@ use crate::base::{IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::bucket::TokenBucket;
 use crate::world::ids::{ClientId, NodeId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 
@@ -214,8 +213,7 @@ fn proxy_sync_rate_limit(version: Version, ctx: &Ctx<'_>) -> (TokenBucket, Span)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::tables::network::Network;
-    use crate::world::tables::watch::Watches;
+    use crate::world::tables::{Network, Watches};
     use crate::world::testkit::{FakeCluster, small_spec};
 
     fn cluster_with_proxy() -> (FakeCluster, Proxies, NodeId) {

@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use crate::base::Name;
 use crate::world::bucket::TokenBucket;
 use crate::world::ids::{AppId, ClientId, PodId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 

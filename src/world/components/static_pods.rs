@@ -8,9 +8,7 @@
 
 use crate::base::{IdVec, Name, Span, Version};
 use crate::world::ids::MasterId;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
+use crate::world::messages::{ControlPlaneProcess, Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.

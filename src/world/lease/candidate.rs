@@ -2,7 +2,7 @@
 
 use super::polls::{LeasePollCursor, LeasePollSchedule};
 use crate::base::{Name, Span, Time, Version};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::store::{Component, Revision};
 
 /// The speed of a clock without drift, as a percentage of real time.

@@ -17,10 +17,7 @@ use crate::world::behaviour::Behaviour;
 use crate::world::components::controllers::ControllersEvent;
 use crate::world::components::scheduler::SchedulerEvent;
 use crate::world::ids::{ClientId, MasterId};
-use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, ReplyTo};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{ApiResult, Ctx, Event, Fact, Notice, ReplyPolicy, ReplyTo, Signal};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, LeaseObject, Revision};
 

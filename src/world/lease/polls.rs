@@ -2,7 +2,7 @@
 
 use crate::base::{Name, Span, Time};
 use crate::engine::Draw;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 
 /// To find a standby's next poll of the leader-election Lease, the simulator replays its jittered polls from the last

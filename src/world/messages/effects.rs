@@ -12,13 +12,9 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, Change, Component, Revision, Store};
-use crate::world::tables::network::Network;
-use crate::world::tables::pulse::Heartbeats;
-use crate::world::tables::rules::ProxyRules;
-use crate::world::tables::runtimes::Runtimes;
-use crate::world::tables::serving::{Serving, ServingTable};
-use crate::world::tables::targets::{LbTarget, LbTargets};
-use crate::world::tables::watch::Watches;
+use crate::world::tables::{
+    Heartbeats, LbTarget, LbTargets, Network, ProxyRules, Runtimes, Serving, ServingTable, Watches,
+};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{ApiResult as Outcome, ReplyPolicy as Reply};

@@ -5,7 +5,7 @@ use crate::base::{Span, Time, Version};
 use crate::world::ids::{ActorId, AppId, FaultId, GroupId, MasterId, NodeId, PodId, PoolId, ProbeId, WebhookId};
 use crate::world::messages::membership::Membership;
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 pub use crate::world::instance::LaunchFailure;
 // Backward compatibility: programs written for earlier releases use the name after `as`.

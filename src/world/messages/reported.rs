@@ -9,7 +9,7 @@ use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ControlPlaneSpec, PodController, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
-use crate::world::tables::instance_index::CloudInstancesByNodeGroup;
+use crate::world::tables::CloudInstancesByNodeGroup;
 use crate::world::traffic::{PodRequestMetrics, Traffic};
 
 pub use crate::world::instance::{Instance, RefusedLaunch};

@@ -10,3 +10,13 @@ pub mod runtimes;
 pub mod serving;
 pub mod targets;
 pub mod watch;
+
+pub(crate) use app_availability::ReplicatedAppServingState;
+pub(crate) use instance_index::CloudInstancesByNodeGroup;
+pub(crate) use network::{Host, Network};
+pub(crate) use pulse::Heartbeats;
+pub(crate) use rules::ProxyRules;
+pub(crate) use runtimes::Runtimes;
+pub(crate) use serving::{Serving, ServingTable};
+pub(crate) use targets::{LbTarget, LbTargets, TargetListChange};
+pub(crate) use watch::{ClientKind, Watches};

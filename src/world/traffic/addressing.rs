@@ -8,7 +8,7 @@ use super::dns_queries::DnsQueryState;
 use super::routing_tables::RoutingTables;
 use crate::base::Time;
 use crate::world::ids::AppId;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::ClientDnsUsage;
 
 /// Run-time state of clients that send DNS queries or cache pod addresses, as set by [`ClientDnsUsage`].

@@ -9,7 +9,7 @@ use super::request_shares::RequestDistribution;
 use super::target_classes::LbNodesTraversed;
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{ClientPlacement, Connections};
 
 impl ClientGroup {

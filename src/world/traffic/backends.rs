@@ -7,12 +7,9 @@ use super::target_classes::BalancerTargets;
 use crate::base::vec_growth::push_growing_in_small_steps;
 use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::{ClientPlacement, TemplateDefects};
-use crate::world::tables::app_availability::ReplicatedAppServingState;
-use crate::world::tables::network::Host;
-use crate::world::tables::serving::Serving;
+use crate::world::tables::{Host, ReplicatedAppServingState, Serving};
 
 /// The state of every pod's process and every node, as the traffic model sees it.
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,7 @@ use super::connect_outcomes::{ConnectFailureOdds, ConnectOutcomes};
 use super::groups::ClientGroup;
 use super::in_flight_outcome::InFlightOutcome;
 use super::time_at_risk::PodAndLossCause;
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::{ClientPlacement, Connections};
 
 impl ConnectFailureOdds {

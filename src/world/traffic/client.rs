@@ -14,7 +14,7 @@ use super::target_classes::LbNodesTraversed;
 use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::{Name, Time};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 
 /// Where a client runs: on a node, in a pod or outside the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,10 +10,9 @@ use super::target_classes::{EquivalentLbNodeSetSnapshot, LbNodeForwarding, LbNod
 use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::ExternalPolicy;
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::LbTarget;
 
 /// The route of a connection: the destination pod, and the node whose kube-proxy rules forward it (`None` if direct).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,7 +12,7 @@ use super::numeric::failures_before_success;
 use super::time_at_risk::PodAndLossCause;
 use crate::engine::Draw;
 use crate::world::ids::PodId;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 
 /// One client's connection pool. For streaming clients, each connection is one stream and the pool is always full.
 #[derive(Clone, Debug, Default)]

@@ -10,7 +10,7 @@ use super::groups::ClientGroup;
 use crate::base::{Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::Endpoint;
 

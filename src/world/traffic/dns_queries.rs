@@ -5,8 +5,7 @@ use super::client::{Client, ClientLocation};
 use super::routing_tables::EndpointView;
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::{DnsClientSettings, UDP_CONNTRACK_TIMEOUT};
 
 /// Number of source ports from which a UDP socket gets a random one: `ip_local_port_range` 32768 to 60999, Linux.

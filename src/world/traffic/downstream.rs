@@ -15,7 +15,7 @@ use super::time_at_risk::PodAndLossCause;
 use crate::base::Span;
 use crate::engine::Draw;
 use crate::world::ids::{PodId, SetId};
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 use crate::world::spec::Spec;
 
 /// Adds the pods' server errors to `loss_fractions` and merges duplicates. Values are fractions of the requests that

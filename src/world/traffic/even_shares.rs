@@ -16,7 +16,7 @@ use super::routing_tables::{EndpointView, RoutingTables};
 use super::target_classes::LbNodesTraversed;
 use crate::base::Time;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::Connections;
 use crate::world::store::Revision;
 

@@ -2,7 +2,7 @@
 
 use super::Traffic;
 use crate::world::ids::AppId;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 
 /// A fault injected into workload processes or their clients, or the recovery from one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

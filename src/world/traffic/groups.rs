@@ -28,8 +28,7 @@ use super::time_at_risk::{PeriodsAtRiskOfRequestLoss, PodAndLossCause};
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::{Generation, Timer};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ClientPlacement, Connections};
 

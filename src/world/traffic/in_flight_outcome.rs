@@ -1,7 +1,7 @@
 //! What happens to a request that is in flight when its pod shuts down or fails.
 
 use crate::base::Span;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 use crate::world::spec::Connections;
 
 /// What a pod's shutdown step or failure does to its connections.

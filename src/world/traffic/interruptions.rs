@@ -15,11 +15,10 @@ use super::request_shares::RequestDistribution;
 use super::service_time::{ServiceTime, ServiceTimeByCpuLoad};
 use crate::base::{Span, Time};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Ctx, Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::ClientPlacement;
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::LbTarget;
 
 /// Selects the in-flight requests that a failure affects, and says how long they stay in flight.
 #[derive(Clone, Copy)]

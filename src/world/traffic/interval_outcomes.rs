@@ -18,8 +18,7 @@ use super::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
 use crate::base::Time;
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Ctx, Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 

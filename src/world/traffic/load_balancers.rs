@@ -16,9 +16,9 @@ use super::target_classes::{
 };
 use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{ClientPlacement, ExternalPolicy, Spec};
-use crate::world::tables::targets::{LbTarget, TargetListChange};
+use crate::world::tables::{LbTarget, TargetListChange};
 
 impl Traffic {
     /// Applies a change to the targets of the workload's external load balancer.

@@ -94,12 +94,11 @@ use single_requests::PodQueues;
 use crate::base::{IdVec, Name, Time};
 use crate::engine::Generation;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Phase, Revision};
-use crate::world::tables::serving::Serving;
+use crate::world::tables::Serving;
 
 /// Timer events of workload processes and their clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,7 +19,7 @@ use super::connections::{
 use super::numeric::failures_before_success;
 use super::time_at_risk::PodAndLossCause;
 use crate::engine::Draw;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 
 /// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
 const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;

@@ -8,13 +8,10 @@ use super::service_time::ServiceTimeByCpuLoad;
 use super::{Traffic, TrafficEvent};
 use crate::base::{IdSet, Name, Span};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Connections, OnSigterm};
-use crate::world::tables::serving::Serving;
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::{LbTarget, Serving};
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
 const MAX_CONNECTION_DRAIN_TIME: Span = Span::mins(60);

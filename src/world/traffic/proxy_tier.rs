@@ -13,8 +13,7 @@ use super::routing_tables::{EndpointView, RoutingTables};
 use super::time_at_risk::PodAndLossCause;
 use crate::base::Span;
 use crate::world::ids::{AppId, GroupId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::RouterSpec;
 
 /// The proxying workload (an ingress controller or frontend) that client requests pass through.

@@ -5,9 +5,9 @@ use super::backends::{Backends, ConnectResponse};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::ClientGroup;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::ClientPlacement;
-use crate::world::tables::app_availability::ReplicatedAppServingState;
+use crate::world::tables::ReplicatedAppServingState;
 
 impl Traffic {
     /// Updates whether a replicated workload is available to its clients, and which members they connect to directly.

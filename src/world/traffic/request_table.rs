@@ -6,7 +6,7 @@ use super::connect_outcomes::ConnectionPath;
 use crate::base::Time;
 use crate::engine::Timer;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::LbTarget;
 
 /// A client group's individually simulated requests that are in flight or waiting for a retry.
 #[derive(Clone, Debug, Default)]

@@ -6,7 +6,7 @@ use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Span};
 use crate::engine::Dist;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, SetId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::store::{Endpoint, Revision};
 
 /// The kube-proxy rules and ingress routes that client traffic passes through.

@@ -20,16 +20,14 @@ use super::time_at_risk::PodAndLossCause;
 use crate::base::{Ratio, Span};
 use crate::engine::Generation;
 use crate::world::ids::{GroupId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Ctx, Event, Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::LbTarget;
 
 /// The connection that a request uses and the pod that finally serves it.
 #[derive(Clone, Copy)]
-struct ConnectionAndServingPod {
+struct RoutedConnection {
     path: ConnectionPath,
     /// The pod that serves the request. Differs from `path.pod` if that pod proxies the request to a backend.
     serving_pod: PodId,
@@ -152,14 +150,10 @@ impl ClientGroup {
             ConnectionCheckoutResult::Acquired(path) => {
                 match self.sample_answering_pod(path.pod, backends, &mut draw) {
                     Err(risk) => self.on_attempt_failed(risk, call, ledger, ctx),
-                    Ok(pod) => self.process_or_enqueue(
-                        ConnectionAndServingPod { path, serving_pod: pod },
-                        call,
-                        backends,
-                        queues,
-                        ledger,
-                        ctx,
-                    ),
+                    Ok(serving_pod) => {
+                        let connection = RoutedConnection { path, serving_pod };
+                        self.process_or_enqueue(connection, call, backends, queues, ledger, ctx);
+                    }
                 }
             }
             ConnectionCheckoutResult::WaitsForIdle((pod, _)) => {
@@ -184,14 +178,14 @@ impl ClientGroup {
 
     fn process_or_enqueue(
         &mut self,
-        route: ConnectionAndServingPod,
+        route: RoutedConnection,
         request: IndividualRequest,
         backends: &Backends,
         queues: &mut PodQueues,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let ConnectionAndServingPod { path, serving_pod: pod } = route;
+        let RoutedConnection { path, serving_pod: pod } = route;
         let spec = &ctx.spec.groups[self.id];
         let timeout = spec.timeout;
         let front = self.proxy_tier.is_some().then_some(path.pod);
@@ -282,7 +276,7 @@ impl ClientGroup {
             let mut draw = ctx.draw(Purpose::Outcomes, name, waiting.sequence_number);
             return match self.sample_answering_pod(path.pod, backends, &mut draw) {
                 Ok(pod) => self.process_or_enqueue(
-                    ConnectionAndServingPod { path, serving_pod: pod },
+                    RoutedConnection { path, serving_pod: pod },
                     waiting,
                     backends,
                     queues,

@@ -3,7 +3,7 @@
 use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
 use crate::import::objects::Object;
-use crate::import::output::gaps::UnsimulatedInput;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::toml_seconds;
 use crate::import::syntax::tree::{Location, YamlRef};
 

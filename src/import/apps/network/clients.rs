@@ -16,7 +16,7 @@ use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::naming::UniqueNameAllocator;
+use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{ScenarioTable, ValueWithOrigin, toml_string};
 use crate::import::profiles::ProductProfiles;
 

@@ -6,8 +6,7 @@ use super::services::{PortPurpose, Service};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
-use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind};
-use crate::import::output::tables::ScenarioTable;
+use crate::import::output::{ScenarioTable, UnsimulatedInput, UnsimulatedInputKind};
 
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
                    cluster with --context NAME";

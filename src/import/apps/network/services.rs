@@ -9,7 +9,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, ObjectId};
-use crate::import::output::gaps::UnsimulatedInput;
+use crate::import::output::UnsimulatedInput;
 use crate::import::syntax::tree::YamlRef;
 
 /// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.

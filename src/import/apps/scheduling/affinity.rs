@@ -14,7 +14,7 @@ use crate::import::apps::scheduling::node_sizing::ASSUMED_POOL_ZONE_COUNT;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Labels, Object};
-use crate::import::output::gaps::UnsimulatedInput;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_string};
 use crate::import::syntax::tree::{Location, YamlRef};
 

@@ -4,7 +4,7 @@ use super::constraints::REQUIRED_ANTI_AFFINITY_PATH;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::cluster::NodePool;
 use crate::import::cluster::instance_types::TYPICAL_NODE_SIZE;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::ValueWithOrigin;
 
 /// The number of zones assumed for a node pool; an estimate for a regional cluster. Also the minimum node count when a
 /// pool's size is estimated.

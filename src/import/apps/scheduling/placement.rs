@@ -8,7 +8,7 @@ use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::NODE_AFFINITY_PATH;
-use crate::import::output::gaps::UnsimulatedInput;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
 

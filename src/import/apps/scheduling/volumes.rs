@@ -4,7 +4,7 @@ use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::tables::ValueWithOrigin;
+use crate::import::output::ValueWithOrigin;
 use crate::import::syntax::tree::YamlRef;
 
 const DEFAULT_STORAGE_CLASS_ANNOTATIONS: [&str; 2] =

@@ -14,8 +14,7 @@ use crate::import::objects::kinds::{
     AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, EKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE,
     GKE_NODE_POOL_TF_TYPE, Kind,
 };
-use crate::import::output::naming::UniqueNameAllocator;
-use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
+use crate::import::output::{UniqueNameAllocator, UnsupportedField, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_with_optional_patch;
 

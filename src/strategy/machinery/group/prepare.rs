@@ -11,8 +11,7 @@ use crate::strategy::machinery::plan::*;
 use crate::strategy::machinery::surge;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::{Command, StepPhase};
 
 impl NodeGroupUpgrade {
     /// Starts preparing the group once its initial health check has passed.

@@ -8,7 +8,7 @@ use crate::strategy::machinery::node_upgrade::NodeUpgrade;
 use crate::strategy::machinery::rollback_steps;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::StepPhase;
+use crate::world::messages::StepPhase;
 
 impl NodeGroupUpgrade {
     pub(in crate::strategy::machinery) fn is_rolling_back(&self) -> bool {

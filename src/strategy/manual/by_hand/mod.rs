@@ -22,9 +22,7 @@ use crate::strategy::shell::{
 };
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
-use crate::world::messages::command::CommandResponse;
-use crate::world::messages::disturbance::Signal;
-use crate::world::messages::reported::{Instance, ReportedState};
+use crate::world::messages::{CommandResponse, Instance, ReportedState, Signal};
 use control_plane::ControlPlaneRestart;
 use worker::WorkerRestart;
 

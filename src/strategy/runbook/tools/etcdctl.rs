@@ -8,9 +8,7 @@ use crate::strategy::runbook::context::{
 };
 use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::command::Command;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, ControlPlaneProcess, StepPhase, UpgradeUnit};
 
 /// The flags that only tell etcdctl how to connect, where to write or how to format.
 const IGNORED_ETCDCTL_FLAGS: [&str; 7] =

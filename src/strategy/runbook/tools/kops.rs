@@ -23,9 +23,7 @@ use crate::strategy::self_hosted::kops::{
 };
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::{ReportedState, TargetVersions};
+use crate::world::messages::{Command, ReportedState, StepPhase, TargetVersions, UpgradeUnit};
 
 #[derive(Debug)]
 pub(crate) enum KopsCommand {

@@ -17,9 +17,7 @@ use crate::strategy::runbook::context::{
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
 use crate::world::ids::NodeId;
-use crate::world::messages::command::Command;
-use crate::world::messages::disturbance::ControlPlaneProcess;
-use crate::world::messages::reported::{ReportedState, TargetVersions};
+use crate::world::messages::{Command, ControlPlaneProcess, ReportedState, TargetVersions};
 use crate::world::store::NodeReady;
 
 #[derive(Debug)]

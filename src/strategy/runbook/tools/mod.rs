@@ -18,8 +18,7 @@ use super::context::{
 use crate::base::{Span, Time};
 use crate::config::quantity;
 use crate::world::ids::{FaultId, NodeId};
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, StepPhase, UpgradeUnit};
 use arguments::CommandArguments;
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.

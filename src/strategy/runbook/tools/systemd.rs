@@ -7,8 +7,7 @@ use crate::strategy::machinery::restart_node_processes;
 use crate::strategy::runbook::context::{CommandContext, CommandStartResult, running_command_as_start_result};
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::command::{Command, NodeProcess};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, NodeProcess, StepPhase, UpgradeUnit};
 
 /// How long `systemctl restart` and `reboot` take to return. Neither waits for the node to be Ready. Estimate.
 const SYSTEMCTL_COMMAND_DURATION: Span = Span::secs(1);

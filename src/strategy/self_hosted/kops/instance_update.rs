@@ -11,8 +11,7 @@ use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, StepPhase, UpgradeUnit};
 use crate::world::store::ApiError;
 
 /// Polling interval while waiting for a load balancer to deregister an instance. kOps drains the node only once the

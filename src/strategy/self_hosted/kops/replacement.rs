@@ -5,8 +5,7 @@ use crate::base::{Id, Span, Time};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
 use crate::world::ids::NodeId;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
+use crate::world::messages::{Instance, ReportedState, StepPhase, UpgradeUnit, WatchedState};
 use crate::world::store::NodeReady;
 
 /// How often a replacement instance is polled to show its boot progress in the report's timeline. Not a kOps value.

@@ -15,8 +15,7 @@ use crate::strategy::checks::validation::InstanceGroupKey;
 use crate::strategy::start::waits_for_start;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::command::{Command, CommandResponse};
-use crate::world::messages::reported::{Instance, ReportedState};
+use crate::world::messages::{Command, CommandResponse, Instance, ReportedState};
 
 /// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
 /// `cmd/kops/reconcile_cluster.go`.

@@ -11,8 +11,7 @@ use crate::strategy::checks::validation::{
 };
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
-use crate::world::messages::reported::WatchedState;
+use crate::world::messages::{StepPhase, UpgradeUnit, WatchedState};
 
 #[derive(Clone, Debug)]
 pub(super) struct ValidationLoop {

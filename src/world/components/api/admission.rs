@@ -11,13 +11,11 @@ use super::{Api, ApiEvent};
 use crate::base::{Id, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, RequestId, WebhookId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Ctx, Event, Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::WebhookSpec;
 use crate::world::store::{ApiError, Change, Endpoint};
-use crate::world::tables::serving::Serving;
+use crate::world::tables::Serving;
 
 /// The state of one API server's connection to one webhook's backend.
 #[derive(Clone, Copy, Debug, Default)]

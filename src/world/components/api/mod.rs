@@ -37,13 +37,11 @@ use server::{ApiServerStage, ApiServerState};
 
 use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{BalancingPolicy, HealthCheck};
 use crate::world::store::{ApiError, Revision};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 /// A notification from the API servers or their load balancer to other simulated components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -267,21 +265,19 @@ impl Api {
                     self.close_dead_connection(client, ctx);
                 }
             }
-            ApiEvent::Listens { master, generation } if self.is_latest_api_server_generation(master, generation) => {
+            ApiEvent::Listens { master, generation } if self.is_current_generation(master, generation) => {
                 self.start_listening(master, ctx)
             }
-            ApiEvent::Readies { master, generation } if self.is_latest_api_server_generation(master, generation) => {
+            ApiEvent::Readies { master, generation } if self.is_current_generation(master, generation) => {
                 self.mark_server_ready(master, ctx)
             }
-            ApiEvent::StopsListening { master, generation }
-                if self.is_latest_api_server_generation(master, generation) =>
-            {
+            ApiEvent::StopsListening { master, generation } if self.is_current_generation(master, generation) => {
                 self.close_listener(master, ctx);
             }
-            ApiEvent::Killed { master, generation } if self.is_latest_api_server_generation(master, generation) => {
+            ApiEvent::Killed { master, generation } if self.is_current_generation(master, generation) => {
                 self.exit_process(master, ctx)
             }
-            ApiEvent::Starts { master, generation } if self.is_latest_api_server_generation(master, generation) => {
+            ApiEvent::Starts { master, generation } if self.is_current_generation(master, generation) => {
                 let (node, version) = (self.servers[master].node, self.servers[master].version);
                 self.start(master, node, version, ctx);
             }
@@ -323,7 +319,7 @@ impl Api {
         }
     }
 
-    fn is_latest_api_server_generation(&self, server_id: MasterId, generation: u32) -> bool {
+    fn is_current_generation(&self, server_id: MasterId, generation: u32) -> bool {
         self.servers[server_id].generation == generation
     }
 

@@ -6,11 +6,10 @@ use super::client::ConnectionState;
 use super::{Api, ApiEvent};
 use crate::base::{IdVec, Time};
 use crate::world::ids::{ClientId, NodeId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Component, ModifiedObject, PodObject, Revision};
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 /// The clients that receive watch events, and the state of deliveries to them.
 #[derive(Clone, Debug, Default)]

@@ -7,7 +7,7 @@ use super::Api;
 use super::client::API_DIAL_TIMEOUT;
 use crate::base::{Name, Span};
 use crate::world::ids::MasterId;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 

@@ -10,10 +10,7 @@ use super::server::{
 use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
-use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, Request};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{ApiResult, Ctx, Event, Fact, Notice, ReplyPolicy, Request, Signal};
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change};
 

@@ -4,7 +4,7 @@
 
 use crate::base::Version;
 use crate::world::behaviour::Behaviour;
-use crate::world::tables::watch::ClientKind;
+use crate::world::tables::ClientKind;
 
 /// Maximum number of minor versions by which a controller manager or scheduler may be older than its API server.
 const MAX_CONTROLLER_MINOR_SKEW: u16 = 1;

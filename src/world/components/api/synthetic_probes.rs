@@ -5,7 +5,7 @@ use super::client::API_DIAL_TIMEOUT;
 use super::server::ApiConcurrencyDecision;
 use crate::base::{Name, Span};
 use crate::world::ids::MasterId;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::store::ApiError;
 
 impl Api {

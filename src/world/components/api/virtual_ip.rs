@@ -6,7 +6,7 @@
 use super::Api;
 use crate::base::{Id, Name, Time};
 use crate::world::ids::MasterId;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::BalancingPolicy;
 

@@ -8,12 +8,11 @@ use std::collections::BTreeMap;
 use super::BalancerEvent;
 use crate::base::{Collect, IdVec, Name, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ExternalPolicy, L2Announcement, L2AnnouncerElection};
 use crate::world::store::{Endpoint, Revision};
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::LbTarget;
 
 /// How often a node that cannot reach the API tries to acquire an L2 announcement Lease. Source: Cilium,
 /// `leaseRetryPeriod`.

@@ -18,13 +18,11 @@ use target_group::{LbTargetState, TargetGroup};
 use crate::base::{Collect, CopyOnWrite, Id, IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
-use crate::world::messages::effects::{Ctx, Notice, ReplyPolicy};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, Notice, ReplyPolicy};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, ExternalPolicy, OnDown, ServiceBalancerSpec};
 use crate::world::store::{Change, Endpoint, Phase, PodObject, Revision};
-use crate::world::tables::serving::Serving;
-use crate::world::tables::targets::{LbTarget, TargetListChange};
+use crate::world::tables::{LbTarget, Serving, TargetListChange};
 
 /// The period of the service controller's node sync. Source: `nodeSyncPeriod`, service controller.
 const LB_NODE_SYNC_PERIOD: Span = Span::secs(100);

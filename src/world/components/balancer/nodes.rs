@@ -4,9 +4,9 @@
 use crate::base::{IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, NodeId, PoolId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::store::{ModifiedObject, NodeReady, Revision};
-use crate::world::tables::targets::LbTarget;
+use crate::world::tables::LbTarget;
 
 /// A node or pod that the service controller must register with, or deregister from, a load balancer.
 #[derive(Clone, Copy, Debug)]

@@ -3,7 +3,7 @@
 use super::Cloud;
 use crate::base::Span;
 use crate::world::ids::{NodeId, PoolId, ZoneId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 
 /// A temporary condition that prevents node groups from launching instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

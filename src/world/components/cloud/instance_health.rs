@@ -3,8 +3,7 @@
 use super::{Cloud, CloudEvent, CloudNotice, InstanceDefect, node_group_spec};
 use crate::base::{Name, Span};
 use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::spec::HealthCheckKind;
 
 #[derive(Clone, Copy, Debug)]

@@ -7,10 +7,7 @@
 
 use super::{Cloud, CloudEvent, LaunchProblem, node_group_spec};
 use crate::world::ids::{NodeId, PoolId, ZoneId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, LaunchFailure};
-use crate::world::messages::reported::RefusedLaunch;
+use crate::world::messages::{Ctx, Event, Fact, LaunchFailure, RefusedLaunch};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LaunchRequest {

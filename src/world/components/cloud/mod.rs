@@ -9,13 +9,10 @@ mod rebalance;
 
 use crate::base::{Id, IdVec, Name, Version};
 use crate::world::ids::{MasterId, NodeId, PoolId, ZoneId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
-use crate::world::messages::reported::{Instance, RefusedLaunch};
+use crate::world::messages::{Ctx, Event, Fact, Instance, Notice, RefusedLaunch};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
-use crate::world::tables::instance_index::CloudInstancesByNodeGroup;
+use crate::world::tables::CloudInstancesByNodeGroup;
 use extra_capacity::SurgeCapacityUsage;
 pub use faults::{CloudDisturbance, InstanceDefect, InstanceDefect as Flaw, LaunchProblem, LaunchProblem as Trouble};
 use instance_health::InstanceFaultState;

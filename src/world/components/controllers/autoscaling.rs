@@ -8,8 +8,7 @@ use super::ControllersEvent;
 use super::context::ControllerContext;
 use crate::base::{Span, Time};
 use crate::world::ids::AppId;
-use crate::world::messages::effects::{Ctx, ReplyPolicy};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, ReplyPolicy};
 use crate::world::spec::HpaSpec;
 use crate::world::store::Change;
 

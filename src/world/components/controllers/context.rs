@@ -5,7 +5,7 @@ use crate::base::{Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::LeaderElectionParticipant;
-use crate::world::messages::effects::{Ctx, ReplyPolicy};
+use crate::world::messages::{Ctx, ReplyPolicy};
 use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
 use super::ReconcileKey;

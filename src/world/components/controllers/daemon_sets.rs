@@ -18,8 +18,7 @@ use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey};
 use crate::base::{IdVec, IntOrPercent, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::spec::RolloutKind;
 use crate::world::store::{Change, DeploymentObject, NodeObject, PodObject};
 

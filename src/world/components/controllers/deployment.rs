@@ -9,8 +9,7 @@ use super::rolling::{self, ReplicaCounts, RolloutStep};
 use super::workqueue::Workqueue;
 use crate::base::{IdVec, Time};
 use crate::world::ids::{AppId, PodId, SetId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::spec::{AppSpec, PodController, RolloutKind, RolloutSpec};
 use crate::world::store::{Change, DeploymentObject};
 

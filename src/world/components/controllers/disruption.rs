@@ -9,8 +9,7 @@ use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey};
 use crate::base::{Id, IntOrPercent, Span, Time};
 use crate::world::ids::BudgetId;
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::spec::{PdbRule, PdbSpec, PodController};
 use crate::world::store::{Change, DisruptedPod, PdbObject};
 

@@ -9,7 +9,7 @@ use super::{ReconcileKey, cache};
 use crate::base::IdVec;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::store::{Change, Endpoint, PodObject};
 
 #[derive(Clone, Debug, Default)]

@@ -21,7 +21,7 @@ use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, MasterId, NodeId, PodId, VolumeId};
 use crate::world::lease::{Election, LeaderElectionParticipant};
-use crate::world::messages::effects::{ApiResult, Ctx};
+use crate::world::messages::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};

@@ -14,8 +14,7 @@ use super::workqueue::{ReconcileOutcome, Workqueue};
 use super::{ControllersEvent, ReconcileKey, scale_down};
 use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{PodId, SetId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::spec::{PodController, WorkloadKind};
 use crate::world::store::Change;
 

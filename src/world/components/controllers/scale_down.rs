@@ -7,7 +7,7 @@ use super::context::ControllerContext;
 use crate::base::{Name, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId, SetId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::store::{Phase, PodObject};
 
 /// Sort key for scale-down; the lowest is deleted first. In order of priority, it prefers pods that are unscheduled,

@@ -1,8 +1,7 @@
 use super::*;
 use crate::base::{IntOrPercent, Span, Time, Version};
 use crate::world::ids::PodId;
-use crate::world::messages::effects::ReplyTo;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Event, ReplyTo};
 use crate::world::spec::{PdbRule, PdbSpec, Spec, UnhealthyEviction};
 use crate::world::store::{ApiError, Endpoint, NodeObject, NodeReady};
 use crate::world::testkit::{FakeCluster, small_spec};

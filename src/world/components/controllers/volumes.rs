@@ -13,8 +13,7 @@ use super::cache::is_terminal_phase;
 use super::context::{ControllerContext, NonWorkqueueWrite};
 use crate::base::{IdVec, Name, Span, Time};
 use crate::world::ids::{NodeId, PodId, VolumeId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, PodObject};
 

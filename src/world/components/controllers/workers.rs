@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use super::ReconcileKey;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{ControllerLimits, PodController, WorkloadKind};
 
 /// A controller that has its own work queue and workers.

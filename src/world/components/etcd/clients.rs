@@ -6,7 +6,7 @@ use super::member::EtcdProcessState;
 use super::{Etcd, EtcdEvent, EtcdNotice};
 use crate::base::Time;
 use crate::world::ids::RequestId;
-use crate::world::messages::effects::{Ctx, Notice};
+use crate::world::messages::{Ctx, Notice};
 use crate::world::store::ApiError;
 
 /// A client write that is still in flight, or that failed but whose log entry may still be committed.

@@ -2,7 +2,7 @@
 
 use crate::base::{Name, Span};
 use crate::engine::dist::PrecomputedDist;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
 

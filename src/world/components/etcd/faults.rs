@@ -4,8 +4,7 @@ use super::Etcd;
 use super::peer_connections::StreamCloseReason;
 use crate::base::{Span, Version};
 use crate::world::ids::MasterId;
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Fact};
 
 /// A fault, or a recovery from one, that affects an etcd member without stopping its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

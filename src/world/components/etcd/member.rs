@@ -4,7 +4,7 @@ use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::LeaderState;
 use super::log::{LogIndex, RaftLog, Term, drop_items_before_last_match};
 use crate::base::{Span, Time, Version};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 
 /// A set of etcd members as a bit mask: bit `i` is member `i`.
 pub(super) type EtcdMemberSet = u64;

@@ -45,10 +45,7 @@ use self::peer_connections::StreamCloseReason;
 use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
 use crate::world::ids::{MasterId, RequestId};
-use crate::world::messages::disturbance::Signal;
-use crate::world::messages::effects::{ApiResult, Ctx, Notice};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{ApiResult, Ctx, Event, Fact, Notice, Signal};
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
 

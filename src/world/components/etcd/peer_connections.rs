@@ -10,7 +10,7 @@ use super::leader_state::ReplicationStreamState;
 use super::member::{Campaign, HardState, RaftRole, VoteKind};
 use super::{Etcd, EtcdEvent};
 use crate::base::Time;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 
 /// Why the leader's replication stream to a follower ends, which determines the messages that are still delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,9 +7,7 @@ use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::{IdSet, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::MachineSpec;
 

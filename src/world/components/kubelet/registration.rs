@@ -3,8 +3,7 @@
 use super::lifecycle::{KubeletFlaw, NODE_REGISTER_BACKOFF};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::{ApiResult, Ctx, Notice, ReplyPolicy, ReplyTo};
-use crate::world::messages::event::Event;
+use crate::world::messages::{ApiResult, Ctx, Event, Notice, ReplyPolicy, ReplyTo};
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 

@@ -4,8 +4,7 @@ use super::Kubelets;
 use super::worker::PodWorkerStage;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Fact};
 use crate::world::purpose::Purpose;
 
 /// Initial and maximum restart backoff, which doubles after each failure. Source: `pkg/kubelet/kubelet.go`

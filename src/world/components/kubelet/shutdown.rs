@@ -5,7 +5,7 @@
 
 use super::{KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::{Ctx, Notice, ReplyPolicy};
+use crate::world::messages::{Ctx, Notice, ReplyPolicy};
 use crate::world::store::{Change, NodeReady};
 
 impl Kubelets {

@@ -6,8 +6,7 @@ use super::worker::PodWorkerStage;
 use super::{KubeletEvent, Kubelets};
 use crate::base::Id;
 use crate::world::ids::{NodeId, PodId, VolumeId};
-use crate::world::messages::effects::{Ctx, ReplyPolicy, ReplyTo};
-use crate::world::messages::event::Event;
+use crate::world::messages::{Ctx, Event, ReplyPolicy, ReplyTo};
 use crate::world::store::{Change, PodObject};
 
 impl Kubelets {

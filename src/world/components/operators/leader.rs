@@ -4,7 +4,7 @@ use super::RandomSampler;
 use super::members::ReplicatedAppMembers;
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{AppLeadershipSpec, LeaderSwitchover, PodHealth, ReplicatedApp};
 
 /// Which pod leads a replicated application, or the progress of a change to a new leader.

@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 use super::{RandomSampler, UpAndRequiredReplicas, is_pod_up_and_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Fact};
 use crate::world::spec::ReplicatedApp;
 use crate::world::store::PdbDecision;
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{RandomSampler, UpAndRequiredReplicas, is_pod_up_and_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{OperatorPdbPolicy, ReplicatedApp, ReplicatedVolumesSpec, VolumeReplicaDrainPolicy};
 use crate::world::store::PdbDecision;
 

@@ -9,7 +9,7 @@ use super::pod_counts::WorkloadPodCounts;
 use super::search_order::NodeSearchOrder;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::AppSpec;
 use crate::world::store::{NodeObject, Phase, PodObject};
 

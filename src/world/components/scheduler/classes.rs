@@ -8,7 +8,7 @@ use super::scores::NodeBlockScores;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
 use crate::world::ids::{AppId, NodeId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::AppSpec;
 
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.

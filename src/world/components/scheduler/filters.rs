@@ -8,7 +8,7 @@ use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::spec::{
     ClusterLayout, ClusterView, NodeLocation, PodSchedulingRules, SchedulingConflict, SchedulingRuleFilter, Spec,
     WorkloadPodsOnNode,

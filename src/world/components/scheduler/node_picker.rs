@@ -15,7 +15,7 @@ use super::volume_affinity::VolumeAffinity;
 use crate::base::id_set::word_index_and_bit_mask;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spread;
 

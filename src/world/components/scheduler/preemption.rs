@@ -9,7 +9,7 @@ use super::cache::SchedulerCache;
 use super::cached_node::{StaticNodeInfo, insufficient_resource};
 use crate::base::{DynSort, Id, IdVec, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId};
-use crate::world::messages::effects::Ctx;
+use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::AppSpec;
 use crate::world::store::{PodObject, Revision};

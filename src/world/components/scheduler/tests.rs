@@ -1,8 +1,7 @@
 use super::*;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::AppId;
-use crate::world::messages::effects::ReplyTo;
-use crate::world::messages::event::Event;
+use crate::world::messages::{Event, ReplyTo};
 use crate::world::spec::{Spec, Spread};
 use crate::world::store::{ApiError, Change};
 use crate::world::testkit::{FakeCluster, small_spec};

@@ -4,7 +4,7 @@ use super::harness::{Harness, at_ms, spec_with_sigterm_behavior, use_keep_alive}
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::AppId;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, RequestModel, Spec};
 
 const SEEDS_PER_REQUEST_SIMULATION_MODE: u32 = 300;

@@ -3,7 +3,7 @@
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
 use crate::world::ids::GroupId;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 use crate::world::spec::{Connections, OnSigterm};
 use crate::world::store::Endpoint;
 

@@ -3,9 +3,7 @@
 
 use crate::base::{IdVec, Name, Rate, Span, Time};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::{Ctx, Notice};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::spec::{ClientGroupSpec, Connections, OnSigterm, Spec};
 use crate::world::store::{Change, Endpoint, NodeObject, Phase, Revision};
 use crate::world::testkit::{FakeCluster, small_spec};

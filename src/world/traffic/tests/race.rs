@@ -4,7 +4,7 @@ use super::harness::{Harness, spec_with_sigterm_behavior};
 use crate::base::{Name, Span};
 use crate::engine::{Dist, Draws, normal_quantile};
 use crate::world::ids::AppId;
-use crate::world::messages::fact::LossCause;
+use crate::world::messages::LossCause;
 use crate::world::spec::OnSigterm;
 use crate::world::store::Endpoint;
 

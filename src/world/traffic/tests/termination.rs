@@ -2,8 +2,7 @@
 
 use super::harness::{Harness, set_on_sigterm, spec_with_one_group, spec_with_sigterm_behavior, use_keep_alive};
 use crate::base::Span;
-use crate::world::messages::effects::Notice;
-use crate::world::messages::fact::{Fact, LossCause};
+use crate::world::messages::{Fact, LossCause, Notice};
 use crate::world::spec::{Connections, OnSigterm, RequestModel, Spec};
 use crate::world::store::Endpoint;
 use crate::world::traffic::RequestTotals;

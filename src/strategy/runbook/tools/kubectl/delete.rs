@@ -13,7 +13,7 @@ use crate::strategy::runbook::context::{
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::PodId;
-use crate::world::messages::command::Command;
+use crate::world::messages::Command;
 use crate::world::store::ApiError;
 
 /// The pod grace period of `kubectl delete --now`, and of `--grace-period=0` without `--force`.

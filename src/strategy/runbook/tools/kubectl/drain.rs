@@ -14,8 +14,7 @@ use crate::strategy::runbook::context::{
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::ApiError;
 

@@ -7,7 +7,7 @@ use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, control_plane_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
-use crate::world::messages::disturbance::ControlPlaneProcess;
+use crate::world::messages::ControlPlaneProcess;
 use crate::world::spec::PdbRule;
 use crate::world::store::{NodeReady, Phase};
 

@@ -17,7 +17,7 @@ use crate::strategy::runbook::context::{
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::AppId;
-use crate::world::messages::command::Command;
+use crate::world::messages::Command;
 use crate::world::spec::RolloutKind;
 
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use crate::strategy::runbook::context::{
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::reported::ReportedState;
+use crate::world::messages::ReportedState;
 use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
 

@@ -8,7 +8,7 @@ use crate::world::components::kubelet::worker::PodWorkerStage;
 use crate::world::ids::{AppId, PodId};
 use crate::world::spec::OnSigterm;
 use crate::world::store::{ApiError, Change};
-use crate::world::tables::serving::Serving;
+use crate::world::tables::Serving;
 use crate::world::testkit::fixed_ms;
 use proptest::prelude::*;
 

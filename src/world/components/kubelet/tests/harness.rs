@@ -3,12 +3,10 @@
 use crate::base::{Name, Span, Time, Version};
 use crate::world::components::kubelet::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId, SetId};
-use crate::world::messages::effects::{Ctx, Notice, ReplyTo};
-use crate::world::messages::event::Event;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::{Ctx, Event, Fact, Notice, ReplyTo};
 use crate::world::spec::{AppSpec, OnSigterm, ProbeSpec, Spec};
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, PodObject, Revision};
-use crate::world::tables::serving::Serving;
+use crate::world::tables::Serving;
 use crate::world::testkit::{FakeCluster, small_spec};
 
 pub(crate) const TEST_NODE_ID: NodeId = NodeId(0);

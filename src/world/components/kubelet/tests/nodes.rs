@@ -6,9 +6,9 @@ use crate::base::{Span, Time};
 use crate::engine::Dist;
 use crate::world::components::kubelet::KubeletNotice;
 use crate::world::ids::PodId;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::{ApiError, Change, NodeReady, Phase};
-use crate::world::tables::serving::Serving;
+use crate::world::tables::Serving;
 use crate::world::testkit::fixed_ms;
 
 /// Registration backs off from 0.1 s, doubling up to 7 s (`registerWithAPIServer`). The node then waits for the CNI

@@ -4,9 +4,9 @@ use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::Span;
 use crate::world::components::kubelet::KubeletNotice;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::store::{Change, NodeReady, Phase};
-use crate::world::tables::serving::Serving;
+use crate::world::tables::Serving;
 use crate::world::testkit::fixed_ms;
 
 /// Startup takes 10 ms for the pod worker, 500 ms for the sandbox and 200 ms for the container. The next PLEG relist

@@ -4,7 +4,7 @@ use super::harness::{Harness, TEST_NODE_ID, probe_spec};
 use super::{V1_20, V1_32, count_notices};
 use crate::base::{Span, Version};
 use crate::world::components::kubelet::KubeletNotice;
-use crate::world::messages::fact::Fact;
+use crate::world::messages::Fact;
 use crate::world::spec::{OnSigterm, PreStopKind};
 use crate::world::store::Change;
 
