@@ -106,8 +106,8 @@ impl BaselineFile {
         Ok(BaselineCheck { verdict, regressions, notes })
     }
 
-    /// Returns the `rollproof prove` result that the baseline file records for `scenario_name`, if any. Fails if that
-    /// result was recorded with options other than `proof_options`.
+    /// Returns the accepted result under the key `scenario_name`, which identifies a scenario and its strategy. Fails
+    /// if that result was recorded with options other than `proof_options`.
     pub(crate) fn entry_with_same_proof_options(
         &self,
         scenario_name: &str,

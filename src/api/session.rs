@@ -14,7 +14,6 @@ use crate::strategy::runbook::{Runbook, RunbookStep, statement_ranges};
 
 /// The comment at the top of a script that is saved from an interactive `rollproof shell` session.
 pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n";
-/// The runbook name shown in the error messages of a `rollproof shell` session.
 const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
 /// `rollproof shell` adds a timeout flag to a command that would otherwise wait forever. This limits how many commands
 /// in one shell statement, such as a loop, get that flag.

@@ -18,7 +18,6 @@ pub(super) fn toml_string_value(text: &str) -> ValueKind {
     ValueKind::String(text.to_owned())
 }
 
-/// Creates a table of sub-tables, keyed by name.
 pub(super) fn toml_table_from_named_subtables(subtables: Vec<(String, Table)>) -> ValueKind {
     let mut table = empty_table();
     for (name, part) in subtables {

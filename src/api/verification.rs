@@ -73,7 +73,6 @@ impl CertificateFile {
         })?)
     }
 
-    /// The scenario and the `rollproof prove` options that the certificate records.
     pub(crate) fn recorded_scenario_and_prove_options(
         &self,
         extensions: &Extensions,

@@ -44,8 +44,8 @@ pub fn listed(things: &[impl AsRef<str>]) -> String {
     }
 }
 
-/// Like [`listed`], but names at most `max_named` items and counts the rest: `a, b and 7 more pods` for the noun
-/// `more pod`.
+/// Like [`listed`], but names only `max_named` items if at least two others remain, and counts those: `a, b and 7 more
+/// pods` for the noun `more pod`.
 pub(crate) fn abbreviated_list(items: &[impl AsRef<str>], max_named: usize, noun: &str) -> String {
     if items.len() <= max_named + 1 {
         return listed(items);

@@ -101,7 +101,6 @@ impl Failure {
         Failure::with_help(&format!("`{}`: {}", escaped_path(path), escaped(why)), help)
     }
 
-    /// The input error for a cluster whose pods cannot be scheduled even before the upgrade.
     fn pods_unschedulable_before_upgrade(why: &str) -> Failure {
         Failure::with_help(&escaped(why), UnschedulableAtStart::fix_for(why))
     }

@@ -19,7 +19,7 @@ impl Interrupt {
                 std::process::exit(Exit::Interrupted as i32);
             }
         };
-        // Ignore the error: installing a Ctrl-C handler fails only on a system without signals.
+        // Ignore the error, because the command also works without a Ctrl-C handler.
         let _ = ctrlc::set_handler(handler);
         interrupt
     }

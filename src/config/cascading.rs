@@ -46,7 +46,6 @@ impl Diagnostics {
     }
 }
 
-/// Maps the location of each TOML key and value to the section of the file that contains it.
 fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes> {
     let mut parts = BTreeMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
@@ -63,7 +62,8 @@ fn map_locations_to_toml_section(
     section_by_location: &mut BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes>,
 ) {
     section_by_location.insert(value.place, section);
-    // A nested table or array starts its own section of the file. A scalar stays in that of the enclosing table.
+    // A table or array directly under a top-level key starts its own section of the file. Any other value stays in the
+    // section of its parent.
     let section_of_child = |index, value: &Value| {
         let is_nested = matches!(value.kind, ValueKind::Table(_) | ValueKind::Array(_));
         if is_nested { (section.0, section.1.or(Some(index))) } else { section }

@@ -2,7 +2,7 @@
 //! keys.
 //!
 //! [`Sources`] holds the text, [`parse`] turns it into a [`Table`], [`Override`]s modify the table, a [`Reader`]
-//! extracts typed values, and [`Diagnostics`] collects the errors. When a plug-in declares its settings as an
+//! extracts typed values, and [`Diagnostics`] collects the errors. When a plug-in declares its settings as a
 //! [`CatalogEntry`], its reader, JSON Schema and manual are all derived from that declaration.
 
 mod cascading;

@@ -26,7 +26,7 @@ pub fn document(table: &Table) -> String {
     text
 }
 
-/// Maximum number of entries in a table that is printed inline. Tables in the top two levels always get a header.
+/// Maximum number of entries in a table that is printed inline. Tables in the top two levels are never inline.
 const MAX_INLINE_TABLE_ENTRIES: usize = 4;
 
 /// Returns whether a value in a table at `depth` is printed under its own section header instead of inline.

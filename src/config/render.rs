@@ -43,7 +43,7 @@ pub fn render_wrapped(sources: &Sources, problems: &Diagnostics) -> String {
     render_problem_groups(sources, problems, &group_similar_problems(problems.sorted()), EXCERPT_WIDTH_COLUMNS - 4)
 }
 
-/// Returns the number of distinct mistakes, after grouping repeated ones as [`render_wrapped`] does.
+/// Returns the number of distinct errors and warnings, after grouping repeated ones as [`render_wrapped`] does.
 pub fn count_distinct_errors(problems: &Diagnostics) -> usize {
     group_similar_problems(problems.sorted()).len()
 }

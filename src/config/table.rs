@@ -145,8 +145,8 @@ impl TomlConverter<'_> {
             )
         } else {
             match parsed.into_inner() {
-                // Discard an array that contains a syntax error, because the parser may have merged or dropped its
-                // elements.
+                // Discard an array that contains a structural syntax error, because the parser may have merged or
+                // dropped its elements.
                 DeValue::Array(_) if self.syntax.has_structural_syntax_error_in(&range) => ValueKind::Invalid,
                 DeValue::Array(items) => {
                     ValueKind::Array(items.into_iter().map(|item| self.convert_value(item, depth + 1)).collect_vec())

@@ -140,7 +140,7 @@ impl Table {
     }
 
     /// Returns a 128-bit hash of the table's contents. It depends on every key, value and type, but not on line
-    /// endings, comments, whitespace, key order or the notation of values.
+    /// endings, comments, whitespace, key order or TOML notation, such as `0x10` for `16`.
     pub fn fingerprint(&self) -> [u8; 16] {
         let mut hasher = blake3::Hasher::new();
         hash_table(&mut hasher, self);

@@ -251,7 +251,8 @@ fn weibull_shape_from_milli(shape_milli: u32) -> f64 {
 }
 
 impl fmt::Display for Dist {
-    /// Formats the distribution in scenario TOML syntax: a string such as `"40s"`, or an inline table.
+    /// Formats the distribution in scenario TOML syntax: a string such as `"40s"`, or an inline table. Scenarios do not
+    /// accept the `weibull` form.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Dist::Fixed(span) => write!(f, "\"{span}\""),

@@ -3,7 +3,6 @@
 use super::{Dist, Draw, Draws, philox};
 use crate::base::{Name, Span};
 
-/// Number of values from each random sampler that are hashed into the sampler fingerprint.
 const SAMPLES_HASHED_PER_RANDOM_SAMPLER: u64 = 64;
 
 /// Returns a hash of the output of every random sampler.

@@ -327,7 +327,8 @@ fn host_node_target_of(pod: FaultTarget) -> Option<FaultTarget> {
     }
 }
 
-/// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
+/// Returns the valid names of node groups, workloads or webhooks, depending on `target_type`. Leader roles are not
+/// included.
 fn fault_target_names_without_number_suffix(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
     match target_type {
         FaultTargetKind::Group => {

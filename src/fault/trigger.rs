@@ -51,7 +51,8 @@ pub enum UpgradeUnitRef {
     Cluster,
 }
 
-/// The error for a fault trigger that is not a valid node or node group and upgrade phase, such as `master-2:draining`.
+/// The error for an invalid upgrade phase trigger. A valid one names a node or node group and a phase, as in
+/// `master-2:draining`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct UnknownUpgradeStep {

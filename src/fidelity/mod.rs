@@ -86,10 +86,11 @@ pub fn cases(lines: Vec<Measurement>) -> Result<Vec<ExperimentConfig>, Measureme
     }
 }
 
-/// Groups measurements by experiment configuration, like `cases`. Skips and reports unknown experiments or parameters.
+/// Groups measurements by experiment configuration, like `cases`. Skips and reports lines with an unknown experiment or
+/// parameter.
 ///
 /// # Errors
-/// Returns an error for every line that is invalid.
+/// Returns an error for every line that is invalid or probably has a misspelled experiment name.
 pub fn known_cases(
     lines: Vec<Measurement>,
 ) -> Result<(Vec<ExperimentConfig>, Vec<MeasurementError>), MeasurementErrors> {
@@ -123,7 +124,8 @@ fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>,
             Err(why) => refused.push(why),
         }
     }
-    // Sort by Kubernetes version, then by parameters. Measurements of 1.20.2 have no `version`, so they come first.
+    // Sort by experiment, then by Kubernetes version, then by parameters. Measurements of 1.20.2 have no `version`, so
+    // they come first within an experiment.
     let key = |case: &ExperimentConfig| {
         (case.measurements[0].params.get("version").map(ToString::to_string), case.params.clone())
     };

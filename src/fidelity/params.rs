@@ -1,4 +1,4 @@
-//! Reads an experiment's parameters. Every parameter is either used or rejected by name.
+//! Reads an experiment's parameters. A parameter that the experiment never requests is reported as unknown.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Metrics: the named values extracted from one real-cluster run or one simulated run. Each metric is a `Metric`.
+//! Metrics: the named values extracted from one real-cluster run or one simulated run.
 
 use serde::Serialize;
 
@@ -71,7 +71,7 @@ pub struct Metric {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Metrics(pub Vec<Metric>);
 
-/// Milliseconds per second. Times are rounded to milliseconds, since no measurement is more precise.
+/// Times are rounded to milliseconds, since no measurement is more precise.
 const MILLIS_PER_SEC: f64 = 1000.0;
 
 impl Metrics {

@@ -18,8 +18,7 @@ const ASSUMPTIONS_TOML_TABLE_HEADER: &str = "
 /// The scenario's default start-up time, which applies if the import writes no `start_up`.
 const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_CONNECTION_SETTINGS_TOML: &str = "connections = \"new\", idempotent = true";
-/// Each key of the scenario's `[assumed]` table (its list of guessed values), paired with the workload setting that it
-/// covers, such as `("load-balancer", "load_balancer.preset")`.
+/// The keys of the scenario's `[assumed]` table that each cover one workload setting, paired with that setting.
 const SETTING_KEY_BY_ASSUMPTION_TOPIC: [(&str, &str); 10] = [
     ("catch-up", "replication.catch_up"),
     ("client-retry", "replication.client_retry"),

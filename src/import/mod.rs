@@ -134,8 +134,8 @@ fn import_with_objects_callback(
         messages.extend(files.facts.write_user_accepted_finding_ids(head, &gaps, &draft.workload_names));
     }
     draft.tables.extend(files.facts.upgrade_pass_criteria_table());
-    // Only the first few warnings are shown to the user, so put those about unused `--facts` and `--profile` files
-    // first.
+    // Only the first few warnings are shown to the user, so put those about unused `--facts` entries and `--profile`
+    // files first.
     messages.dyn_sort_by_key(|message| ![code::UNUSED_FACT, code::UNUSED_PROFILE].contains(&message.code));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });

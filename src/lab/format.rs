@@ -14,7 +14,6 @@ use crate::config::{
 };
 use crate::observe::laws;
 
-/// The name of the settings file in a lab's folder.
 pub(crate) const LAB_SETTINGS_FILE: &str = "lab.toml";
 /// The name of the file in a lab's folder that holds the instructions for the student.
 pub(crate) const LAB_TASK_FILE: &str = "task.md";

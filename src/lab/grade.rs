@@ -187,7 +187,7 @@ fn missed_lab_goal_from_verification(proof: Proof) -> MissedLabGoal {
     }
 }
 
-/// Grades a lab's scenario by simulating it on a few seeds, with no faults except those in the scenario.
+/// Grades a lab's scenario by simulating it on up to 200 seeds, with no faults except those in the scenario.
 ///
 /// # Errors
 /// Fails if a simulation run could not be completed, as for [`prove::prove`].

@@ -125,7 +125,8 @@ pub struct RunStatistics {
     pub first_degraded: Option<Occurrence>,
     /// Time during which only some of the API servers in rotation responded.
     pub api_degraded: ConditionTimer,
-    /// Number of failed API requests from cluster components and operators, excluding conflicts.
+    /// Number of failed API requests from cluster components and upgrade tools. Regular rejections by a working API
+    /// server, such as conflicts and refused evictions, do not count.
     pub api_errors: u64,
     /// Pod statistics by workload.
     pub apps: IdVec<AppId, AppPods>,

@@ -85,7 +85,7 @@ pub struct RunEvidence<'a> {
     pub ending: (&'a UpgradeEnding, Time),
     /// When the run ended.
     pub end: Time,
-    /// Whether etcd is observable. If not, the quorum invariant is skipped.
+    /// Whether etcd is observable. If not, the etcd-quorum invariant is skipped.
     pub etcd_visible: bool,
     /// The specification of the simulated cluster.
     pub spec: &'a Spec,

@@ -198,7 +198,6 @@ fn message_with_fix(index: &ScenarioIndex<'_>, app: AppId, cause: RootCause, mes
     (message, format!("fix: {}", index.remedy_for_causes(Some(app), &[cause]).summary()))
 }
 
-/// Applies a static check to each workload that has clients.
 fn check_workloads_with_clients(
     index: &ScenarioIndex<'_>,
     cause: RootCause,

@@ -14,7 +14,7 @@ use crate::world::messages::{Fact, LossCause};
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::CausalStep as Step;
 
-/// The most trace events of a causal chain that are shown after its root cause.
+/// The maximum number of trace events shown in a causal chain, including its root cause.
 const MAX_CAUSAL_CHAIN_EVENTS: usize = 10;
 const MAX_CAUSAL_CHAIN_INDENT: usize = 6;
 
@@ -163,7 +163,6 @@ fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalSte
     steps
 }
 
-/// Explains what blocked an upgrade that did not complete.
 fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_step = |record_index: &usize| matches!(trace.records[*record_index].fact, Fact::StepBegan { .. });

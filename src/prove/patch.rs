@@ -129,7 +129,7 @@ pub struct PatchTrial {
     /// The results of simulating the patched scenario, aggregated over all seeds.
     #[serde(flatten)]
     pub figures: SeedResults,
-    /// The workloads that lose requests or are at risk of losing them.
+    /// The workloads that lose requests, or are at risk of losing them, on the failing seeds.
     pub affected: Vec<String>,
     /// Why the verdict is not `holds`. The wording may change between releases.
     pub reason: Option<String>,

@@ -50,7 +50,8 @@ pub fn short_length(seconds: f64) -> String {
     }
 }
 
-/// Formats a rounded duration for a title: seconds below two minutes, otherwise whole minutes.
+/// Formats a rounded duration for a title: seconds below two minutes, whole minutes below two hours, and otherwise
+/// hours and minutes.
 pub fn rough_duration(seconds: f64) -> String {
     let whole = (seconds_to_rounded_millis(seconds) + 500) / 1000;
     match whole {

@@ -19,7 +19,6 @@ pub(crate) enum ManagedKubernetesCloud {
     Azure,
 }
 
-/// The name of a default preset, and the source cited for that default.
 pub(crate) type PresetNameAndCitation = (&'static str, &'static str);
 
 const CLOUD_DEFAULT_PRESET_CITATION: &str = "rollproof's choice: this preset is the default because it is the usual one on \

@@ -79,7 +79,8 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
     notes.into_iter().collect_vec()
 }
 
-/// Sets `cluster.control_plane.managed`, if it is unset, to the cloud provider that `strategy_name` belongs to.
+/// Sets `cluster.control_plane.managed`, if it is unset, to the cloud provider that `strategy_name` belongs to, or to
+/// `true` if that is not EKS, GKE or AKS.
 fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
     let named = cloud::MANAGED_PROVIDERS_BY_NAME
         .iter()
@@ -125,7 +126,8 @@ fn set_managed_control_plane_key(root: &mut Table, value: Value) {
     Override::from_keys(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
 }
 
-/// Returns the cloud provider that all `providers` agree on, or else `base_provider`.
+/// Returns the cloud provider that all `providers` except `Other` agree on, or else `base_provider`. `Other` from
+/// `providers` is returned only if no provider is named and there is no `base_provider`.
 fn common_cloud_provider(
     providers: impl Iterator<Item = ManagedProvider>,
     base_provider: Option<ManagedProvider>,

@@ -274,7 +274,8 @@ pub fn parse(name: &str, text: &str, overrides: &[String], strategy: Option<&str
 }
 
 /// Parses a scenario from bytes, such as standard input, checking size and encoding as for a file. `name` is the file
-/// name to show in messages. Without angle brackets, it is also the default scenario name: `<stdin>` gives `stdin`.
+/// name to show in messages. With any angle brackets removed, it is also the default scenario name: `<stdin>` gives
+/// `stdin`.
 ///
 /// # Errors
 /// If the scenario is invalid. The error lists every problem.

@@ -38,7 +38,6 @@ use crate::fault::{CATALOG as FAULTS, FaultTargetKind};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
-/// The pattern of a DNS label, as used for Kubernetes object names.
 const DNS_LABEL_PATTERN: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
 
 /// The JSON Schema of a scenario.

@@ -22,8 +22,8 @@ pub struct FaultFreeReference {
 
 impl FaultFreeReference {
     /// Records the fault-free run of a scenario with this seed. Returns `None` if it cannot serve as a reference: it
-    /// fails or puts requests at risk, or the scenario has its own faults, rollouts, custom invariants, API downtime
-    /// limits or replicated applications.
+    /// fails or puts requests at risk, or the scenario has its own faults, a runbook, rollouts, custom invariants, API
+    /// downtime limits or replicated applications.
     ///
     /// # Errors
     /// If a simulator self-check fails.

@@ -137,7 +137,6 @@ fn pod_pending_reason(world: &World, app: AppId) -> Option<String> {
     unschedulable.map(|why| why.to_string()).or_else(|| describe_exceeded_quota(world, app))
 }
 
-/// The lost requests and the time at risk of dropping them, excluding workloads whose problems the user accepted.
 pub(super) struct RequestLossesNotAcceptedByUser {
     pub(super) lost_requests: u64,
     pub(super) time_at_risk: Span,
@@ -173,7 +172,6 @@ pub(super) fn unaccepted_request_losses(
     }
 }
 
-/// Whether the user has accepted the outage of every workload that is unavailable at the end of the run.
 pub(super) fn user_accepts_all_outages_at_run_end(scenario: &Scenario, run: &Simulation) -> bool {
     availability::unavailable_workloads(&run.statistics, &scenario.spec)
         .all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))

@@ -34,7 +34,8 @@ pub(super) struct FaultInjector {
     random_source: Draws,
     /// The random stream of each fault. Only randomly recurring faults use theirs.
     random_streams: Vec<RecurringFaultRngStream>,
-    /// Number of scheduled fault injections and repairs. Randomly recurring faults never end, so they are not counted.
+    /// Number of scheduled fault injections and repairs. Injections of randomly recurring faults are not counted,
+    /// because they never end, but their pending repairs are.
     scheduled_count: u32,
     last_activity_at: Time,
     /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
@@ -235,7 +236,7 @@ impl FaultInjector {
         }
     }
 
-    /// Whether a fault injection or repair is still scheduled, not counting randomly recurring faults.
+    /// Whether a fault injection or repair is still scheduled, not counting injections of randomly recurring faults.
     pub(super) fn has_pending_injection_or_repair(&self) -> bool {
         self.scheduled_count > 0
     }

@@ -9,13 +9,14 @@ use crate::scenario::Scenario;
 use crate::world::ids::AppId;
 use crate::world::messages::{StepPhase, UpgradeUnit};
 
-/// An upgrade phase that has just started for the first time on its node or node group.
+/// An upgrade phase that has just started for the first time on its node or node group, or that a runbook has just
+/// repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StartedPhase {
     /// The start time of the phase, at which the run is paused.
     pub at: Time,
     /// The node (by its position in its group) or node group on which the upgrade phase started. `None` for a surge
-    /// node, because a fault's trigger cannot refer to one.
+    /// node or a repeated phase of a runbook, because a fault's trigger cannot refer to those.
     pub unit: Option<UpgradeUnitRef>,
     /// The upgrade phase that started.
     pub phase: StepPhase,
@@ -164,7 +165,8 @@ impl Simulation {
         self.statistics.apps[app].healthy_min
     }
 
-    /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
+    /// Adds a fault that fires at `at`. If `at` is `None`, it fires when the upgrade phase in its trigger next starts;
+    /// a trigger that is a time or a rate is not scheduled.
     pub fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>) {
         self.faults.add_fault(fault, at, &mut self.world);
     }

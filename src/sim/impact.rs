@@ -40,7 +40,8 @@ impl Simulation {
         }
     }
 
-    /// Collects a finished run's request failures and outages, with the failovers and faults that may explain them.
+    /// Collects each workload's time at risk and longest outage in a finished run, with the failovers and faults that
+    /// may explain them.
     pub(super) fn collect_client_impact(&self) -> RunClientImpact {
         let now = self.world.now();
         let mut workloads: BTreeMap<AppId, ClientDisruption> = BTreeMap::new();

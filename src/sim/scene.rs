@@ -46,12 +46,14 @@ pub enum FaultTargetState {
         /// The fewest Ready pods that any workload on this node has on other nodes.
         elsewhere: u32,
         /// The workloads on this node that have the fewest Ready pods on other nodes. Each is given as an ID that
-        /// workloads with nearly the same configuration share.
+        /// workloads with nearly the same configuration share. Each pod of a replicated application on this node adds
+        /// an ID that encodes its workload and whether it is the leader.
         apps: Vec<u32>,
     },
     /// The fault's target is a pod of a workload.
     Pod {
-        /// Identifies the pod's workload by an ID that workloads with nearly the same configuration share.
+        /// Identifies the pod's workload by an ID that workloads with nearly the same configuration share. For a
+        /// replicated application, the ID instead encodes the workload and whether the pod is its leader.
         app: u32,
         /// Whether the pod that a fault would target is Ready.
         ready: bool,
@@ -59,7 +61,8 @@ pub enum FaultTargetState {
         elsewhere: u32,
         /// The upgrade status of the pod's node.
         progress: Progress,
-        /// For a pod with a zonal volume, the number of other Ready nodes in its pool and zone.
+        /// For a scheduled pod with a volume, the number of other Ready nodes in its pool and zone. 2 for any other
+        /// pod.
         neighbours: u32,
     },
     /// The fault's target is a whole workload. Holds an ID that workloads with nearly the same configuration share, and

@@ -116,7 +116,6 @@ impl InfrastructureHealth {
     }
 }
 
-/// The distribution of Ready pods over nodes, for each workload.
 fn ready_pods_per_node_by_workload(run: &Simulation) -> impl Iterator<Item = UpgradeStatusAndReadyPodsPerNode> {
     let (store, machines, reached) = (run.world.store(), run.world.cloud().instances(), run.node_upgrade_status());
     let mut nodes: Vec<NodeId> = Vec::new();

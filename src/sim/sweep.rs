@@ -59,7 +59,6 @@ pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Swee
     run_seeds_in_parallel(one, seeds, jobs)
 }
 
-/// The results of one seed's run that are aggregated when a scenario is run with many seeds.
 struct SeedRunSummary {
     verdict: Verdict,
     events: u64,

@@ -35,8 +35,9 @@ pub fn dispersion<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
     permutation_test(few, many, |rank, count| rank.abs_diff(count + 1))
 }
 
-/// Runs an exact two-sample permutation test. Its statistic is the sum of the scores of `smaller_sample`. `score`
-/// receives twice a value's rank (ties get their average rank) and the size of both samples together.
+/// Runs an exact two-sample permutation test. Its statistic is the sum of the scores of `smaller_sample`, which may
+/// also be the larger of the two. `score` receives twice a value's rank (ties get their average rank) and the size of
+/// both samples together.
 fn permutation_test<T: Ord + Copy>(
     smaller_sample: &[T],
     larger_sample: &[T],

@@ -225,7 +225,7 @@ impl StrategyWithNodePoolOverrides {
     }
 
     /// Builds the upgrade tool of a cluster in which `pools` have their own settings or tool. The tool of each pool
-    /// must be [compatible](PerPoolUpgradeTool::can_combine_with) with this one.
+    /// must be [compatible](Self::can_combine_with) with this one.
     pub(crate) fn build_actor(&self, values: &SettingValues, pools: &[NodePoolUpgradeConfig]) -> Box<dyn Actor> {
         match self.implementation {
             UpgradeToolImplementation::Kops(release) => kops::build_kops_with_pool_overrides(

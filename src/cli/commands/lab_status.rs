@@ -71,7 +71,8 @@ pub(super) fn print_class_progress(
     })
 }
 
-/// Finds students' lab exercises under `class_dir`. Every subdirectory and archive yields at least one result.
+/// Finds students' lab exercises under `class_dir`. Every subdirectory and archive yields at least one result, unless
+/// it is hidden or holds results or a teacher's lab.
 fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResult>, Failure> {
     if LabIdInStudentDir::read(class_dir).is_ok_and(|claim| claim.is_some()) {
         return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);

@@ -19,7 +19,6 @@ use crate::cli::storage::files::{OutputDir, parent_dir};
 /// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
 /// instead.
 const MAX_PRINTED_KUBECTL_COMMANDS: usize = 4;
-/// Maximum number of input files listed in a printed command line.
 const MAX_FILES_IN_PRINTED_COMMAND: usize = 20;
 /// The file names that kustomize looks for in a directory.
 const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];

@@ -38,7 +38,6 @@ use crate::cli::storage::{baseline, index};
 
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 
-/// How often a running `rollproof prove` checks its wall-clock time budget and the Ctrl-C flag.
 const TIMEOUT_AND_CTRL_C_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.

@@ -10,7 +10,6 @@ use crate::cli::args::ManifestInputArgs;
 use crate::cli::exit::Failure;
 use crate::cli::output::terminal::Terminal;
 
-/// Describes the manifests to read, given the path arguments and the options in `sources`.
 pub(crate) fn manifest_import_input_from_args(paths: Vec<PathBuf>, sources: &ManifestInputArgs) -> Input {
     let mut input = Input::default();
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);

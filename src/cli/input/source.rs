@@ -20,7 +20,6 @@ use crate::cli::exit::{Failure, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
-/// Maximum number of manifest import warnings that are printed before a verdict.
 const MAX_PRINTED_IMPORT_WARNINGS: usize = 5;
 
 /// The input that the SCENARIO argument refers to.
@@ -66,8 +65,8 @@ pub(crate) fn input_is_scenario(scenario_args: &ScenarioArgs) -> bool {
         && scenario_args.scenario.as_ref().is_some_and(is_scenario)
 }
 
-/// Fails if `--context`, `--render` or `--facts` is given. Called when the input is a scenario, because those options
-/// apply only to Kubernetes manifests.
+/// Fails if `--context`, `--render`, `--facts` or `--profile` is given. Called when the input is a scenario, because
+/// those options apply only to Kubernetes manifests.
 fn reject_manifest_only_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
     let Some(option) = manifests::manifest_input_flags_as_argv(&scenario_args.sources).into_iter().next() else {
         return Ok(());

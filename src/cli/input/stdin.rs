@@ -10,7 +10,6 @@ use rollproof::import::{self, is_manifests, names_a_kind};
 use crate::cli::exit::Failure;
 use crate::cli::output::terminal::Terminal;
 
-/// How often to check for Ctrl-C while waiting for input.
 const CTRL_C_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Reads standard input to its end, or to one byte past the size limit so that the caller can detect oversized input.

@@ -216,7 +216,6 @@ pub(crate) fn scenario_slug(name: &str) -> String {
     }
 }
 
-/// Writes the report formats requested with `--write`.
 pub(crate) fn write_requested_report_formats(
     folder: &OutputDir,
     requested: &[&'static Format],

@@ -35,7 +35,6 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
 const SECS_BEFORE_RESTART_TO_COUNT_FAILURES: f64 = 1.0;
-/// Latency in seconds above which a write to the Kubernetes API counts as slow.
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {

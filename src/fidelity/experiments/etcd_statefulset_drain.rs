@@ -25,8 +25,8 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 /// The shortest interval between successful etcd writes that counts as an outage, in seconds: the client's timeout.
 const MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE: f64 = 1.0;
 
-/// Measurement parameters that only record how the experiment was set up. The simulated scenario has the same fixed
-/// values.
+/// Measurement parameters that only record how the experiment was set up. The simulated scenario has fixed values for
+/// them, and the measurement's values are not checked against those.
 const IGNORED_MEASUREMENT_PARAMS: [&str; 21] = [
     "replicas",
     "heartbeat_ms",

@@ -158,7 +158,6 @@ impl PublishedCase {
     }
 }
 
-/// A single configuration without overrides, for reproducing a published report with an unmodified scenario.
 const SINGLE_VARIANT_WITHOUT_OVERRIDES: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];
 
 fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {

@@ -123,7 +123,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
 }
 
 /// The target CPU utilization as a fraction, and the target requests per second if the autoscaler scales on the request
-/// rate.
+/// rate. `None` if the scaling metric is not supported.
 fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(String, Option<u32>)> {
     let share = |at: YamlRef<'_>| {
         at.as_int()

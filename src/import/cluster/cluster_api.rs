@@ -76,7 +76,6 @@ fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRe
     }
 }
 
-/// Reports a field that still holds a template variable.
 fn unsubstituted_variable_report(field: &str, location: Location) -> UnsupportedField {
     let reason = "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first";
     UnsupportedField::new(field, reason, location)

@@ -61,7 +61,6 @@ fn read_managed_node_group(
     pool
 }
 
-/// The field that puts a node group on Spot Instances, if any.
 fn find_spot_instances_field(group: YamlRef<'_>) -> Option<YamlRef<'_>> {
     let share = group.get("instancesDistribution.onDemandPercentageAboveBaseCapacity");
     group.field("spot").filter(|at| at.as_bool() == Some(true)).or(share.filter(|at| at.as_int() != Some(100)))

@@ -81,7 +81,7 @@ fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
     hosts.into_values().collect_vec()
 }
 
-/// Returns the assumed node capacity for one resource, or `None` if the default `default_capacity` is enough.
+/// Returns the assumed node capacity for one resource, or `None` if `default_capacity` is enough.
 fn assumed_node_capacity(
     hosts: &[InferredNode<'_>],
     usage_of_node: fn(&InferredNode<'_>) -> u32,

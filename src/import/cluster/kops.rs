@@ -14,7 +14,6 @@ use crate::import::output::tables::{
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_version_with_optional_patch;
 
-/// The node label that names an instance group.
 const INSTANCE_GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
 
 pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {

@@ -125,7 +125,6 @@ impl NodePool {
         NodePool { name: name.to_owned(), defined_at: name_location, ..NodePool::default() }
     }
 
-    /// Creates a node pool from the definition of the node group named `node_group_name`.
     fn from_definition(
         node_group_name: &str,
         location: Location,
@@ -254,7 +253,6 @@ impl Cluster {
     }
 }
 
-/// Reads a Kubernetes or etcd version from a field.
 fn read_version(field: YamlRef<'_>) -> Option<ValueWithOrigin<Version>> {
     Some(ValueWithOrigin::from_input(super::version(field.text()?)?, field.location()))
 }

@@ -11,7 +11,6 @@ use crate::import::syntax::tree::Location;
 use crate::observe::laws;
 use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 
-/// The format version of the facts file (user-supplied values that manifests lack).
 const FACTS_SCHEMA_VERSION: u32 = 1;
 /// The value with which a user disables a limit on the upgrade, such as its maximum duration.
 const SETTING_VALUE_MEANING_UNLIMITED: &str = "any";
@@ -65,8 +64,8 @@ const VALUE_TYPE_BY_PASS_CRITERION_KEY: &[(&str, SettingValueType)] = &[
     ("max_api_degraded", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
     ("laws", SettingValueType::Invariants),
 ];
-/// The keys and value types of the upgrade limits that apply regardless of how many faults are injected. They are
-/// allowed in `[objective]`, but not in `[objective.faults.N]`.
+/// The `max_duration` limit applies regardless of how many faults are injected, so it is allowed in `[objective]` but
+/// not in `[objective.faults.N]`.
 const MAX_UPGRADE_DURATION_KEY_AND_VALUE_TYPE: &[(&str, SettingValueType)] =
     &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_SETTING_TYPE))];
 

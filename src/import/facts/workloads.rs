@@ -1,5 +1,5 @@
-//! Matches each entry of a facts file (user-supplied values) to a workload, and applies its start-up and shutdown
-//! values.
+//! Matches each entry of a facts file (user-supplied values) to a workload, and applies the values that do not concern
+//! its clients.
 
 use std::collections::BTreeMap;
 
@@ -91,7 +91,8 @@ impl<'f> UserOverridesByWorkload<'f> {
         UserOverridesByWorkload { facts, entries }
     }
 
-    /// Overrides workloads' start-up and shutdown behaviour with the user-supplied values from the facts file.
+    /// Applies the facts file's values for each workload's own process: start-up, shutdown, role, latency, replication
+    /// and so on.
     pub(crate) fn apply_start_and_stop_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];

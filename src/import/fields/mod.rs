@@ -87,7 +87,7 @@ fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<BTreeSet<&'a s
     Some(pods.filter(|pod| is_removed_by_drain(pod)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect_set())
 }
 
-/// Whether the pod is on a node whose drain would remove it.
+/// Whether the pod is scheduled, and is neither a static pod nor a DaemonSet pod.
 fn is_removed_by_drain(pod: &Object<'_>) -> bool {
     let stays = is_static_pod(pod) || pod.owner_kind_and_name().is_some_and(|(kind, _)| kind == "DaemonSet");
     !stays && pod.yaml.get("spec.nodeName").is_some()

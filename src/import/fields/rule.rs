@@ -39,7 +39,6 @@ impl ManifestField<'_> {
         self.yaml.text().is_some_and(|text| values.contains(&text))
     }
 
-    /// Whether the value is anything but `false` or `disabled`.
     pub(super) fn is_not_false_or_disabled(&self) -> bool {
         self.yaml.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
     }

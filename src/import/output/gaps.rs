@@ -86,7 +86,6 @@ impl UnsimulatedInput {
         UnsimulatedInput::for_object(UnsimulatedInputKind::Field(field), object, message, fix)
     }
 
-    /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
     pub(crate) fn for_unsupported_node_pool_setting(
         pool: &str,
         setting: &UnsupportedField,

@@ -21,7 +21,7 @@ const SCENARIO_FILE_HEADER_TEXT: &str = "\
 schema = 1
 ";
 
-/// Renders all tables as TOML. `file_names` are the input's file names.
+/// Renders all tables as TOML. Locations index into `file_names`.
 pub(crate) fn render_scenario(tables: &[ScenarioTable], file_names: &[String]) -> String {
     let mut text = SCENARIO_FILE_HEADER_TEXT.to_owned();
     for table in tables {

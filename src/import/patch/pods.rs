@@ -202,7 +202,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits::for_object(object, [edit]).with_note_for_reviewer(note))
     }
 
-    /// Plans a startup probe for each serving container that has a liveness probe, using the same check.
+    /// Sets the timing of each serving container's startup probe. A container without one gets a new startup probe with
+    /// the same check as its liveness probe, if it has one.
     pub(super) fn plan_startup_probe(
         &self,
         subject: &WorkloadWithServices<'_, 'a>,

@@ -146,7 +146,8 @@ impl ProductProfiles {
         }
         let index = ObjectIndex::new(objects);
         let with_pods = objects.iter().filter(|it| it.kind == Kind::Pod).map(|it| it.namespace).collect_set();
-        // Generate nothing for a custom resource from a live cluster: the export already has what its operator created.
+        // Generate nothing for a custom resource from a live cluster if the export has pods in its namespace: the
+        // export then already has what its operator created.
         let is_exported = |owner: &Object<'_>| {
             owner.kind == Kind::KnownCustomResource
                 && owner.is_exported_from_cluster()

@@ -118,7 +118,8 @@ impl ProductProfiles {
         self.iter().flat_map(|profile| profile.workload_rules.iter().map(move |rule| (profile, rule)))
     }
 
-    /// Returns a warning for each `--profile` file that applies to no workload.
+    /// Returns a warning for each `--profile` file that applies to no workload. Files with an `[l2]` or `[[gateway]]`
+    /// table are never reported.
     pub(super) fn warn_about_unused_profile_files(&self, apps: &[App<'_>]) -> Vec<Message> {
         let is_used = |profile: &ProductProfile| {
             let is_created = |app: &App<'_>| {

@@ -22,7 +22,7 @@ use crate::import::syntax::tree::{Document, YamlNode};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
 use crate::import::syntax::{internal_format, unrendered};
 
-/// The maximum number of files below one directory.
+/// The maximum number of files and subdirectories below one input directory.
 pub const MAX_FILES: usize = MAX_ENTRIES;
 /// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const STDIN_SNIFF_BYTES: usize = 4 << 20;

@@ -51,7 +51,6 @@ const OBJECT_META_FIELD_NAMES: [&str; 13] = [
     "deletionTimestamp",
 ];
 
-/// Fields whose value is a map of labels.
 const LABEL_MAP_FIELD_NAMES: [&str; 3] = ["matchLabels", "NodeSelector", "Selector"];
 
 /// Converts a Go field name to its JSON name. Keys with punctuation are user-defined and stay unchanged.

@@ -11,7 +11,8 @@ use super::tree::YamlNode;
 use super::yaml::{DuplicateKey, MAX_DEPTH, YamlParseError, YamlTreeBuilder};
 
 /// Parses a text that is exactly one strict JSON value and starts on line `first_line`. Returns `None` for any other
-/// text, which is left to the YAML parser: it accepts more and has better error messages.
+/// text, and for JSON with a non-integer number. These are left to the YAML parser, which accepts more and has better
+/// error messages.
 pub(crate) fn parse_json(
     text: &str,
     first_line: u32,

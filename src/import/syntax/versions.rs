@@ -19,7 +19,8 @@ pub(crate) fn parse_version_with_optional_patch(text: &str) -> Option<(Version, 
     }
 }
 
-/// Parses the version in the tag of an image such as `registry.k8s.io/kube-apiserver:v1.31.2@sha256:...`.
+/// Parses the version in the tag of an image such as `registry.k8s.io/kube-apiserver:v1.31.2@sha256:...`. `None` if the
+/// tag has no patch number.
 pub(crate) fn version_from_image_tag(image: &str) -> Option<Version> {
     let name = image.split('@').next().unwrap_or_default();
     let tag = name.rsplit_once(':').map(|(_, tag)| tag).filter(|tag| !tag.contains('/'))?;

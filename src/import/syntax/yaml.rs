@@ -37,7 +37,8 @@ pub const MAX_DOCUMENTS: usize = 500_000;
 const DROPPED_MANIFEST_KEYS: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
-/// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
+/// The longest scalar value that is kept, in bytes. A longer one becomes an empty string. The limit fits a preStop
+/// script, but not an embedded dashboard.
 const MAX_SCALAR_BYTES: usize = 4096;
 
 /// Why a YAML or JSON document could not be parsed. `offset` is in bytes.
@@ -79,7 +80,7 @@ pub(crate) struct DuplicateKey {
     /// The duplicate key, or `None` if it may be a secret: in `{password:hunter2}`, the missing space makes the value
     /// part of the key.
     pub(crate) key: Option<String>,
-    /// The line on which the duplicate mapping key occurs for the second time.
+    /// The line on which the value of the repeated key starts.
     pub(crate) line: u32,
 }
 

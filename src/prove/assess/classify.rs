@@ -123,8 +123,9 @@ impl HarmClassifier {
         }
     }
 
-    /// Removes from `outcome` the invariant violations that are not the upgrade plan's fault, and updates its verdict.
-    /// Those are violations that the same faults also cause without an upgrade, or that no upgrade plan can avoid.
+    /// Removes from `outcome` the invariant violations that the upgrade plan is not responsible for, and updates its
+    /// verdict. Those are violations that the same faults also cause without an upgrade and, unless
+    /// `fails_on_residual_risk` is set, violations that no upgrade plan can avoid.
     pub(crate) fn classify(
         &self,
         outcome: &mut Outcome,
@@ -400,7 +401,8 @@ fn worst_baseline_runs_for_failover_replay<'s>(
     runs.into_iter().take(MAX_BASELINE_RUNS_WITH_FAILOVER_REPLAY).map(|run| &run.parameters).collect_vec()
 }
 
-/// The invariants that the scenario's `[objective.faults.N]` table for this number of faults sets a limit for.
+/// The invariants for which the scenario's `[objective.faults.N]` table sets a limit. Uses the table with the highest N
+/// that does not exceed `fault_count`.
 fn invariants_with_user_set_limits(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
     const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),

@@ -50,8 +50,8 @@ pub(crate) struct ViolatingRun {
     pub(crate) observed_ns: u64,
     /// How long the harm lasted with the same faults but no upgrade, in nanoseconds. `None` if it was not measured.
     pub(crate) control_ns: Option<u64>,
-    /// The amount of harm in a run with the same faults and no upgrade, but with the upgrade's leader failovers and API
-    /// reconnections. `None` if the upgrade had none.
+    /// How long the harm lasted, in nanoseconds, with the same faults and no upgrade, but with the upgrade's leader
+    /// failovers and API reconnections. `None` if none of them overlapped the harm, or if it was not measured.
     pub(crate) replayed_ns: Option<u64>,
     /// Whether kube-controller-manager was changing leader while the fault did harm.
     pub(crate) failover: bool,

@@ -41,7 +41,6 @@ pub enum ComparedMetric {
     ResidualChance,
 }
 
-/// The ranking criteria, most important first.
 const RANKING_METRICS_MOST_IMPORTANT_FIRST: [ComparedMetric; 6] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,

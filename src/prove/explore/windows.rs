@@ -21,7 +21,8 @@ use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 pub(crate) const FAULT_TIMING_BATCH_PREFIX: &str = "windows/";
 /// The number of simulation runs whose results are stored together.
 const FAULT_RUNS_PER_BATCH: u64 = 256;
-/// The fewest runs for each fault kind and class of target (control plane or other), whatever the run budget.
+/// The fewest runs for each fault kind and class of target (control plane or other), even if that exceeds the total run
+/// budget. `max_runs_per_stratum` takes precedence.
 const MIN_RUNS_PER_FAULT_CATEGORY: u64 = 24;
 /// The most violations for which a known harmful fault is moved earlier and later, to find the period in which it does
 /// harm. This is needed only for violations that none of the randomly timed faults reproduced.

@@ -50,7 +50,7 @@ pub struct Counterexample {
     pub transcript: Vec<String>,
     /// The minimization steps that were applied, one per line.
     pub shrunk: Vec<String>,
-    /// The number of runs that minimization took.
+    /// The number of runs that minimization took, including the first replay of the failing run.
     pub tries: u64,
     /// Hash of all trace events of the run, to check that a replay reproduces it.
     pub digest: String,

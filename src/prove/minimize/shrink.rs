@@ -237,7 +237,8 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(outcome).is_some()
     }
 
-    /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests.
+    /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests
+    /// and at the same runbook lines.
     fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
         let outcome = self.try_simulate_scenario(table)?;
         let outcome = outcome.filter(|outcome| self.blamed_runbook_lines(outcome) == self.runbook_lines);

@@ -32,7 +32,7 @@ const MAX_REMEDIES_COMBINED_IN_ONE_FIX: usize = 3;
 const QUICK_SEARCH_SEED_COUNT: u64 = 8;
 
 /// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
-/// run was not replayed.
+/// run was not replayed or shows no matching problem.
 pub(crate) fn replay_and_diagnose_each_risk(
     scenario: &Scenario,
     options: &ProveOptions,

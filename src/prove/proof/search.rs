@@ -25,7 +25,7 @@ pub use self::SearchVersion as Course;
 
 /// The version of the procedure that searches seeds and faults; it sets the order and length of runs. It affects the
 /// digests in a stored result (a proof certificate), but not the verdict. Only the newest version is run. A certificate
-/// with another version is from an older simulation model, so its search is redone from scratch.
+/// with an older version is from an older simulation model, so its search is redone from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SearchVersion {
     /// Search version 1: all fault-free seeds run first, and every failing run is simulated to its end.

@@ -119,6 +119,7 @@ impl ScenarioIndex<'_> {
 
     /// The changes that add the standard protections which a workload lacks: a second replica, a PodDisruptionBudget, a
     /// preStop hook and probes. They are suggested together, because a single seed may not show the need for each.
+    /// Empty for a workload without clients, a bare pod, a Job, or a single replica that cannot be scaled up.
     pub(super) fn missing_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
@@ -182,7 +183,8 @@ impl ScenarioIndex<'_> {
     }
 
     /// Returns fixes that set `maxUnavailable: 1` on the workload's PodDisruptionBudgets that are defined in separate
-    /// `[[budget]]` tables. Skips those that already allow exactly one eviction.
+    /// `[[budget]]` tables. Skips those that already allow exactly one eviction, and those whose expected pod count is
+    /// unknown.
     pub(super) fn standalone_pdb_max_unavailable_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.scenario.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_pdb_defined_in_workload_table(app, budget));
@@ -240,7 +242,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// How many seconds a terminating pod must keep serving until its load balancer and kube-proxy stop routing to it.
-    /// Rounded up to a multiple of 5.
+    /// Includes a margin, and is rounded up to a multiple of 5.
     fn needed_pre_stop_s(&self, app: AppId) -> u64 {
         let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
             _ if balancer.to_pods => worst_case_duration(&balancer.deregistration),

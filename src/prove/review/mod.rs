@@ -113,8 +113,8 @@ pub(super) struct AssumptionReview {
     blamed_assumption: Option<FailureCausedByGuessedSettings>,
 }
 
-/// An upgrade failure that disappears when settings guessed at import (`topics`), such as the node count, get more
-/// favorable values.
+/// An upgrade failure that disappears when settings guessed at import, such as the node count, get more favorable
+/// values.
 struct FailureCausedByGuessedSettings {
     guessed_settings: Vec<AssumedValueKind>,
     /// The outcome of the run that failed with the guessed settings, and the workloads or node pools whose settings are

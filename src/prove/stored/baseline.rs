@@ -183,7 +183,7 @@ impl AcceptedResult {
         self.asked.split_once(OPTIONS_AND_MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
-    /// Lists how `now` is worse than this accepted result. If this result ran out of time, compares only the verdicts.
+    /// Lists how `now` is worse than this accepted result. If this result is `unfinished`, compares only the verdicts.
     pub fn worse(&self, now: &AcceptedResult) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {

@@ -144,7 +144,7 @@ pub struct StoredProveOptions {
     pub own: Vec<String>,
 }
 
-/// The version of the proof's search algorithm to assume for a stored certificate that records none.
+/// The version to assume for a certificate that records none.
 const fn default_search_algorithm_version() -> u32 {
     SearchVersion::First as u32
 }

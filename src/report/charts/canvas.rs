@@ -13,7 +13,7 @@ use super::palette::{MUTED_TEXT_COLOR, Rgba, TEXT_COLOR, WHITE};
 use crate::report::safe::drawable;
 
 pub(crate) const CHART_WIDTH_PX: i32 = 1200;
-/// The left and right edges of a chart's content, inside its margins, in pixels.
+/// The left edge of a chart's content. The right margin has the same width.
 pub(crate) const CONTENT_LEFT_PX: i32 = 28;
 pub(crate) const CONTENT_RIGHT_PX: i32 = CHART_WIDTH_PX - CONTENT_LEFT_PX;
 pub(crate) const CONTENT_WIDTH_PX: i32 = CONTENT_RIGHT_PX - CONTENT_LEFT_PX;

@@ -13,7 +13,7 @@ const PLOT_RIGHT_PX: i32 = 1160;
 const PLOT_TOP_PX: i32 = 116;
 const PLOT_ROW_HEIGHT_PX: i32 = 22;
 const FAULT_MARK_WIDTH_PX: i32 = 4;
-/// The space between the rows of upgrade activities and the rows of fault kinds, and below the plot, in pixels.
+/// The space between the rows of upgrade activities and the rows of fault kinds.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
 /// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_added_harm_duration_ms` longer during the

@@ -252,7 +252,8 @@ fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
     pools
 }
 
-/// The number of timeline rows that remain separate when the worker nodes are drawn as node pools.
+/// The number of control-plane and upgrade-step rows to draw when the worker nodes are drawn as node pools. 0 if there
+/// are more than nine, in which case they are omitted.
 fn non_worker_timeline_row_count(lanes: &[TimelineLane]) -> usize {
     let singles = lanes.iter().filter(|lane| !matches!(lane.kind, LaneKind::Pool(_))).count();
     if singles <= 9 { singles } else { 0 }

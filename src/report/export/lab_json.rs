@@ -10,7 +10,6 @@ pub fn list() -> Json {
     builtin::all_labs().iter().map(lab_list_entry_json).collect()
 }
 
-/// One training lab's entry in the JSON list of labs.
 fn lab_list_entry_json(lab: &LabDefinition) -> Json {
     json!({
         "lab": lab.number,

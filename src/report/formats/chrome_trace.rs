@@ -22,7 +22,6 @@ pub static FORMAT: Format = Format {
     render: render_chrome_trace,
 };
 
-/// Process ids in the Chrome trace. One groups the upgrade's tracks, and the other the cluster's tracks.
 const UPGRADE_CHROME_TRACE_PROCESS_ID: u32 = 1;
 const CLUSTER_CHROME_TRACE_PROCESS_ID: u32 = 2;
 

@@ -110,7 +110,8 @@ fn sarif_results(run_or_proof: RenderedResult<'_>) -> Vec<SarifResult<'_>> {
     match run_or_proof {
         RenderedResult::Run(outcome, _) => {
             // Omit the verdict's `reasons` if there are findings that the user has not accepted, as both would describe
-            // the same violations. An undecided run has no such findings, and `sim::run` produces none.
+            // the same violations. The reasons are needed for an undecided run, and for an outcome of `sim::run`, which
+            // has no findings.
             let has_unaccepted_findings = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !has_unaccepted_findings);
             let reasons =

@@ -24,7 +24,7 @@ pub(crate) struct ApiClientSeries {
     pub(crate) steps: StepSeries<KubeApiClientCounts>,
 }
 
-/// Display names of the kinds of Kubernetes API client, indexed by the `*_CLIENT_KIND_INDEX` constants.
+/// Display names of the kinds of Kubernetes API client, indexed by the `*_INDEX_IN_API_CLIENT_NAMES` constants.
 const API_CLIENT_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
 const KUBELET_INDEX_IN_API_CLIENT_NAMES: usize = 0;
 const KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES: usize = 1;

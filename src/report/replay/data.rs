@@ -127,7 +127,6 @@ struct ReplayWorkload {
     proxies: Vec<u32>,
 }
 
-/// Collects the replay page's data for a run.
 pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> HtmlReplayPageData {
     let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);

@@ -167,7 +167,8 @@ fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
     all.map(|(index, _)| (index, tell::causal_chain_indices(trace, index))).collect_map()
 }
 
-/// Selects the trace records to show in the replay page's event list, and returns their indices.
+/// Returns the indices of the trace records to list: those in `causal_chains`, and then as many others as fit, by
+/// category in order of priority.
 fn select_trace_records_to_display(
     trace: &Trace,
     has_description: &[bool],

@@ -300,7 +300,6 @@ impl MetricTable {
     }
 }
 
-/// Describes how the variants were simulated and ranked.
 pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \

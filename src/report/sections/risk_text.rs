@@ -198,7 +198,6 @@ pub(crate) fn format_odds(probability: f64) -> String {
     format!("1 in {}", format_count(exact.saturating_add(unit / 2) / unit * unit))
 }
 
-/// Describes a fault rate in words, for reports.
 pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
     const SECONDS_PER_DAY: f64 = 86_400.0;
     match rate {

@@ -22,7 +22,7 @@ pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], style: Terminal
     if rows.iter().any(|row| row.progress.folder.contains('/')) {
         print_progress_per_student(rows, &mut page);
     } else if rows.iter().any(|row| row.name.is_some()) {
-        print_pass_counts_per_lab(rows, &mut page);
+        print_progress_per_lab(rows, &mut page);
     } else {
         page.line("no labs found in this folder; start one with `rollproof lab start 1 DIR`");
     }
@@ -32,7 +32,7 @@ pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], style: Terminal
     page.finish()
 }
 
-fn print_pass_counts_per_lab(rows: &[StudentProgressRow], page: &mut Page) {
+fn print_progress_per_lab(rows: &[StudentProgressRow], page: &mut Page) {
     let mut rows = rows.iter().filter(|row| row.name.is_some()).collect_vec();
     rows.dyn_sort_by_key(|row| (row.progress.lab, &row.progress.folder));
     for StudentProgressRow { progress, title, .. } in rows {

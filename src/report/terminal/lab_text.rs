@@ -120,7 +120,6 @@ pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path
     page.finish()
 }
 
-/// Appends each line of a text as an indented paragraph.
 fn print_indented_paragraphs(text: &str, page: &mut Page) {
     text.lines().for_each(|line| page.paragraph("  ", line));
 }

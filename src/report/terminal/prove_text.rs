@@ -15,7 +15,7 @@ use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
 use crate::sim::outcome::Verdict;
 
-/// The most fault kinds with failing runs that the report lists under each summary of a group of runs.
+/// The most fault kinds that the report lists under each search stage, and in the CONTROL RUNS table.
 const MAX_LISTED_FAULT_KINDS: usize = 6;
 /// The number of lines printed from the end of the transcript of the smallest failing run (the counterexample).
 const TRANSCRIPT_TAIL_LINE_COUNT: usize = 10;
@@ -53,7 +53,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     page.finish()
 }
 
-/// Returns the next steps to suggest after `rollproof prove`: the fixes that it tested, or else general advice.
+/// Returns `proof.next` or, if that is empty, general advice for the proof's verdict.
 fn proof_next_steps(proof: &Proof) -> Vec<String> {
     if !proof.next.is_empty() {
         return proof.next.clone();

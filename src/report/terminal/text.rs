@@ -31,7 +31,6 @@ pub struct Style {
 /// The text report's timeline has a row for at most this many nodes or node groups. Further ones get a row only if
 /// their upgrade is unfinished and they are among the first `2 * MAX_TIMELINE_ROWS`.
 const MAX_TIMELINE_ROWS: usize = 12;
-/// The maximum number of lines of the upgrade tool's output that are printed.
 const MAX_UPGRADE_TOOL_OUTPUT_LINES: usize = 3;
 /// The maximum number of workloads whose minimum ready pods are printed.
 const MAX_LISTED_WORKLOADS: usize = 5;

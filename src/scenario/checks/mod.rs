@@ -234,7 +234,6 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     }
 }
 
-/// Checks the settings that apply only to StatefulSets or DaemonSets.
 fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let warn_if_set = |key: &str, of: &str| {

@@ -1,5 +1,5 @@
-//! Rewrites a preset name such as `"ec2"` as `{ preset = "ec2" }`. Both forms then have the same scenario hash, and
-//! overriding one key keeps the preset.
+//! Rewrites a `machine` or `load_balancer` preset name such as `"ec2"` as `{ preset = "ec2" }`. Both forms then have
+//! the same scenario hash, and overriding one key keeps the preset.
 
 use crate::config::{Key, Table, ValueKind};
 

@@ -63,7 +63,8 @@ impl OptionalSetting {
         self.entry.settings.first().map_or("", |setting| setting.source)
     }
 
-    /// Reads the optional setting. It has no value if set to its keyword, such as `none`, or if that is the default.
+    /// Reads the optional setting. It has no value if it is set to its keyword, such as `none`, or if it is omitted and
+    /// `is_unset_by_default` is true.
     pub(crate) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalSettingValue {
         let item = reader.optional(self.key());
         if !item.is_given() && self.is_unset_by_default {

@@ -168,8 +168,8 @@ pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, n
     }
 }
 
-/// Drops the keys of a pool's `strategy` table that do not work with strategy `new_strategy`. Returns whether any
-/// remain.
+/// Drops the keys of a pool's `strategy` table that do not work with `new_strategy`. Returns whether the table still
+/// has any keys.
 fn drop_pool_keys_new_strategy_lacks(
     table: &mut Table,
     old_strategy: Option<&str>,

@@ -74,7 +74,8 @@ impl SelectedStrategy {
     }
 }
 
-/// Reads `[strategy]`. After an error, returns the first built-in strategy as a placeholder.
+/// Reads `[strategy]`. If the table or its `name` is missing or invalid, returns the first built-in strategy as a
+/// placeholder.
 pub(crate) fn read_strategy_table(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
@@ -124,8 +125,8 @@ pub(crate) fn find_strategy_or_report(
     found.ok()
 }
 
-/// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the other
-/// settings with a warning.
+/// Replaces the scenario's strategy with `name`. Drops, with a warning, the settings that only other strategies have
+/// and the values that the new strategy would reject.
 pub(crate) fn replace_scenario_strategy(
     root: &mut Table,
     name: &str,

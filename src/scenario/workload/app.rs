@@ -170,8 +170,9 @@ fn read_workload_table<'a>(
     }
 }
 
-/// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar stops before
-/// the main container, the sidecar's preStop hook and SIGTERM handling are copied into `app`.
+/// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar has a shorter
+/// preStop hook than the main container, or the main container ignores SIGTERM, the sidecar's preStop hook and SIGTERM
+/// handling are copied into `app`.
 fn apply_sidecar_shutdown(app: &mut AppSpec, ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
     let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
     ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());

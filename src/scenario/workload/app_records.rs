@@ -1,4 +1,5 @@
-//! Setting definitions for `[app.NAME]` and its nested tables, except `traffic`, `rollout` and `load_balancer`.
+//! Setting definitions for `[app.NAME]`, its container probes, and its `volume`, `sidecar`, `hpa`, `router` and `flaw`
+//! tables.
 
 use crate::base::Span;
 use crate::config::constructors::{

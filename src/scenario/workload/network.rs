@@ -127,7 +127,6 @@ impl<'a> UnparsedClientDnsKeys<'a> {
     }
 }
 
-/// Reads an optional table that `"none"` turns off.
 fn read_table_unless_none(
     ctx: &mut ReadContext<'_>,
     section: &'static TomlTableDefinition,

@@ -99,7 +99,8 @@ impl Scenario {
         &self.object_names[app]
     }
 
-    /// The `FILE:LINE` of a workload's manifest, or else of its table in the scenario file.
+    /// The `FILE:LINE` of a workload's manifest if `with_locations` was called, or else of its table in the scenario
+    /// file.
     pub(crate) fn workload_source_location(&self, app: AppId) -> Option<String> {
         let name = &self.spec.apps[app].name;
         if let Some(locations) = &self.manifest_locations {

@@ -163,8 +163,9 @@ pub(crate) fn resolve_operators_and_data_replication(
     layout.operators = operators;
 }
 
-/// Simplifies the clients of a replicated application that retry failed requests: simulates them as opening a new
-/// connection per request. They lose no request when a connection closes, so their connection pools do not matter.
+/// Simplifies in-cluster clients that call a replicated application directly and retry failed requests: simulates them
+/// as opening a new connection per request, unless they use streams. They lose no request when a connection closes, so
+/// their connection pools do not matter.
 fn use_new_connections_for_retrying_clients(operators: &OperatorManagedAppsSpec, spec: &mut Spec) {
     for group in
         spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)

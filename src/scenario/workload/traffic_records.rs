@@ -6,7 +6,7 @@ use crate::config::constructors::{
 use crate::config::{Setting, SettingKind};
 use crate::scenario::settings::section::{OptionalSetting, TomlTableDefinition};
 
-/// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
+/// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps`, `wave`, `dns_queries` and `address_cache`.
 pub(crate) static CLIENT_GROUP_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "traffic",
     "A group of identical clients that send requests to the workload.",

@@ -77,7 +77,8 @@ impl ObservedWorkloadProblems {
     }
 }
 
-/// The problems observed during a run, by workload. Workloads with nothing to report are omitted.
+/// The problems observed during a run, by workload. If the upgrade completed, workloads with nothing to report are
+/// omitted.
 pub(crate) type ProblemsByWorkload = BTreeMap<AppId, ObservedWorkloadProblems>;
 
 /// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
@@ -101,7 +102,8 @@ pub(crate) struct RunClientImpact {
     pub(crate) workloads: BTreeMap<AppId, ClientDisruption>,
     /// End of the last period in which client requests could have been dropped.
     pub(crate) at_risk_until: Time,
-    /// The leader failovers and API reconnections that began while the control plane was being upgraded.
+    /// The leader failovers and API reconnections that began during or shortly after a step of the control-plane
+    /// upgrade.
     pub(crate) failovers: Vec<ControlPlaneFailover>,
     /// When each fault was injected, in time order.
     pub(crate) fault_injections: Vec<(FaultId, Time)>,

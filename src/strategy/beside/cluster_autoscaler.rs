@@ -331,8 +331,9 @@ impl ClusterAutoscaler {
         low || unready
     }
 
-    /// Whether a system pod blocks the node's scale-down: one that has no PodDisruptionBudget and is younger than
-    /// `system_pod_timeout`. Source: simulator/drainability/rules/system/rule.go.
+    /// Whether a system pod blocks the node's scale-down: one that is not a DaemonSet pod, has no PodDisruptionBudget,
+    /// is not annotated `safe-to-evict` and is younger than `system_pod_timeout`. Source:
+    /// simulator/drainability/rules/system/rule.go.
     fn has_blocking_system_pod(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         let pods = cluster_view.pods_on(node).iter().filter(|pod| !cluster_view.is_of_daemon_set(**pod));
         pods.filter_map(|pod| cluster_view.pod(*pod)).any(|pod| {

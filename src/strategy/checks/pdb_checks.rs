@@ -7,9 +7,9 @@ use crate::world::messages::ReportedState;
 use crate::world::spec::{PdbRule, Spec, UnhealthyEviction};
 use crate::world::store::ApiError;
 
-/// Returns the first pod on `node` whose eviction a PDB would block now, based on `status.disruptionsAllowed`. As in
-/// the real tools, each pod is checked on its own, although two pods of one workload may not be evictable together.
-/// DaemonSet pods and finished or terminating pods are skipped.
+/// Returns a wait reason for the first pod on `node` whose eviction a PDB would block now, based on
+/// `status.disruptionsAllowed`. As in the real tools, each pod is checked on its own, although two pods of one workload
+/// may not be evictable together. DaemonSet pods and finished or terminating pods are skipped.
 ///
 /// Sources: karpenter `pkg/utils/pdb/pdb.go`, `isEvictable`; autoscaler `simulator/drainability/rules/pdb/rule.go`.
 pub(crate) fn first_pdb_blocked_eviction(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<WaitReason> {

@@ -427,7 +427,7 @@ impl CanaryController {
         ReconcileResult::Wait
     }
 
-    /// Scales the canary and stable ReplicaSets to their final counts, then ends the rollout with the result `result`.
+    /// Scales the canary and stable ReplicaSets to their final counts, then ends the rollout with `result`.
     fn scale_and_finish_rollout(
         &mut self,
         target: TargetReplicas,

@@ -56,7 +56,8 @@ impl UpgradeGroup {
             UpgradeGroup::Everything => "cluster".to_owned(),
         }
     }
-    /// Returns the number of zones that the group spans; at least one.
+    /// Returns the number of zones that the control plane or the node pool spans; at least one. Always one for
+    /// `AllWorkers` and `Everything`.
     pub fn zones(self, seen: &ReportedState<'_>) -> u32 {
         match self {
             UpgradeGroup::Masters => seen.store().layout().launch_zones(seen.spec, None).len() as u32,
@@ -64,7 +65,8 @@ impl UpgradeGroup {
             UpgradeGroup::AllWorkers | UpgradeGroup::Everything => 1,
         }
     }
-    /// Returns the node pools whose instance templates this group's upgrade changes. `None` is the control plane.
+    /// Returns the node pools whose instance templates this group's upgrade changes. `None` is the control plane, which
+    /// is the only entry for `Everything`.
     pub fn templates(self, seen: &ReportedState<'_>) -> Vec<Option<PoolId>> {
         match self {
             UpgradeGroup::Masters | UpgradeGroup::Everything => vec![None],

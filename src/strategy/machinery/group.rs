@@ -408,8 +408,8 @@ impl NodeGroupUpgrade {
         (self.running_node_upgrades.len() > running_count).then_some(NodeGroupState::Rolling)
     }
 
-    /// Removes finished node upgrades from `running` and handles their failures. Returns the next state if a failure
-    /// ends the group's upgrade.
+    /// Removes finished node upgrades from `running_node_upgrades` and handles their failures. Returns the next state
+    /// if a failure ends the group's upgrade.
     fn collect_finished_node_upgrades(
         &mut self,
         stage: &Stage,

@@ -99,7 +99,8 @@ impl NodeUpgrade {
     pub(super) fn new(node: NodeId, now: Time) -> NodeUpgrade {
         NodeUpgrade::resume_at_step(node, 0, now)
     }
-    /// Resumes a node's upgrade at step `step_index`, after the upgrade tool was interrupted and restarted.
+    /// Starts a node's upgrade at step `step_index`, which is 0 unless an interrupted run left the node partly
+    /// upgraded. The node's time limit counts from `started_at`.
     pub(super) fn resume_at_step(node: NodeId, step_index: usize, started_at: Time) -> NodeUpgrade {
         NodeUpgrade {
             node,
@@ -319,7 +320,8 @@ impl NodeUpgrade {
         Some(NodeStepState::AwaitingResponse(turn.give(Command::RemoveMember(master))))
     }
 
-    /// Caps the drain's timeout at the time left in the time limit of the node's whole upgrade.
+    /// Caps the drain's timeout at the time left for the node's whole upgrade. If one timeout covers all drains of the
+    /// group, the time since the group's first node upgrade started is deducted first.
     fn cap_drain_timeout(&self, drain_config: Drain, ctx: &NodeGroupUpgradeContext<'_>, now: Time) -> Drain {
         let used = ctx.group_drain_timeout_start.map_or(Span::ZERO, |since| now.since(since));
         let drain_time_left = drain_config.how.timeout.map(|timeout| timeout.saturating_sub(used));

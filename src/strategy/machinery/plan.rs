@@ -417,7 +417,7 @@ pub enum Transition {
     /// Reboots the instance without changing it.
     Reboot,
     /// Installs the new packages and restarts the kubelet and kube-proxy (as if its DaemonSet were updated at the same
-    /// time). Containers keep running.
+    /// time). Containers keep running. Does nothing if the node is already at the target version.
     Kubelet,
 }
 

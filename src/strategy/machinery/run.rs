@@ -187,8 +187,8 @@ impl PlanExecutor {
         }
     }
 
-    /// Advances the upgrade plan's current stage. Returns true if a node group's upgrade or a new stage started, in
-    /// which case calling again may make more progress.
+    /// Advances the upgrade plan's current stage. Returns true if calling again may make more progress: a node group's
+    /// upgrade or a new stage started, or a group failed while others are still rolling back.
     fn advance_current_stage(
         &mut self,
         config: &PlanRunConfig,

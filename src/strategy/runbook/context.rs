@@ -121,7 +121,7 @@ impl Clone for Box<dyn RunningCommand> {
     }
 }
 
-/// Wraps `running_command` as the return value of a runbook command that has started and needs more simulated time to finish.
+/// Returns the start result of a runbook command that needs more simulated time to finish.
 pub(super) fn running_command_as_start_result(running_command: impl RunningCommand + 'static) -> CommandStartResult {
     Ok(Some(Box::new(running_command)))
 }

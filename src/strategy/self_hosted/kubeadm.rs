@@ -118,8 +118,8 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
 ];
 
 /// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. `deadline` is the
-/// timeout for each static pod to become Ready. If `stop_api_server` is set, the API server is restarted first, and the
-/// etcd upgrade begins after that delay.
+/// timeout for each static pod to become Ready. If `upgrades_etcd` and `stop_api_server` are both set, the API server
+/// is restarted first, and the etcd upgrade begins after that delay.
 pub(in crate::strategy) fn control_plane_steps(
     pull_images: Span,
     upgrades_etcd: bool,

@@ -38,7 +38,6 @@ static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &["kured cmd/kured/main.go", "kured pkg/daemonsetlock"],
 };
 
-/// Setting type for a time of day.
 const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 const KURED_CLI_FLAGS_CITATION: &str = "kured cmd/kured/main.go";
 

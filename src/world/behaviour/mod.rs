@@ -41,8 +41,8 @@ pub struct Behaviour {
     pub heartbeat_closes: bool,
     /// QPS and burst limit of the kubelet's API client: 5/10, or 50/100 from 1.27. Source: kubelet config defaults.
     pub kubelet_qps: (u32, u32),
-    /// Whether the kubelet sends a GET before each pod status PATCH. From 1.27 it sends only the PATCH (KEP-3960 era
-    /// status manager). Source: `pkg/kubelet/status/status_manager.go`.
+    /// Whether the kubelet sends a GET before each pod status PATCH (up to 1.26). Later versions send only the PATCH.
+    /// Source: `pkg/kubelet/status/status_manager.go`.
     pub status_needs_get: bool,
     /// Whether the kubelet always delays a pod's first probe by a random fraction of the period (up to 1.21). Later
     /// versions do so only within one period of the kubelet's start. Source: `pkg/kubelet/prober/worker.go`.

@@ -32,7 +32,7 @@ impl PendingEtcdMemberChanges {
 impl World {
     /// Launches an additional control-plane node, which is not an etcd member yet.
     pub(super) fn launch_control_plane_node(&mut self, slot: u32, zone: ZoneId) {
-        // Launch no control-plane node if etcd has no room for another member.
+        // Do not launch the node if etcd has no room for another member.
         let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
         debug_assert_eq!(
             master.index(),

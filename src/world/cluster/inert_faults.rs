@@ -72,7 +72,7 @@ impl World {
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {
-                self.etcd.member_start_count_if_not_corrupt(master).map(LatentFaultActivationEvent::Start)
+                self.etcd.start_count_unless_start_blocked(master).map(LatentFaultActivationEvent::Start)
             }
             Disturbance::ClockPace { .. } => {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));

@@ -10,7 +10,8 @@ use crate::world::spec::{InitialPod, PodHealth, WorkloadKind};
 use crate::world::store::{Change, Endpoint, Phase};
 
 impl World {
-    /// Binds the pods that the scenario lists to their nodes, and lets the scheduler place all others.
+    /// Creates the initial pods. Binds those for which the scenario names a node, and lets the scheduler place all
+    /// others.
     pub(super) fn place_initial_pods(&mut self) -> Result<(), UnschedulableAtStart> {
         let unbound = self.create_pods_listed_in_scenario();
         self.schedulers.prepare(&mut ctx!(self));

@@ -69,8 +69,8 @@ impl World {
         }
     }
 
-    /// The etcd member that an API server uses: the local one, or any healthy one if `--etcd-servers` lists all
-    /// members.
+    /// The etcd member that an API server uses: the local one or, if that is unhealthy and `--etcd-servers` lists all
+    /// members, the first healthy one.
     pub(super) fn etcd_member_for(&self, server_id: MasterId) -> MasterId {
         if !self.spec.control_plane.api_server.etcd_of_all || self.etcd.serves(server_id) {
             return server_id;

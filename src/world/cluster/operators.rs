@@ -8,7 +8,8 @@ use crate::world::messages::Fact;
 use crate::world::store::{Change, Endpoint, ModifiedObject, ReplicatedAppStatus};
 
 impl World {
-    /// Labels the initial leader pod of each replicated application, and removes the endpoints of its other roles.
+    /// Labels the initial leader pod of each replicated application, and removes the endpoints of pods whose role their
+    /// Service does not select.
     pub(super) fn label_initial_leader_pods(&mut self) {
         for index in 0..self.store.layout().operators.applications.len() {
             let application = &self.store.layout().operators.applications[index];

@@ -28,7 +28,7 @@ pub struct Ctx<'a> {
     pub spec: &'a Spec,
     /// The seeded source of random samples.
     pub draws: &'a Draws,
-    /// The API object store. Every component but the API server must read it at its own watch cursor ([`Ctx::cursor`]).
+    /// The API object store. A component that watches the API must read it at its own watch cursor ([`Ctx::cursor`]).
     pub store: &'a Store,
     /// The revision that each API client's watch has reached.
     pub watches: &'a Watches,

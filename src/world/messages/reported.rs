@@ -218,7 +218,8 @@ impl<'a> ReportedState<'a> {
     pub fn pods_on(&self, node: NodeId) -> &'a [PodId] {
         self.store.pods_on(node)
     }
-    /// Whether the pod belongs to a DaemonSet, so that drains leave it alone.
+    /// Whether the pod belongs to a DaemonSet, so that drains leave it alone. False for per-node pods whose
+    /// PodDisruptionBudgets an operator manages, because drains evict those.
     pub fn is_of_daemon_set(&self, pod: PodId) -> bool {
         let app = self.store.pods().app(pod);
         self.spec.apps[app].is_daemon() && !self.store.is_daemon_set_evicted_by_drain(app)

@@ -165,7 +165,8 @@ pub struct ServiceBalancerSpec {
 }
 
 impl ServiceBalancerSpec {
-    /// Returns how many connect timeouts of the load balancer fit into a client's request timeout (`patience`).
+    /// Returns how many connect timeouts of the load balancer fit into a client's request timeout (`patience`). Zero if
+    /// the load balancer does not retry.
     pub fn silences(&self, patience: Span) -> u64 {
         match self.next_tries {
             0 => 0,

@@ -253,7 +253,7 @@ pub enum ApiError {
     Timeout,
     /// The server answered 500: etcd timed out, had no leader, or had no space.
     Unavailable,
-    /// 429: the server is overloaded, or a PodDisruptionBudget blocks the eviction.
+    /// 429: the server is overloaded, or a PodDisruptionBudget or admission webhook blocks the eviction.
     TooManyRequests,
     /// 409: the object has changed since it was read.
     Conflict,
@@ -263,7 +263,7 @@ pub enum ApiError {
     SeveralBudgets,
     /// 403: a PodDisruptionBudget has too many unconfirmed evictions, or a new pod would exceed a ResourceQuota.
     Forbidden,
-    /// 500: a call to an admission webhook with `failurePolicy: Fail` failed.
+    /// 500: a call to an admission webhook with `failurePolicy: Fail` failed, or a webhook denied an eviction.
     Webhook,
     /// etcd rejected a membership change.
     Members,

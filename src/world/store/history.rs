@@ -91,7 +91,7 @@ impl<I: Id, T: Clone> VersionedObjects<I, T> {
     pub fn since(&self, id: I) -> Revision {
         Revision(self.current[id].written_revision.into())
     }
-    /// The object's value as of revision `cursor`, or `None` if it did not exist yet.
+    /// The object's value as of revision `cursor`, or `None` if it did not exist yet or that version is no longer kept.
     #[inline]
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
         let slot = &self.current[id];

@@ -1,7 +1,7 @@
 //! The API object store: the state committed to etcd, plus recent history for watchers that lag behind.
 //!
-//! Components read it at their own watch cursor ([`VersionedObjects::at`]). Only admission of writes (this module's
-//! `apply`) reads the latest state.
+//! Watchers read it at their own watch cursor ([`VersionedObjects::at`]). Writes (this module's `apply`), upgrade tools
+//! and operators use the latest state.
 
 mod apply;
 mod change;
@@ -45,11 +45,11 @@ pub enum ModifiedObject {
     Budget(BudgetId),
     /// A ReplicaSet changed.
     Set(SetId),
-    /// A Deployment changed.
+    /// A workload, its Service's selector or its leader label changed.
     Deployment(AppId),
     /// A leader-election lease changed its holder.
     Lease(Component),
-    /// A volume was attached or detached.
+    /// A volume was attached, unmounted or detached.
     Volume(VolumeId),
 }
 
@@ -80,7 +80,6 @@ pub struct Store {
     /// Volumes are not versioned: there are few, and their watchers are notified of each change and read the latest
     /// state.
     volumes: IdVec<VolumeId, VolumeObject>,
-    /// Local volumes, by workload.
     local_volumes: IdVec<AppId, Vec<Option<LocalVolume>>>,
     zones: CopyOnWrite<IdVec<NodeId, ZoneId>>,
     /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.

@@ -60,7 +60,6 @@ struct PodStateLocation(u32);
 /// Flag bit in `PodStateLocation`: the pod was removed, and the storage for its full state was freed.
 const POD_STATE_FREED_BIT: u32 = 1 << 31;
 
-/// Sentinel node id for an unbound pod.
 const UNBOUND_NODE_ID: u32 = POD_STATE_FREED_BIT - 1;
 
 /// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
@@ -242,7 +241,8 @@ impl Pods {
     pub fn before(&self, pod: PodId) -> Option<PodObject> {
         self.at(pod, Revision(self.since(pod)?.0.saturating_sub(1)))
     }
-    /// A pod's state as of revision `cursor`, or `None` if the pod did not exist yet.
+    /// A pod's state as of revision `cursor`, or `None` if the pod did not exist yet or that version is no longer kept.
+    /// A removed pod whose state was freed is reported as gone at every revision.
     #[inline(always)]
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
         let Some(index) = self.slot_index(pod) else { return Some(self.rebuild_removed_pod(pod)) };

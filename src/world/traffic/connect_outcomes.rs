@@ -188,7 +188,8 @@ impl ConnectOutcomes {
         self.failures.extend(failures);
         self.merge_duplicate_failures();
     }
-    /// Records whether connections on `path` succeed, are refused or time out. `probability` is their probability.
+    /// Adds the outcome of a connection on `path` (success, refusal or timeout). `probability` is the chance that a new
+    /// connection takes this path.
     #[inline]
     pub(super) fn record_connect_success_or_failure(
         &mut self,

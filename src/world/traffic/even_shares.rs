@@ -1,8 +1,8 @@
 //! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
 //!
 //! While all endpoints are healthy, a client sends the same fraction of its requests to each. Its group then stores
-//! that one fraction and when each pod was an endpoint (`EndpointSet`), instead of a fraction for each pod. It goes
-//! back to per-pod fractions as soon as any request can fail.
+//! that one fraction and when each pod was an endpoint (`ClientEndpointHistory`), instead of a fraction for each pod.
+//! It goes back to per-pod fractions as soon as any request can fail.
 
 use super::backends::{Backends, ConnectResponse};
 use super::batches::InFlightRequestBatch;

@@ -469,7 +469,8 @@ impl ClientGroup {
             ctx.at(at, Event::Traffic(TrafficEvent::StaleEnds { group: self.id, generation }));
         }
     }
-    /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones.
+    /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones, or else
+    /// when the last one expires.
     fn expire_conntrack_entries(&mut self, now: Time) -> Option<Time> {
         let varying = self.outcome_totals.clients_with_changing_loss_probability();
         if varying.is_empty() {

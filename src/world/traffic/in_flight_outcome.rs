@@ -9,8 +9,8 @@ use crate::world::spec::Connections;
 pub(super) enum ConnectionInterruption {
     /// The process has exited, so all connections are reset.
     ResetConnections,
-    /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
-    /// response.
+    /// The process keeps serving but tells clients to reconnect elsewhere: streaming clients immediately, and others in
+    /// the next response on each connection.
     AnnounceClose,
     /// The process stops accepting connections, closes idle ones and finishes in-flight requests.
     CloseListener,

@@ -226,7 +226,7 @@ impl LbTargetRequestFilter {
     }
 }
 
-/// Returns how many load balancer targets carried the requests to one pod (`pod_share`) in the batch `batch`.
+/// Returns how many load balancer targets carried the part of `batch` that `pod_share` describes.
 fn count_lb_targets_carrying_requests(pod_share: &PodRequestFraction, batch: &InFlightRequestBatch) -> u32 {
     match pod_share.via {
         LbNodesTraversed::Direct | LbNodesTraversed::Node(_) => 1,

@@ -28,7 +28,6 @@ struct RequestSlot {
     request: Option<IndividualRequest>,
 }
 
-/// One individually simulated request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IndividualRequest {
     pub(super) sequence_number: u64,

@@ -328,7 +328,8 @@ impl RoutingTables {
         self.fill_affected_client_groups(node, changes);
     }
     /// Updates the node's kube-proxy rules from EndpointSlice revision `from` to `to`. `changes` is the result of
-    /// [`RoutingTables::collect_proxy_rule_changes`]. Returns whether any workload gains its first endpoint.
+    /// [`RoutingTables::collect_proxy_rule_changes`]. Returns whether an iptables nat table commit is now pending,
+    /// because a workload gained its first endpoint. Always false for the node's first sync and for an eBPF proxy.
     pub(super) fn update_proxy_rules(
         &mut self,
         node: NodeId,

@@ -15,7 +15,8 @@ const TAIL_TRUNCATION_Z_SCORE: f64 = 7.034_484_090_4;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServiceTime {
     dist: Dist,
-    /// Service time multiplier: 1 normally or 2 during warm-up, times the slowdown of a faulty pod template.
+    /// Service time multiplier: 1 normally, or 2 during warm-up or on a CPU-starved node, times the slowdown of a
+    /// faulty pod template.
     slowdown_factor: u64,
     timeout: Span,
     /// Fixed delay before service starts, such as an ingress controller's latency.

@@ -94,8 +94,7 @@ impl ClientGroup {
         self.attempt_request(number, ctx.spec.groups[self.id].retries, backends, queues, ledger, ctx);
     }
 
-    /// Makes one attempt at a request that is already counted as in flight. `retries_left` is the number of retries
-    /// left.
+    /// Makes one attempt at a request that is already counted as in flight.
     fn attempt_request(
         &mut self,
         request_number: u64,

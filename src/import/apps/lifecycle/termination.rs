@@ -35,7 +35,7 @@ struct PreStopHook<'a> {
 }
 
 /// Sets each workload's `pre_stop`, `grace` and `on_sigterm` keys, after simulated clients have been added. Returns a
-/// warning for each preStop hook that does not delay SIGTERM.
+/// warning for each workload with clients and no `lameduck` period whose preStop hook does not keep the pod serving.
 pub(crate) fn import_pod_termination<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
@@ -126,7 +126,8 @@ fn hook_needs_missing_shell_or_sleep(container: YamlRef<'_>, hook: YamlRef<'_>) 
     image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
 }
 
-/// Writes the preStop hook's duration and type to the workload's table. `grace_seconds` is the pod's grace period.
+/// Writes the preStop hook's duration and type to the workload's table. If the pod's grace period is 0, records the
+/// hook as not simulated instead.
 fn write_pre_stop_settings(app: &mut App<'_>, pre_stop: PreStopHook<'_>, grace_seconds: Option<u64>) {
     let PreStopHook { effect: hook, yaml: at } = pre_stop;
     if grace_seconds == Some(0) {

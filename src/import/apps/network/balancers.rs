@@ -44,7 +44,7 @@ pub(crate) const ALB_HEALTH_CHECK_ANNOTATIONS: [&str; 4] = [
     "unhealthy-threshold-count",
     "healthy-threshold-count",
 ];
-/// The names of the health check fields in a GKE BackendConfig's `healthCheck`.
+/// The fields of a GKE BackendConfig's `healthCheck`.
 pub(crate) const GKE_HEALTH_CHECK_FIELDS: [&str; 4] =
     ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
 
@@ -308,7 +308,8 @@ pub(crate) fn write_load_balancer_settings(app: &mut App<'_>, balancers: &[LoadB
     app.table.unsupported_fields.append(&mut chosen.table.unsupported_fields);
 }
 
-/// The cloud that implements a Service. A chart may set annotations for several clouds, so the cluster's cloud wins.
+/// The cloud that implements a Service. `loadBalancerClass` decides if it is set. Otherwise the cluster's cloud, if the
+/// input shows it, overrides the Service's annotations, because a chart may set annotations for several clouds.
 fn cloud_of_service(service: &Object<'_>, cluster: Option<&ValueWithOrigin<Cloud>>) -> Option<ValueWithOrigin<Cloud>> {
     if let Some(class) = service.yaml.get("spec.loadBalancerClass") {
         let cloud = match class.text()? {

@@ -15,7 +15,8 @@ const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods g
 #[derive(Debug)]
 pub(crate) struct PodlessServiceReporter<'a> {
     has_live_pods: bool,
-    /// The labels of Jobs, CronJobs and static or finished pods, by namespace. These serve no simulated requests.
+    /// The pod labels of all Jobs, CronJobs and Pod objects, by namespace. A Service that selects no workload is not
+    /// reported if it matches one of these, such as a static or finished pod.
     non_serving_pod_labels: BTreeMap<&'a str, Vec<Labels<'a>>>,
     reported_services: BTreeSet<(&'a str, &'a str)>,
 }

@@ -106,7 +106,8 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         };
         let is_named =
             |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
-        // If the ingress class names no known proxy, assume that any installed ingress controller serves it.
+        // If the ingress class names no known proxy, assume that any installed ingress controller other than Istio or a
+        // plain Envoy serves it.
         let serves_any_class =
             |router: &&ProxyWorkload| !PROXY_PRODUCTS.iter().any(is_named) && !router.is_istio_or_envoy();
         let all = || self.recognized.iter();

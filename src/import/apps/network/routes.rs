@@ -34,7 +34,7 @@ pub(crate) enum RouteFrontend<'a> {
     Unknown,
 }
 
-/// A path from outside the cluster to a Service.
+/// A path from outside the cluster to a Service, defined by the Ingress or route `object`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExternalRoute<'s, 'a> {
     pub(crate) object: Object<'a>,

@@ -23,7 +23,6 @@ const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDu
 /// The label that the API server puts on every Namespace.
 const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
-/// A pod affinity term or a topology spread constraint.
 struct PodAffinityOrSpreadTerm<'a> {
     yaml: YamlRef<'a>,
     /// Indices of the workloads whose pods the term's label selector matches.

@@ -12,7 +12,8 @@ use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{toml_array, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
-/// Sets the workload's `node_selector`, `tolerations` and `preempts` scenario keys from its pod spec.
+/// Sets the workload's `node_selector`, `tolerations` (or `tolerate_all`) and `preempts` scenario keys from its pod
+/// spec.
 pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory) {
     // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
     let pinned_node = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));

@@ -7,7 +7,8 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::{Location, YamlRef};
 
-/// Sets the workload's scenario keys that depend only on the pod spec: requests, host networking and priority.
+/// Sets the workload's requests, host networking and priority. Also notes that a pod with several containers is
+/// simulated as one process.
 pub(crate) fn import_pod_spec_settings(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     requests::import_resource_requests(app, lookup);
     import_host_networking(app);

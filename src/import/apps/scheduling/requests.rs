@@ -10,7 +10,6 @@ fn request_or_limit_of(owner: YamlRef<'_>, resource: &str) -> Option<u32> {
     ["resources.requests", "resources.limits"].iter().find_map(|path| millicores_or_mib_at(owner, path, resource))
 }
 
-/// Sets the workload's `cpu` and `memory` requests.
 pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     for resource in ["cpu", "memory"] {
         if app.containers().next().is_none() {

@@ -147,7 +147,8 @@ fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlac
     }
 }
 
-/// Whether all Nodes are in one zone, so that a zonal volume can move to any node.
+/// Whether the input has Nodes and they all have the same zone label or all have none, so that a zonal volume can move
+/// to any node.
 fn all_nodes_in_one_zone(lookup: &ObjectIndex<'_>) -> bool {
     let zone =
         |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone_label(key)).map(|(_, zone)| zone.to_string());

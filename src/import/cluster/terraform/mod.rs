@@ -104,7 +104,8 @@ impl<'a> TerraformClusterOrPool<'a> {
         self.items_at(path).filter_map(taint).collect_vec()
     }
 
-    /// Sets a pool's node count, and its limits if it can be autoscaled.
+    /// Sets a pool's node count, which defaults to a positive minimum. If the pool can be autoscaled, also sets its
+    /// limits, widened to include that count.
     fn set_node_count_and_limits(self, pool: &mut NodePool, size: NodePoolSize) {
         pool.count = size.count.or(size.min.filter(|min| *min > 0)).map(|count| self.with_source_location(count));
         if let Some(max) = size.max.filter(|max| *max > size.min.unwrap_or(0)) {

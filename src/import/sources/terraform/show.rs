@@ -219,7 +219,6 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         self.resources.iter().filter(|it| it.is_managed && it.resource_type == resource_type).collect_vec()
     }
 
-    /// The first line that mentions the resource at `address`.
     fn first_line_mentioning(&self, address: &str) -> u32 {
         let start = self.text.find(&Value::from(address).to_string()).unwrap_or(0);
         u32::try_from(self.text[..start].matches('\n').count() + 1).unwrap_or(u32::MAX)

@@ -162,7 +162,8 @@ pub fn compare_grid(
     compare_risks(base, variants, grid, seeds, confidence, None, exec)
 }
 
-/// Ranks variants like [`compare_grid`] or, with `risk`, by the probability that one injected fault does harm.
+/// Ranks variants like [`compare_grid`]. With `risk`, the probability that one injected fault does harm is an
+/// additional criterion, which takes precedence over duration.
 ///
 /// # Errors
 /// If a run could not finish.

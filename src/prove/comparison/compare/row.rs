@@ -102,8 +102,8 @@ pub struct VariantResult {
     pub final_state: Option<FinalState>,
     /// Histograms of the variant's runs.
     pub sweep: SeedHistograms,
-    /// Whether the variant is on the Pareto front: no other variant is at least as good in both time at risk and
-    /// duration, and better in one.
+    /// Whether the variant is on the Pareto front: no other variant is at least as good in both median time at risk and
+    /// median duration, and better in one. Variants that never complete the upgrade are excluded.
     pub front: bool,
     /// Lines that explain why the variant failed on its first failing seed. If no seed failed, they name the upgrade
     /// phases that took longest.

@@ -69,8 +69,8 @@ impl NodeGroupUpgrade {
         count_unready_nodes(self.group, |node| own.binary_search(&node).is_ok(), turn.seen)
     }
 
-    /// Returns the index in `pending` of the next node to upgrade. With a reboot lock, only a node whose agent tries to
-    /// take the lock right now qualifies.
+    /// Returns the index in `pending_nodes` of the next node to upgrade. With a reboot lock, only a node whose agent
+    /// tries to take the lock right now qualifies.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {

@@ -27,7 +27,8 @@ pub(super) enum RollingUpdateError {
 }
 
 impl RollingUpdateError {
-    /// Whether this error stops the whole update even when it occurs in a worker group (kops `exitableError`).
+    /// Whether this error stops the whole update even when it occurs in a worker group, in releases with
+    /// `exits_on_timeout` (kops `isExitableError`).
     pub(super) fn stops_whole_update(&self) -> bool {
         match self {
             RollingUpdateError::Drain(_) => false,

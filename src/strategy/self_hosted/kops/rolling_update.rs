@@ -20,7 +20,8 @@ use crate::world::messages::{Command, CommandResponse, Instance, ReportedState};
 /// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
 /// `cmd/kops/reconcile_cluster.go`.
 const KOPS_API_WAIT_TIMEOUT: Span = Span::mins(10);
-/// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
+/// Polling interval of `kops validate cluster`, also used while `kops reconcile cluster` waits for the API server.
+/// Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
 pub(in crate::strategy) const KOPS_API_WAIT_POLL_INTERVAL: Span = Span::secs(10);
 
 /// The state machine of a kOps upgrade: `kops reconcile cluster`, or before 1.31 `kops update cluster` and then `kops

@@ -52,8 +52,9 @@ impl Api {
         }
     }
 
-    /// Sets whether etcd is out of space. While it is, writes other than deletions fail with HTTP 500, including Lease
-    /// renewals and heartbeats. Reads and health checks still succeed.
+    /// Sets whether etcd is out of space. While it is, writes fail with HTTP 500, including Lease renewals and
+    /// heartbeats. Only the removal of a Pod or Node object succeeds, from etcd 3.4.20 and 3.5.7. Reads and health
+    /// checks still succeed.
     pub fn set_etcd_full(&mut self, full: bool, ctx: &mut Ctx<'_>) {
         self.etcd_full = full;
         for master in self.servers.ids() {

@@ -51,7 +51,8 @@ impl PendingRequest {
 
 /// All API requests in flight. Ids are never reused, so an event for a completed request finds no entry.
 ///
-/// A request that has failed for its client is kept until etcd commits it, which for a few requests never happens.
+/// A request that fails for its client after it was proposed to etcd is kept until etcd commits it, which for a few
+/// requests never happens.
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
     next_id: u32,

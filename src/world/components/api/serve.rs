@@ -341,8 +341,8 @@ impl Api {
         self.update_lb_health_check_result(master, ctx);
     }
 
-    /// Schedules the restart of an API server that has no etcd. A ready server is killed by its liveness probe, and one
-    /// that is still starting exits by itself.
+    /// Schedules the restart of an API server that has no etcd, unless its liveness probe is disabled. A ready server
+    /// is killed by the probe, and one that is listening but not ready yet exits by itself.
     fn schedule_liveness_restart(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let flags = &ctx.spec.control_plane.api_server;
         if !flags.liveness {

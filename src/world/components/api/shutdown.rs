@@ -89,7 +89,7 @@ impl Api {
     }
 
     /// Handles the clients of an API server that has closed its listener: load-balanced clients reconnect elsewhere,
-    /// and local clients lose service.
+    /// and local clients lose service. Does nothing before 1.21, where the server exits without waiting for watches.
     pub(super) fn disconnect_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if !Behaviour::of(self.servers[server_id].version).watches_hold_server {
             return;

@@ -466,8 +466,9 @@ fn set_lb_target_registration(group: &mut TargetGroup, app: AppId, index: u32, r
     }
 }
 
-/// Whether a health check of this target passes. A node passes if its node port answers and, under the Local policy, it
-/// has a local endpoint. Every target passes if health checks are disabled.
+/// Whether a health check of this target passes. A node passes if it is reachable and its kube-proxy rules contain a
+/// ready endpoint, which must be on that node under the Local policy. Every target passes if health checks are
+/// disabled.
 fn passes_health_check(target: LbTarget, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
     match target {
         LbTarget::Pod(_) | LbTarget::Node(_) if spec.unhealthy == 0 => true,

@@ -73,7 +73,8 @@ impl InstanceFaultState {
 }
 
 impl Cloud {
-    /// Adds (`is`) or removes a defect in a node group's image. Instances already launched are unaffected.
+    /// Sets (if `is`) or clears the defect of a node group's image, which has at most one. Instances already launched
+    /// are unaffected.
     pub fn image_is_flawed(&mut self, pool: Option<PoolId>, flaw: InstanceDefect, is: bool) {
         self.health.image_defects.retain(|(other, _)| *other != pool);
         if is {

@@ -32,7 +32,8 @@ pub enum CloudNotice {
     MachineUp(NodeId),
     /// Graceful node shutdown begins: the instance waits for its kubelet to stop its pods.
     ShutsDown(NodeId),
-    /// An instance begins to shut down, and all its processes get SIGTERM.
+    /// An instance begins to shut down, and all its processes get SIGTERM. Sent only if `MachineSpec::closes_sockets`
+    /// is set.
     MachineStops(NodeId),
     /// A terminated instance has powered off.
     MachineOff(NodeId),

@@ -26,7 +26,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};
 
-/// The longest period of any controller's periodic loop. A new leader starts its loops at a random offset below this.
+/// The longest period of any controller's periodic loop, and the upper bound of the loops' random start offset.
 const LONGEST_CONTROLLER_LOOP_PERIOD: Span = Span::secs(20);
 
 #[derive(Clone, Debug)]

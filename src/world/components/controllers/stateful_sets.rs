@@ -2,11 +2,11 @@
 //!
 //! Source: `pkg/controller/statefulset/stateful_set_control.go` `updateStatefulSet`, `newVersionedStatefulSetPod`. A
 //! sync checks the ordinals from 0 and stops at the first pod that is missing or unavailable, unless
-//! `podManagementPolicy` is `Parallel`. Only then does it roll out a new template, one pod at a time from the highest
-//! ordinal down to `partition`.
+//! `podManagementPolicy` is `Parallel`. Only then does it roll out a new template, from the highest ordinal down to
+//! `partition`: one pod at a time, or up to `maxUnavailable` in versions that honor it.
 //!
-//! A pod that never becomes Ready therefore blocks all later steps, including a rollback. A terminating pod on an
-//! unreachable node is not replaced while its Pod object exists.
+//! With `OrderedReady`, a pod that never becomes Ready therefore blocks all later steps, including a rollback. A
+//! terminating pod on an unreachable node is not replaced while its Pod object exists.
 
 use super::cache::is_terminal_phase;
 use super::context::ControllerContext;
@@ -127,7 +127,7 @@ impl StatefulSetSync<'_, '_, '_> {
     }
 
     /// Deletes the outdated pod with the highest ordinal, once all pods above it are healthy (or available, depending
-    /// on the version).
+    /// on the version). Versions that honor `maxUnavailable` may delete several pods.
     fn delete_next_outdated_pod(&mut self, by_ordinal: &PodsByOrdinal) {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         if rollout.kind == RolloutKind::OnDelete {

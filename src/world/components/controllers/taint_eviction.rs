@@ -26,7 +26,7 @@ impl TaintEviction {
     /// Starts or cancels a node's eviction timer according to its observed taints.
     pub(super) fn on_node_changed(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let object = manager.cached_node(node, ctx);
-        // No pod tolerates the `out-of-service` taint, so a node that has it loses its pods immediately.
+        // The default tolerations do not cover the `out-of-service` taint, so eviction starts immediately.
         let out_of_service = object.is_some_and(|object| object.out_of_service);
         let tainted = out_of_service || object.is_some_and(|object| object.no_execute.is_some());
         let toleration = if out_of_service { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };

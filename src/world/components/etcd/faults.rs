@@ -109,8 +109,9 @@ impl Etcd {
         }
     }
 
-    /// Returns how many times the etcd member's process has started, or `None` if corrupt data keeps it from starting.
-    pub(crate) fn member_start_count_if_not_corrupt(&self, member: MasterId) -> Option<u32> {
+    /// Returns how many times the etcd member's process has started, or `None` if a start has already failed on corrupt
+    /// data that is not repaired yet.
+    pub(crate) fn start_count_unless_start_blocked(&self, member: MasterId) -> Option<u32> {
         self.members
             .get(member.0 as usize)
             .filter(|state| state.version_awaiting_repair.is_none())

@@ -43,8 +43,8 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
     }
 }
 
-/// Trims a time-ordered list, such as of disk writes: drops the leading elements that are `predicate`, except the latest of
-/// them. Returns that element, or `None` if none is done.
+/// Drops the leading items that match `predicate`, except the last of them, and returns that item. Returns `None` if no
+/// item matches. Matching items must precede all others.
 #[inline]
 pub(super) fn drop_items_before_last_match<T: Copy>(items: &mut Vec<T>, predicate: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, predicate)?;

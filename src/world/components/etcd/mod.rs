@@ -2,14 +2,13 @@
 //!
 //! Members keep terms, votes and logs as real etcd does, and persist them before responding. While the leader, network
 //! links and processes are unchanged, the only scheduled events are commits of writes. Heartbeats, ticks and
-//! acknowledgements are computed from timer phases and keyed random delays when something changes (`contact`). After a
-//! disruption, campaigns, votes and the leader's first messages are scheduled as events until a leader serves again
-//! (`election`, `replication`).
+//! acknowledgements are computed from timer phases and keyed random delays when something changes (`peer_connections`).
+//! After a disruption, campaigns, votes and the leader's first messages are scheduled as events until a leader serves
+//! again (`election`, `replication`).
 //!
 //! Simplifications, each with an error below one network delay:
 //!
-//! - A write is reported as stored when the leader commits it, not half a round trip later at the member that accepted
-//!   it.
+//! - A write is reported as stored when the leader commits it, not half a round trip later at the receiving member.
 //! - Followers learn the commit index at the time of the commit.
 //! - A forwarded proposal gets its index in the leader's log when it is sent.
 

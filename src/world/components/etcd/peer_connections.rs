@@ -89,7 +89,7 @@ impl Etcd {
     }
 
     /// Cancels a member's election timer, and schedules a new one if the member is a running, non-isolated voter that
-    /// has no leader.
+    /// neither leads nor receives heartbeats.
     pub(super) fn reschedule_election_timer(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         if self.simulates_every_tick {
             return;
@@ -215,7 +215,7 @@ impl Etcd {
         }
     }
 
-    /// Returns when follower `follower` last receives a heartbeat or log entry on a stream that is closing.
+    /// Returns when `follower` last receives a heartbeat or log entry on a stream that is closing.
     fn last_leader_contact(
         &self,
         leader: usize,
@@ -238,8 +238,8 @@ impl Etcd {
         beat.max(log.last_entry_arrival_time(limit))
     }
 
-    /// Returns when the leader last receives a heartbeat response or acknowledgement from follower `follower` on a
-    /// stream that is closing.
+    /// Returns when the leader last receives a heartbeat response or acknowledgement from `follower` on a stream that
+    /// is closing.
     fn last_response_time_from_follower(
         &self,
         leader: usize,

@@ -58,8 +58,8 @@ impl Etcd {
         self.forward_writes_awaiting_leader(to, ctx);
     }
 
-    /// Returns how long follower `follower` takes to catch up with the leader's log: zero if it is up to date,
-    /// otherwise one round trip to find where the logs diverge, plus the transfer of the missing entries or a snapshot.
+    /// Returns how long `follower` takes to catch up with the leader's log: zero if it is up to date, otherwise one
+    /// round trip to find where the logs diverge, plus the transfer of the missing entries or a snapshot.
     fn catch_up_time(&self, leader: usize, follower: usize, ctx: &Ctx<'_>) -> Span {
         let (mine, theirs) = (&self.members[leader], &self.members[follower]);
         let first = mine.leader_state.as_ref().map_or(0, |leading| leading.noop_entry_index);
@@ -119,7 +119,7 @@ impl Etcd {
         self.reschedule_leader_timers(from, ctx);
     }
 
-    /// Returns the three delays of replicating entry `index` to member `follower`: delivery, fsync and acknowledgement.
+    /// Returns the delivery, fsync and acknowledgement delays of entry `index`, including any injected slow-disk fault.
     #[inline]
     fn follower_delivery_fsync_and_ack_delays(
         &mut self,

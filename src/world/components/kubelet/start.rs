@@ -75,7 +75,8 @@ impl Kubelets {
         self.retry_waiting_pods(node, |pod| store.volume_of(pod) == Some(volume), ctx);
     }
 
-    /// Schedules another attempt to create the sandbox of each pod on the node that has none yet and passes `filter`.
+    /// Schedules another attempt to create the sandbox of each pod on the node that is waiting to create one and passes
+    /// `filter`.
     pub(super) fn retry_waiting_pods(&mut self, node: NodeId, filter: impl Fn(PodId) -> bool, ctx: &mut Ctx<'_>) {
         for pod in self.nodes[node].pods.clone() {
             if self.workers.get(pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting) && filter(pod) {

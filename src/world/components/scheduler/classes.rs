@@ -131,8 +131,8 @@ fn least_allocated_score(requested: i64, capacity: i64) -> i64 {
     if capacity == 0 || requested > capacity { 0 } else { (capacity - requested) * MAX_NODE_SCORE / capacity }
 }
 
-/// Scores 100 if CPU and memory utilisation are equal, minus their difference in percentage points, rounded up. Source:
-/// `noderesources/balanced_allocation.go`.
+/// Scores 100 if CPU and memory utilisation are equal, minus their difference in percentage points, rounded up. Scores
+/// 0 if either resource is fully requested. Source: `noderesources/balanced_allocation.go`.
 fn balanced_allocation_score(cpu: i64, cpu_capacity: i64, memory: i64, memory_capacity: i64) -> i64 {
     if cpu >= cpu_capacity || memory >= memory_capacity {
         return 0;

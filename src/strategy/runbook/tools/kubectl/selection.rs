@@ -128,7 +128,7 @@ impl ObjectSelection {
         Ok(ObjectSelection { resource, names, namespace, workload })
     }
 
-    /// Checks that the command names its objects, unless it has the flag `--all`.
+    /// Checks that the command has an object name, a label selector or the flag `--all`.
     pub(super) fn require_object_name_or_all_flag(self, has_all_flag: bool) -> Result<ObjectSelection, UsageError> {
         match has_all_flag || !self.names.is_empty() || self.workload.is_some() {
             true => Ok(self),
