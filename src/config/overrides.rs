@@ -57,6 +57,11 @@ impl Override {
         Override { path, value }
     }
 
+    /// Whether this override sets something inside a table named `key`, as `a.key.b=1` does.
+    pub(crate) fn descends_into(&self, key: &str) -> bool {
+        self.path.iter().rev().skip(1).any(|segment| segment.key.name == key)
+    }
+
     /// Writes the value into `root`, creating intermediate tables and replacing any previous value. Reports an error
     /// and returns `false` if the path does not resolve.
     ///

@@ -27,10 +27,6 @@ use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{ClusterLayout, Spec};
 use std::sync::Arc;
 
-/// Groups of mutually exclusive keys. Overriding one key removes the others of its group from the table.
-pub(super) const MUTUALLY_EXCLUSIVE_TOML_KEYS: &[&[&str]] =
-    &[&["min_available", "max_unavailable"], &["fixed", "uniform", "exponential", "lognormal"]];
-
 /// A validated scenario: the cluster, its workloads, the upgrade strategy, faults and the objective.
 #[derive(Clone, Debug)]
 pub struct Scenario {
@@ -330,10 +326,9 @@ fn parse_scenario_source(
     for (index, argument) in overrides.iter().enumerate() {
         let name = format!("--set #{}", index + 1);
         if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
-            change.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
+            presets::apply_override(&change, &mut root, &problems);
         }
     }
-    presets::expand_preset_shorthands(&mut root);
     if let Some(name) = strategy {
         strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut sources, &problems);
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use self::factors::{ComparisonAxis, ComparisonAxisValue};
-use super::load::{MUTUALLY_EXCLUSIVE_TOML_KEYS, ScenarioSources, validate_and_build_scenario};
+use super::load::{ScenarioSources, validate_and_build_scenario};
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
@@ -106,7 +106,7 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     let axes = factors::read_comparison_axes(variant::take_variant_tables(&mut root), request, &mut sources, &problems);
     for setting in &request.strategy_settings {
         if let Some(change) = Override::parse(setting, "--set", &mut sources, &problems) {
-            change.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
+            presets::apply_override(&change, &mut root, &problems);
         }
     }
     if problems.has_errors() {
@@ -166,8 +166,7 @@ fn build_unvalidated_variant(
     let changes = || chosen.iter().flat_map(|level| &level.changes);
     let (mut root, problems) = (shared_table.clone(), Diagnostics::new());
     for change in changes() {
-        change.parsed.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
-        presets::expand_preset_shorthands(&mut root);
+        presets::apply_override(&change.parsed, &mut root, &problems);
     }
     let before = strategy_key_locations(&root);
     let selected = chosen.iter().find_map(|level| level.strategy.as_deref());
@@ -268,7 +267,7 @@ fn build_variant_with_load_factor(
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());
     for setting in scaled_load_overrides(&scenario, times) {
         if let Some(change) = Override::parse(&setting, "--load", &mut sources, &problems) {
-            change.apply(&mut root, MUTUALLY_EXCLUSIVE_TOML_KEYS, &problems);
+            presets::apply_override(&change, &mut root, &problems);
         }
     }
     validate_and_build_scenario(root, origin(sources), problems, &base.own)

@@ -1,21 +1,36 @@
-//! Rewrites a `machine` or `load_balancer` preset name such as `"ec2"` as `{ preset = "ec2" }`. Both forms then have
-//! the same scenario hash, and overriding one key keeps the preset.
+//! Applies `--set` overrides to a scenario's TOML. A preset name such as `"ec2"` is first rewritten as
+//! `{ preset = "ec2" }`, so that overriding one key keeps the preset.
 
-use crate::config::{Key, Table, ValueKind};
+use crate::config::{Diagnostics, Key, Override, Table, ValueKind};
 
-/// Turns `machine = "ec2"` into `machine = { preset = "ec2" }`, for every `machine` and `load_balancer` key.
+/// Groups of mutually exclusive keys. Overriding one key removes the others of its group from the table.
+const MUTUALLY_EXCLUSIVE_TOML_KEYS: &[&[&str]] =
+    &[&["min_available", "max_unavailable"], &["fixed", "uniform", "exponential", "lognormal"]];
+
+/// Turns `machine = "ec2"` into `machine = { preset = "ec2" }`, for every `machine` and `load_balancer` key. Both forms
+/// then have the same scenario hash.
 pub(crate) fn expand_preset_shorthands(root: &mut Table) {
+    expand_preset_names(root, &["machine", "load_balancer"]);
+}
+
+/// Applies a `--set` override. One that changes a single setting of a preset keeps the rest of that preset.
+pub(crate) fn apply_override(change: &Override, root: &mut Table, problems: &Diagnostics) {
+    // Expanding these keys in every scenario would change the hashes that stored certificates and baselines contain.
+    for key in ["group", "router", "l2_announcement"].into_iter().filter(|key| change.descends_into(key)) {
+        expand_preset_names(root, &[key]);
+    }
+    change.apply(root, MUTUALLY_EXCLUSIVE_TOML_KEYS, problems);
+    expand_preset_shorthands(root);
+}
+
+fn expand_preset_names(root: &mut Table, keys: &[&str]) {
+    let expand = |table: &mut Table| keys.iter().for_each(|key| expand_preset_name_to_table(table, key));
     if let Some(plane) = root.child_table_mut("cluster").and_then(|cluster| cluster.child_table_mut("control_plane")) {
-        expand_preset_name_to_table(plane, "load_balancer");
-        expand_preset_name_to_table(plane, "machine");
+        expand(plane);
     }
-    for pool in root.tables_in_array_mut("node_pool") {
-        expand_preset_name_to_table(pool, "machine");
-    }
+    root.tables_in_array_mut("node_pool").for_each(expand);
     let apps = root.child_table_mut("app").into_iter().flat_map(|apps| &mut apps.entries);
-    for app in apps.filter_map(|(_, app)| app.as_table_mut()) {
-        expand_preset_name_to_table(app, "load_balancer");
-    }
+    apps.filter_map(|(_, app)| app.as_table_mut()).for_each(expand);
 }
 
 fn expand_preset_name_to_table(table: &mut Table, key: &str) {
