@@ -15,6 +15,11 @@ pub(crate) fn import_rollout_strategy(app: &mut App<'_>) {
         }
     };
     let share = |at: Option<YamlRef<'_>>| at.and_then(toml_int_or_percent);
+    // A rollout never creates more new pods than there are replicas, so a surge above 100% acts like 100%.
+    let surge_share = |at: Option<YamlRef<'_>>| {
+        let percent = at?.text()?.strip_suffix('%').and_then(|percent| percent.parse::<u32>().ok());
+        if percent > Some(100) { Some("\"100%\"".to_owned()) } else { share(at) }
+    };
     let time = |at: Option<YamlRef<'_>>| {
         at.and_then(YamlRef::as_int).and_then(|count| u64::try_from(count).ok()).map(toml_seconds)
     };
@@ -26,7 +31,7 @@ pub(crate) fn import_rollout_strategy(app: &mut App<'_>) {
             let (kind, surge) = (at("strategy.type"), at("strategy.rollingUpdate.maxSurge"));
             let unavailable = at("strategy.rollingUpdate.maxUnavailable");
             add("type", word(kind, &["Recreate"]), kind);
-            add("max_surge", share(surge), surge);
+            add("max_surge", surge_share(surge), surge);
             add("max_unavailable", share(unavailable), unavailable);
             add("progress_deadline", time(at("progressDeadlineSeconds")), at("progressDeadlineSeconds"));
         }

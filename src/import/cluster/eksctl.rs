@@ -26,6 +26,7 @@ pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
         at.items_at("nodeGroups").map(|group| read_node_group(at, group, unmanaged.clone(), &mut names)).collect_vec();
     cluster.pools.extend(at.items_at("managedNodeGroups").map(|group| read_managed_node_group(at, group, &mut names)));
     let is_auto = cluster.pools.is_empty() && at.is_true_at("autoModeConfig.enabled");
+    cluster.remove_empty_pools();
     for (field, reason) in [
         ("fargateProfiles", "each Fargate pod runs on its own node, which no upgrade strategy replaces"),
         ("autoModeConfig", "nodes that EKS Auto Mode provisions are not included in the scenario"),
@@ -83,7 +84,8 @@ fn read_node_group(
         .filter(|(max, _)| *max > 0)
         .map(|(max, location)| ValueWithOrigin::from_input(max, location));
     let (min, max) = (size("minSize"), size("maxSize"));
-    let given = size("desiredCapacity").or(min).filter(|(count, _)| *count > 0);
+    let empty = max.filter(|(max, _)| *max == 0);
+    let given = empty.or(size("desiredCapacity").or(min).filter(|(count, _)| *count > 0));
     pool.count = Some(given.map_or_else(
         || ValueWithOrigin::assumed(2, "eksctl defaults to 2 nodes"),
         |(count, location)| ValueWithOrigin::from_input(count, location),

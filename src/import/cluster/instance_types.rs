@@ -116,7 +116,9 @@ fn ec2_size_vcpus(size: &str) -> Option<u32> {
     match size {
         "large" => Some(2),
         "xlarge" => Some(4),
-        _ => split_leading_number(size).filter(|(_, rest)| *rest == "xlarge").map(|(times, _)| times * 4),
+        _ => {
+            split_leading_number(size).filter(|(_, rest)| *rest == "xlarge").and_then(|(times, _)| times.checked_mul(4))
+        }
     }
 }
 
@@ -193,7 +195,7 @@ fn gce_machine_capacity(name: &str) -> Option<InstanceCapacity> {
 fn capacity_from_vcpu_gb_name(name: &str) -> Option<InstanceCapacity> {
     let before = |unit: &str| {
         let digits = name[..name.find(unit)?].trim_end_matches('-');
-        digits[digits.rfind(|c: char| !c.is_ascii_digit()).map_or(0, |at| at + 1)..].parse::<u32>().ok()
+        digits.rsplit(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok()
     };
     plausible_instance_capacity(
         before("vcpu").or_else(|| before("cpu"))?,

@@ -55,6 +55,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
             Some(_) | None => cluster.pools.push(read_instance_group(group, &tool, &mut names)),
         }
     }
+    cluster.remove_empty_pools();
     cluster.control_plane = kops_control_plane_nodes(&control_plane_groups).or(cluster.control_plane);
     let setting_lines = kops_rolling_update_defaults(&mut cluster, &tool, definition, objects);
     cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
@@ -129,7 +130,8 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     pool.count = match min {
         _ if at.text_at("spec.manager") == Some("Karpenter") => None,
         Some((min, location)) if min > 0 => Some(ValueWithOrigin::from_input(min, location)),
-        Some((_, location)) => max.filter(|(max, _)| *max > 0).map(|_| ValueWithOrigin::from_input(1, location)),
+        // A group that can scale up from zero starts with one node.
+        Some((_, location)) => max.map(|(max, _)| ValueWithOrigin::from_input(max.min(1), location)),
         None => Some(ValueWithOrigin::assumed(2, "kOps defaults to 2 nodes")),
     };
     if let (Some((min, location)), Some((max, _))) = (min, max)

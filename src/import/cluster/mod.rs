@@ -201,6 +201,15 @@ pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
 }
 
 impl Cluster {
+    /// Removes the node pools that are defined with no nodes, and lists them among the input that is not simulated.
+    fn remove_empty_pools(&mut self) {
+        let is_empty = |pool: &mut NodePool| pool.count.as_ref().is_some_and(|count| count.value == 0);
+        for pool in self.pools.extract_if(.., is_empty) {
+            let reason = format!("node pool {} has no nodes, so the scenario leaves it out", pool.name);
+            self.unsupported_fields.extend(pool.defined_at.map(|at| UnsupportedField::new("node pool", &reason, at)));
+        }
+    }
+
     /// Fills in the missing values from `other`, a less authoritative source.
     fn fill_missing_from(mut self, other: Cluster) -> Cluster {
         self.name = self.name.or(other.name);

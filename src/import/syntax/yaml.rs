@@ -37,8 +37,8 @@ pub const MAX_DOCUMENTS: usize = 500_000;
 const DROPPED_MANIFEST_KEYS: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
-/// The longest scalar value that is kept, in bytes. A longer one becomes an empty string. The limit fits a preStop
-/// script, but not an embedded dashboard.
+/// The longest value of a mapping key that is kept, in bytes. A longer one, such as an embedded dashboard, becomes an
+/// empty string. List items have no limit, because a container's or hook's `command` can hold a whole script.
 const MAX_SCALAR_BYTES: usize = 4096;
 
 /// Why a YAML or JSON document could not be parsed. `offset` is in bytes.
@@ -267,7 +267,8 @@ impl<'t> YamlTreeBuilder<'t> {
             }
             return Ok(());
         }
-        let kept = if text.len() > MAX_SCALAR_BYTES { "" } else { text };
+        let is_list_item = self.open_collections.last().is_some_and(|open| open.key.is_none());
+        let kept = if text.len() > MAX_SCALAR_BYTES && !is_list_item { "" } else { text };
         let node = YamlNode {
             line,
             value: YamlValue::Scalar { text: kept.into(), quoted: quoted || kept.len() < text.len() },

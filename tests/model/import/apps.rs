@@ -299,3 +299,16 @@ fn unsupported_fields_are_listed_unless_they_have_default_values() {
     );
     assert_eq!(with_defaults.counts.lost, 0, "{}", with_defaults.scenario);
 }
+
+#[test]
+fn a_long_pre_stop_script_keeps_its_sleep() {
+    let hook = format!("{{exec: {{command: [sh, -c, 'sleep 20; echo {}']}}}}", "x".repeat(5_000));
+    let manifest = deployment_yaml(&format!("containers: [{{name: web, lifecycle: {{preStop: {hook}}}}}]"), "");
+    super::assert_web_value(&manifest, "pre_stop", "\"20s\"");
+}
+
+#[test]
+fn a_max_surge_above_100_percent_surges_every_replica() {
+    let manifest = deployment_yaml("", "  strategy: {rollingUpdate: {maxSurge: 200%, maxUnavailable: 0}}\n");
+    super::assert_web_value(&manifest, "rollout", "{ max_surge = \"100%\", max_unavailable = 0 }");
+}

@@ -178,3 +178,33 @@ fn estimated_node_pool_has_capacity_for_all_pods() {
     assert!(number("cpu") >= 6000 && number("memory") >= 40 * 1024);
     assert!(number("count") * number("cpu") >= 9 * 6000);
 }
+
+#[test]
+fn node_groups_that_can_have_no_nodes_are_left_out() {
+    let kops = |name: &str, size: u32| {
+        let spec = format!("spec: {{role: Node, minSize: {size}, maxSize: {size}}}");
+        crate::common::flow_style_manifest("kops.k8s.io/v1alpha2", "InstanceGroup", &format!("name: {name}"), &spec)
+    };
+    let groups = "managedNodeGroups: [{name: off, desiredCapacity: 0, maxSize: 0}, {name: used, desiredCapacity: 4}]";
+    let eksctl = crate::common::flow_style_manifest("eksctl.io/v1alpha5", "ClusterConfig", "name: shop", groups);
+    for input in [kops("off", 0) + &kops("used", 4), eksctl] {
+        let found = import_yaml_text(&input);
+        assert_values(&found, "[[node_pool]]", &["name", "count"], &["\"used\"", "4"]);
+        assert!(super::lists_field_as_unsupported(&found, "node pool"), "{}", found.scenario);
+    }
+}
+
+#[test]
+fn a_malformed_instance_type_gives_a_pool_of_unknown_size() {
+    for name in ["écpu-é4gb", "m5.2000000000xlarge"] {
+        let groups = format!("managedNodeGroups: [{{name: ng, instanceType: {name}}}]");
+        let found = import_yaml_text(&crate::common::flow_style_manifest(
+            "eksctl.io/v1alpha5",
+            "ClusterConfig",
+            "name: shop",
+            &groups,
+        ));
+        let cpu = super::parse_scenario_settings(&found).into_iter().find(|row| row.key == "cpu");
+        assert!(cpu.is_some_and(|cpu| cpu.is_assumed), "{}", found.scenario);
+    }
+}
