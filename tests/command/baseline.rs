@@ -24,7 +24,7 @@ fn regression_exits_1_and_shows_the_baseline_value() {
     run_short_proof(&home, &REMOVE_PRESTOP)
         .assert_code(1)
         .assert_has("regression: requests lost in the worst run: was 0, now ")
-        .assert_has("regression: verdict: was HOLDS, now REFUTED");
+        .assert_has("regression: verdict: was not refuted, now REFUTED");
 }
 
 #[test]

@@ -204,3 +204,8 @@ fn merged_proof_shards_equal_an_unsharded_proof() {
     let (own, theirs) = (read_tree(&kept), read_tree(&folder.join("joined")));
     assert!(own.len() > 4 && own == theirs, "{:?} {:?}", own.keys(), theirs.keys());
 }
+
+#[test]
+fn a_fail_fast_proof_does_not_call_its_counterexample_minimized() {
+    TestDir::new().run("prove no-prestop --faults 0 --fail-fast").assert_code(1).assert_says("not minimized");
+}

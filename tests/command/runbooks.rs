@@ -151,3 +151,13 @@ fn runbook_that_skips_unsimulated_commands_or_the_control_plane_does_not_pass() 
         assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
     }
 }
+
+#[test]
+fn saving_a_session_overwrites_another_file_only_with_the_force_flag() {
+    let folder = temp_dir_with_runbook("");
+    folder.write("d", "notes");
+    folder.run_with_stdin("shell book-ch18 --to 1.14.10", "save --forced\n");
+    assert_eq!(folder.read("d"), "notes");
+    folder.run_with_stdin("shell book-ch18 --to 1.14.10", "save --force d\n");
+    assert_ne!(folder.read("d"), "notes");
+}

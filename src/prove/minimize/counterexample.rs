@@ -242,7 +242,8 @@ fn assemble_counterexample(
 
 /// The counterexample's scenario file, with a header comment on what it shows and how to replay it.
 fn scenario_file_text(description: &str, minimizer: &Minimizer<'_>) -> String {
-    let mut text = String::from("# Counterexample scenario, found and minimized by `rollproof prove`.\n#\n");
+    let how = if minimizer.run_count > 1 { "found and minimized" } else { "found" };
+    let mut text = format!("# Counterexample scenario, {how} by `rollproof prove`.\n#\n");
     for line in crate::config::escaped(description).split('\n') {
         text.push_str(&format!("# {line}\n"));
     }

@@ -187,7 +187,7 @@ impl AcceptedResult {
     pub fn worse(&self, now: &AcceptedResult) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {
-            let before = if self.unfinished { "not refuted within the time budget" } else { "was HOLDS" };
+            let before = if self.unfinished { "not refuted within the time budget" } else { "was not refuted" };
             lines.push(format!("verdict: {before}, now REFUTED"));
         }
         if self.unfinished {

@@ -134,11 +134,13 @@ fn print_failure_cause(page: &mut Page, counterexample: &Counterexample) {
 }
 
 fn print_counterexample(page: &mut Page, counterexample: &Counterexample) {
-    let how = if counterexample.tries == 0 { "not minimized" } else { "minimized scenario" };
+    // The first try is the original failing run.
+    let is_original = counterexample.tries <= 1;
+    let how = if is_original { "not minimized" } else { "minimized scenario" };
     let summary = format!("{how}: violates {} at {}", counterexample.law, instant(counterexample.at_s));
     page.heading("COUNTEREXAMPLE", &summary);
     match counterexample.shrunk.len() {
-        0 if counterexample.tries == 0 => {}
+        0 if is_original => {}
         0 => page.paragraph("  ", "the scenario could not be reduced any further"),
         _ => page.paragraph("  reduced: ", &counterexample.shrunk.join("; ")),
     }

@@ -47,8 +47,8 @@ pub struct Coverage {
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Assumption {
-    /// What is assumed: `strategy`, `node-count`, `node-size`, `load-balancer`, `pre-stop`, `sigterm`, `start-up`,
-    /// `keep-alive` or `request-rate`. Several assumptions may share one.
+    /// What is assumed, such as `strategy`, `node-count`, `node-size`, `load-balancer`, `pre-stop`, `sigterm`,
+    /// `start-up`, `keep-alive` or `request-rate`. Several assumptions may share one.
     pub id: &'static str,
     /// Describes a value that was assumed because the input did not give it. The wording may change between releases.
     pub message: String,

@@ -306,8 +306,9 @@ impl Shell<'_> {
             text.starts_with(SAVED_RUNBOOK_HEADER) || statement_ranges(text).is_some_and(|all| all.is_empty())
         };
         let path = parse_output_file_argument("save", arguments, self.file.as_deref(), is_runbook)?;
-        self.last_saved_runbook = self.session.runbook();
-        write_text_file(&path, &self.last_saved_runbook)?;
+        let runbook = self.session.runbook();
+        write_text_file(&path, &runbook)?;
+        self.last_saved_runbook = runbook;
         self.file = Some(path);
         self.print(&format!("Saved {}.\n\n", self.runbook_display_name()))?;
         let finished = self.simulate_whole_runbook()?;
@@ -347,7 +348,7 @@ fn parse_output_file_argument(
     default: Option<&Path>,
     may_overwrite_text: impl Fn(&str) -> bool,
 ) -> Result<PathBuf, Failure> {
-    let forced = arguments.strip_prefix("--force");
+    let forced = arguments.strip_prefix("--force").filter(|rest| rest.chars().next().is_none_or(char::is_whitespace));
     let name = forced.unwrap_or(arguments).trim().trim_matches(['"', '\'']);
     let refuse = |message: String, help: String| Failure::Input(format_error(&message, Some(&help)));
     let path = Some(Path::new(name)).filter(|_| !name.is_empty()).or(default);
