@@ -1,8 +1,10 @@
 //! Tests what a run reports at its end: completion, duration, extra capacity, rollbacks, maintenance windows and
 //! faults.
 
+use rollproof::Invariant;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{DURATION, Outcome, UpgradeResult, Verdict};
+use rollproof::world::fact::Fact;
 
 use crate::common::{self, run, try_parse};
 
@@ -177,4 +179,43 @@ fn max_duration_price_and_fault_percentage_round_trip_through_the_resolved_toml(
     assert_eq!(again.limits, scenario.limits);
     let (before, after) = (run(&scenario, 1), run(&again, 1));
     assert_eq!((after.digest, after.extra_cost), (before.digest, before.extra_cost));
+}
+
+#[test]
+fn a_stage_for_everything_launches_workers_at_the_target_version() {
+    let stage =
+        r#"strategy.stage=[{ groups = "everything", steps = ["drain", "terminate", { gate = ["node-ready"] }] }]"#;
+    let upgrade = outcome("plan", &[stage, "cluster.control_plane.replicas=3"]).upgrade;
+    assert_eq!((upgrade.result, upgrade.outdated_nodes), (UpgradeResult::Completed, 0));
+}
+
+#[test]
+fn stage_keys_that_have_no_effect_get_a_warning() {
+    let warnings = |keys: &str| {
+        let stage = format!("strategy.stage=[{{ steps = ['drain'], {keys} }}]");
+        common::load("own-plan", &[&stage]).warnings.to_string()
+    };
+    for (keys, expected) in [
+        ("groups = 'workers', batch = 2, at_once = 2", "`at_once` has no effect with `batch`"),
+        ("groups = 'workers', batch_soak = '1m'", "`batch_soak` has no effect"),
+        ("groups = 'workers', lock_period = '1m', at_once = '50%'", "`at_once` has no effect with `lock_period`"),
+        ("groups = 'workers-as-one', surge = 1", "`surge` launches no nodes"),
+    ] {
+        common::assert_contains(&warnings(keys), expected);
+    }
+    assert!(!warnings("groups = 'workers', lock_period = '1m', at_once = 2, lock_ttl = '1h'").contains("no effect"));
+}
+
+#[test]
+fn an_etcd_restore_recreates_deleted_stateful_set_pods_without_duplicates() {
+    let stages = r#"strategy.stage=[
+        { groups = "masters", first = 1, steps = ["etcd-snapshot"] },
+        { groups = "workers", select = "all", steps = ["cordon", "drain", "uncordon", { gate = ["apps"] }] },
+        { groups = "masters", first = 1, steps = ["etcd-restore", { gate = ["control-plane", "apps"] }] },
+    ]"#;
+    let no_duplicates = Invariant::always("at most three", |cluster| cluster.ready("db") <= Some(3));
+    let scenario = common::load("restore", &[stages, "fault=[]", "app.db={ kind = 'StatefulSet', replicas = 3 }"]);
+    let (outcome, trace) = common::run_traced(&scenario.with_law(no_duplicates), 1);
+    assert_eq!(common::event_times(&trace, |fact| matches!(fact, Fact::Restored { back: 3.., .. })).len(), 1);
+    assert!(outcome.reasons.iter().all(|reason| reason.law != "at most three"), "{:?}", outcome.reasons);
 }

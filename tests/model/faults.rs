@@ -439,3 +439,44 @@ fn pods_marked_not_ready_after_their_kubelet_returned_recover() {
     );
     assert_eq!(turned(true).len(), turned(false).len());
 }
+
+#[test]
+fn dns_outage_reaches_outside_clients_whose_frontend_looks_up_the_backend() {
+    let front = "[app.front]\nreplicas = 2\nservice = \"LoadBalancer\"\n\
+                 [app.web.traffic.outside]\nfrom = \"outside\"\nvia = \"front\"\nconnections = \"new\"\nrps = 50\n";
+    let outage = fault_toml("dns-down", "at = \"3m\"\nlasting = \"1m\"");
+    let (outcome, _) =
+        run_traced(&scenario_with_overrides("none", &format!("{front}{outage}"), &["strategy.start='6m'"]), 1);
+    let lost = outcome.requests.by_client["web/outside"].lost;
+    assert!((2_700..3_300).contains(&lost), "50 requests per second for one minute, got {lost}");
+}
+
+#[test]
+fn clients_that_retry_other_members_still_lose_requests_while_their_own_node_is_cut_off() {
+    let store = "[app.store]\nkind = \"StatefulSet\"\nreplicas = 3\nreplication = { client_retry = \"10s\" }\n\
+                 traffic.users = { from = \"pool:clients\", connections = \"new\", rps = 50 }\n";
+    let cut = fault_toml("node-link-cut", "target = \"clients-1\"\nat = \"3m\"\nlasting = \"30s\"");
+    let (outcome, _) =
+        run_traced(&scenario_with_overrides("none", &format!("{store}{cut}"), &["strategy.start='6m'"]), 1);
+    let lost = |client: &str| outcome.requests.by_client[client].lost;
+    assert!(lost("web/new") > 1_000 && lost("store/users") > 1_000, "{:?}", outcome.requests.by_client);
+}
+
+#[test]
+fn a_sidecar_that_exits_during_the_lameduck_period_drops_requests() {
+    let lost = |sidecar: &str| {
+        let overrides = ["app.web.pre_stop='0s'", "app.web.lameduck='15s'", &format!("app.web.sidecar={sidecar}")];
+        run_traced(&scenario_with_overrides("gke-surge", "", &overrides), 1).0.requests.lost
+    };
+    assert!(lost("{ on_sigterm = 'exit' }") > 0);
+    assert_eq!((lost("{ on_sigterm = 'exit', pre_stop = '15s' }"), lost("{ native = true }")), (0, 0));
+}
+
+#[test]
+fn overriding_one_key_of_a_preset_keeps_the_preset() {
+    for (key, preset, setting) in [("group", "scale-set", "retry='10s'"), ("machine", "azure", "boot='10s'")] {
+        let overrides = [format!("node_pool.workers.{key}='{preset}'"), format!("node_pool.workers.{key}.{setting}")];
+        let scenario = scenario_with_overrides("none", "", &[&overrides[0], &overrides[1]]);
+        crate::common::assert_contains(&rollproof::scenario::resolved(&scenario), &format!("preset = \"{preset}\""));
+    }
+}

@@ -9,7 +9,7 @@ use super::parsed::{ParsedLameduckAndL2Announcement, ParsedPdb, ParsedWorkload};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
 use super::{apis, pdb};
-use crate::base::{Collect, DynSort, Id, Rate};
+use crate::base::{Collect, DynSort, Id, Rate, Span};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, code};
@@ -19,9 +19,9 @@ use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{
-    AppSpec, ControlPlaneSpec, ExternalPolicy, HpaSpec, NewImage, OnDown, OnSigterm, PodController, PreStopKind,
-    ProbeSpec, RolloutKind, RolloutSpec, RouterSpec, ServiceBalancerSpec, ServiceKind, Spread, TemplateDefects,
-    VolumeSpec, WorkloadKind,
+    AppSpec, ControlPlaneSpec, ExternalPolicy, HpaSpec, Lameduck, NewImage, OnDown, OnSigterm, PodController,
+    PreStopKind, ProbeSpec, RolloutKind, RolloutSpec, RouterSpec, ServiceBalancerSpec, ServiceKind, Spread,
+    TemplateDefects, VolumeSpec, WorkloadKind,
 };
 
 const FEATURE_DISABLED_TOML_VALUE: &str = "none";
@@ -140,7 +140,7 @@ fn read_workload_table<'a>(
     reader.finish();
     let mut spec = build_workload_spec(key.name.clone(), &fields);
     if sidecar.is_given() {
-        apply_sidecar_shutdown(&mut spec, ctx, &header, &sidecar);
+        apply_sidecar_shutdown(&mut spec, &mut network.lameduck, ctx, &header, &sidecar);
     }
     (spec.pool, spec.more_pools) = (own_pools.first().copied(), own_pools.into_iter().skip(1).collect_vec());
     (spec.balancer, spec.rollout) = (balancer, rollout);
@@ -170,17 +170,24 @@ fn read_workload_table<'a>(
     }
 }
 
-/// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar has a shorter
-/// preStop hook than the main container, or the main container ignores SIGTERM, the sidecar's preStop hook and SIGTERM
-/// handling are copied into `app`.
-fn apply_sidecar_shutdown(app: &mut AppSpec, ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) {
+/// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar stops serving
+/// before the main container, the sidecar's preStop hook and SIGTERM handling replace those of `app` and its `lameduck`.
+fn apply_sidecar_shutdown(
+    app: &mut AppSpec,
+    lameduck: &mut Option<Lameduck>,
+    ctx: &mut ReadContext<'_>,
+    header: &str,
+    item: &Item<'_>,
+) {
     let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
     ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
     let values = &fields.values;
     let pre_stop = values.span("pre_stop");
-    if !values.flag("native") && (pre_stop < app.pre_stop || app.on_sigterm == OnSigterm::Ignore) {
+    let app_serves_for = app.pre_stop + lameduck.map_or(Span::ZERO, |lameduck| lameduck.duration);
+    if !values.flag("native") && (pre_stop < app_serves_for || app.on_sigterm == OnSigterm::Ignore) {
         (app.pre_stop, app.on_sigterm) = (pre_stop, read_sigterm_behavior(&fields));
         app.sidecar_goes_first = true;
+        *lameduck = None;
     }
 }
 
@@ -294,7 +301,15 @@ fn read_load_balancer(
         .read_with_default(item, ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item))));
     ctx.record_cloud_provider_default_if_used("load balancers for Services", &chosen);
     ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
-    Some(build_load_balancer_spec(&chosen.fields.values))
+    let spec = build_load_balancer_spec(&chosen.fields.values);
+    if let Some(place) = chosen.fields.location_if_set("readiness_gate")
+        && chosen.fields.values.flag("readiness_gate") != spec.readiness_gate
+    {
+        let message = format!("`{header}.load_balancer.readiness_gate` has no effect: the targets are nodes");
+        let help = "set `to_pods = true`, or remove `readiness_gate`";
+        ctx.problems.report(Diagnostic::warning(code::VALUE, message, place).help(help));
+    }
+    Some(spec)
 }
 
 /// Reads `load_balancer` for a Service whose IP is announced on layer 2, as by MetalLB. Such a Service has no real load

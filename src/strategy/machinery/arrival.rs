@@ -65,15 +65,14 @@ impl UpgradeGroup {
             UpgradeGroup::AllWorkers | UpgradeGroup::Everything => 1,
         }
     }
-    /// Returns the node pools whose instance templates this group's upgrade changes. `None` is the control plane, which
-    /// is the only entry for `Everything`.
+    /// Returns the node pools whose instance templates this group's upgrade changes. `None` is the control plane.
     pub fn templates(self, seen: &ReportedState<'_>) -> Vec<Option<PoolId>> {
+        let workers = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Some);
         match self {
-            UpgradeGroup::Masters | UpgradeGroup::Everything => vec![None],
+            UpgradeGroup::Masters => vec![None],
             UpgradeGroup::Workers(pool) => vec![Some(pool)],
-            UpgradeGroup::AllWorkers => {
-                seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(Some).collect_vec()
-            }
+            UpgradeGroup::AllWorkers => workers.collect_vec(),
+            UpgradeGroup::Everything => std::iter::once(None).chain(workers).collect_vec(),
         }
     }
 }

@@ -349,9 +349,7 @@ impl NodeUpgrade {
     /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
     /// replacement.
     fn launch_replacement(&mut self, ctx: &mut NodeGroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
-        if let (None, Some(node)) = (self.replacement, ctx.leftover_surge_nodes.pop()) {
-            self.replacement = Some(InstanceRef::Here(node));
-        }
+        self.replacement = self.replacement.or_else(|| ctx.leftover_surge_nodes.pop().map(InstanceRef::Here));
         if self.replacement.is_some() {
             return;
         }

@@ -75,6 +75,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
         surge.error(code::VALUE, WORKER_STEP_ON_CONTROL_PLANE_ERROR);
     }
     stage.surge = parse_surge_setting(&surge);
+    warn_if_surge_spans_node_pools(&stage, if surge.is_given() { &surge } else { &steps_item }, &reader);
     let finish_item = reader.optional("finish");
     stage.finish = parse_list(&finish_item, parse_node_group_post_upgrade_step);
     let errors = reader.optional("on_error");
@@ -100,6 +101,16 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
     }
     reader.finish();
     stage
+}
+
+fn warn_if_surge_spans_node_pools(stage: &Stage, item: &Item<'_>, reader: &Reader<'_>) {
+    let surges = stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
+    if surges && matches!(stage.groups, Groups::WorkersAsOne) {
+        let text =
+            "`surge` launches no nodes with `groups = \"workers-as-one\"`, because a surge node needs a node pool";
+        let warning = Diagnostic::warning(code::VALUE, text, item.place());
+        reader.problems().report(warning.help("set `groups = \"workers\"`"));
+    }
 }
 
 /// Error message for a workers-only upgrade step or setting that a custom plan applies to control-plane nodes.
@@ -206,18 +217,30 @@ fn parse_concurrency(reader: &mut Reader<'_>) -> Concurrency {
         let place = if budget.is_given() { &budget } else { &lock_item };
         place.error(code::VALUE, "a stage can set only one of `batch`, `lock_period` and `budget`");
     }
-    if let Some(most) = budget.int_or_percent() {
-        return Concurrency::Budget { most: Amount::up(most), during: None };
-    }
     let most = Amount::up(window.unwrap_or(IntOrPercent::Int(1)));
-    match (batch, lock) {
-        (Some(size), _) => Concurrency::Batches { size: Amount::up(size), soak },
-        (None, Some(period)) => {
-            let capacity = if let IntOrPercent::Int(count) = most.of { count } else { 1 };
-            Concurrency::Lock { capacity, period, ttl }
+    let (concurrency, used_keys, condition): (_, &[&str], _) = match (budget.int_or_percent(), batch, lock, most.of) {
+        (Some(most), ..) => (Concurrency::Budget { most: Amount::up(most), during: None }, &[], "with `budget`"),
+        (None, Some(size), ..) => {
+            (Concurrency::Batches { size: Amount::up(size), soak }, &["batch_soak"], "with `batch`")
         }
-        (None, None) => Concurrency::Window { most, brake },
+        (None, None, Some(period), IntOrPercent::Int(capacity)) => {
+            (Concurrency::Lock { capacity, period, ttl }, &["at_once", "lock_ttl"], "with `lock_period`")
+        }
+        (None, None, Some(period), IntOrPercent::Percent(_)) => {
+            (Concurrency::Lock { capacity: 1, period, ttl }, &["lock_ttl"], "with `lock_period` and a percentage")
+        }
+        (None, None, None, _) => {
+            (Concurrency::Window { most, brake }, &["at_once", "brake"], "without `batch` or `lock_period`")
+        }
+    };
+    for key in ["at_once", "brake", "batch_soak", "lock_ttl"] {
+        let item = reader.optional(key);
+        if item.is_given() && !used_keys.contains(&key) {
+            let warning = Diagnostic::warning(code::VALUE, format!("`{key}` has no effect {condition}"), item.place());
+            reader.problems().report(warning.help(format!("remove `{key}`")));
+        }
     }
+    concurrency
 }
 
 /// Parses a node upgrade step of a custom plan: a name such as "cordon", or a table with a key that names it.

@@ -18,7 +18,7 @@ use crate::base::{Id, Span, Time};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::{ApiResult, ControlPlaneProcess, Event, Fact, NodeProcess, ReplyTo, Signal};
-use crate::world::store::{ApiError, Change, NodeReady, Store};
+use crate::world::store::{ApiError, Change, NodeReady, PodObject, Store};
 
 /// Time from stopping the API servers until the restored members start: copying files to each control-plane node,
 /// running `etcdutl snapshot restore` and moving manifests back. Estimate for a practised operator with a script.
@@ -93,25 +93,22 @@ impl World {
         let writes = self.store.revision().0 - snapshot.revision().0;
         let vanished = self.restore_nodes_from_snapshot(snapshot);
         let (mut gone, mut back) = (0, 0);
+        let mut waits_for_removals = Vec::new();
         for pod in self.store.pods().ids().collect::<Vec<PodId>>() {
-            let then =
-                (pod.index() < snapshot.pods().len()).then(|| snapshot.pods().now(pod)).filter(|then| !then.gone);
-            let is_there = !self.store.pods().now(pod).gone;
-            match (then, is_there) {
-                (None, true) => {
+            let was_there = pod.index() < snapshot.pods().len() && !snapshot.pods().now(pod).gone;
+            match (was_there, !self.store.pods().now(pod).gone) {
+                (false, true) => {
                     gone += 1;
                     self.commit_write_for_etcd_restore(Change::RemovePod { pod });
                 }
-                (Some(then), false) => {
-                    back += 1;
-                    self.commit_write_for_etcd_restore(Change::CreatePod { set: then.set });
-                    let pod = PodId::from_index(self.store.pods().len() - 1);
-                    if let Some(node) = then.node {
-                        self.commit_write_for_etcd_restore(Change::Bind { pod, node });
-                    }
-                }
-                (Some(_), true) | (None, false) => {}
+                (true, false) if self.recreate_pod_from_snapshot(pod, snapshot) => back += 1,
+                // A newer pod still has this pod's StatefulSet name or its share of a ResourceQuota.
+                (true, false) => waits_for_removals.push(pod),
+                (true, true) | (false, false) => {}
             }
+        }
+        for pod in waits_for_removals {
+            back += u32::from(self.recreate_pod_from_snapshot(pod, snapshot));
         }
         for app in self.store.deployments().ids().collect::<Vec<AppId>>() {
             self.store.rewind_deployment(app, snapshot);
@@ -121,6 +118,19 @@ impl World {
         let (nodes, age) = (vanished.len() as u32, self.now.since(at));
         self.effects.facts.push(Fact::Restored { age, writes, gone, back, nodes });
         vanished
+    }
+
+    /// Recreates a deleted pod with its node and its StatefulSet ordinal. Returns whether the store accepted it.
+    fn recreate_pod_from_snapshot(&mut self, pod: PodId, snapshot: &Store) -> bool {
+        let PodObject { set, node, .. } = snapshot.pods().now(pod);
+        let create =
+            snapshot.index_of(pod).map_or(Change::CreatePod { set }, |index| Change::CreatePodAt { set, index });
+        let is_created = self.commit_to_store(&create).is_ok();
+        if let Some(node) = node.filter(|_| is_created) {
+            let pod = PodId::from_index(self.store.pods().len() - 1);
+            self.commit_write_for_etcd_restore(Change::Bind { pod, node });
+        }
+        is_created
     }
 
     fn restore_nodes_from_snapshot(&mut self, snapshot: &Store) -> Vec<NodeId> {

@@ -9,7 +9,7 @@ pub struct WebhookRule {
     /// `CREATE`, `UPDATE`, `DELETE`, or `*`.
     pub operation: String,
     /// A resource such as `pods`, `pods/eviction` or `nodes`. `*` matches all resources but no subresources, `pods/*`
-    /// the subresources of pods, and `*/*` everything.
+    /// pods and their subresources, and `*/*` everything.
     pub resource: String,
 }
 
@@ -17,13 +17,10 @@ impl WebhookRule {
     /// Whether the rule matches this operation on this resource. Source: `k8s.io/apiserver
     /// pkg/admission/plugin/webhook/predicates/rules`.
     pub fn matches(&self, operation: &str, resource: &str) -> bool {
-        let kind = match (self.resource.as_str(), resource.split_once('/')) {
-            ("*/*", _) => true,
-            ("*", subresource) => subresource.is_none(),
-            (wanted, Some((of, _))) if wanted.ends_with("/*") => wanted.strip_suffix("/*") == Some(of),
-            (wanted, _) => wanted == resource,
-        };
-        kind && (self.operation == "*" || self.operation == operation)
+        let (rule_resource, rule_subresource) = self.resource.split_once('/').unwrap_or((&self.resource, ""));
+        let (resource, subresource) = resource.split_once('/').unwrap_or((resource, ""));
+        let fits = |pattern: &str, name: &str| pattern == "*" || pattern == name;
+        fits(&self.operation, operation) && fits(rule_resource, resource) && fits(rule_subresource, subresource)
     }
 }
 
@@ -58,7 +55,7 @@ mod tests {
         };
         assert!(rule("*", "*").matches("CREATE", "pods") && !rule("*", "*").matches("CREATE", "pods/eviction"));
         assert!(rule("CREATE", "pods/*").matches("CREATE", "pods/eviction"));
-        assert!(!rule("CREATE", "pods/*").matches("CREATE", "pods"));
+        assert!(rule("CREATE", "pods/*").matches("CREATE", "pods") && !rule("*", "pods/*").matches("CREATE", "nodes"));
         assert!(rule("CREATE", "*/*").matches("CREATE", "pods/eviction"));
         assert!(!rule("CREATE", "pods").matches("DELETE", "pods"));
     }

@@ -17,7 +17,7 @@ use crate::world::store::Endpoint;
 impl ClientGroup {
     /// Whether the clients' new connections need cluster DNS. They do if the clients are in the cluster, or if they go
     /// through a frontend that calls a Service by name (not an ingress controller).
-    fn resolves_service_names(&self, spec: &Spec) -> bool {
+    pub(super) fn resolves_service_names(&self, spec: &Spec) -> bool {
         let clients = &spec.groups[self.id];
         clients.place != ClientPlacement::Outside || clients.via.is_some_and(|front| spec.apps[front].router.is_none())
     }

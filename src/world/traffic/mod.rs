@@ -418,8 +418,8 @@ impl Traffic {
     }
     /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
-        let inside = |id: &GroupId| ctx.spec.groups[*id].place != ClientPlacement::Outside;
-        let groups: Vec<GroupId> = self.groups.ids().filter(inside).collect();
+        let needs_dns = |id: &GroupId| self.groups[*id].resolves_service_names(ctx.spec);
+        let groups: Vec<GroupId> = self.groups.ids().filter(needs_dns).collect();
         self.record_request_outcomes_until_now(&groups, ctx);
         self.backends.dns_down = !answers;
         self.recompute_connect_outcomes(&groups, ctx);

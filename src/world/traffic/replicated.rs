@@ -5,7 +5,7 @@ use super::backends::{Backends, ConnectResponse};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::groups::ClientGroup;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::Ctx;
+use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::ClientPlacement;
 use crate::world::tables::ReplicatedAppServingState;
 
@@ -51,13 +51,18 @@ impl Backends {
 }
 
 impl ConnectOutcomes {
-    /// Adds the connection outcomes for a client on `node` that retries until one of the pods `members` answers. Its
-    /// connections count as successful even if no member is reachable.
+    /// Adds the connection outcomes for a client on `node` that retries until one of the pods `members` answers. While
+    /// all members are down, its connections count as successful, and the application's availability decides the result.
     pub(super) fn add_failover_pod_outcomes(&mut self, node: NodeId, members: &[PodId], backends: &Backends) {
         let serves = |pod: &PodId| backends.connect_response(Some(node), *pod) == ConnectResponse::Accept;
         let serving: Vec<PodId> = members.iter().copied().filter(serves).collect();
         let pods = if serving.is_empty() { members } else { &serving };
         let share = 1.0 / pods.len() as f64;
+        let serves_others = |pod: &PodId| backends.connect_response(None, *pod) == ConnectResponse::Accept;
+        if serving.is_empty() && members.iter().any(serves_others) {
+            // The client's own node is cut off, so trying another member cannot help.
+            return self.failures.push(((None, LossCause::BlackHole), 1.0));
+        }
         self.successes.extend(pods.iter().map(|pod| (ConnectionPath { via: Some(node), pod: *pod }, share)));
     }
 }

@@ -38,6 +38,7 @@ impl Etcd {
                 network_up: old.network_up,
                 has_open_watches: old.has_open_watches,
                 version: old.version,
+                min_fsync_latency: old.min_fsync_latency,
                 ..Member::not_yet_joined(ctx.now)
             };
             let fresh = Member {
