@@ -65,11 +65,8 @@ impl Joins {
         let learner = Behaviour::of(version).join_as_learner;
         let since = ctx.now + KUBEADM_JOIN_PREPARATION_TIME;
         self.joins.retain(|join| join.replica != master);
-        self.joins.push(KubeadmJoin {
-            replica: master,
-            stage: EtcdJoinStage::Add { learner },
-            stage_started_at: since,
-        });
+        let stage = EtcdJoinStage::Add { learner };
+        self.joins.push(KubeadmJoin { replica: master, stage, stage_started_at: since });
         ctx.at(since, Event::Joining(JoinEvent::Asks(master)));
     }
 

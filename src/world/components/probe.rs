@@ -55,7 +55,7 @@ pub struct ProbeRequest {
     pub key: (Name, u64),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct ProbeClient {
     name: Name,
     /// Number of requests sent so far. Seeds each request's random samples.
@@ -82,13 +82,7 @@ impl Probes {
         let mut probes = Probes::default();
         for (probe, spec) in ctx.spec.probes.entries() {
             let name = Name::new("probe").with(Name::new(&spec.name));
-            probes.clients.push(ProbeClient {
-                name,
-                requests_sent: 0,
-                in_flight: 0,
-                at_in_flight_limit: false,
-                timeout_scheduled: false,
-            });
+            probes.clients.push(ProbeClient { name, ..ProbeClient::default() });
             let phase = ctx.draw(Purpose::Phase, name, 0).span_below(spec.interval);
             ctx.at(Time::ZERO + spec.from + phase, Event::Probe(ProbeEvent::Sends(probe)));
         }
@@ -144,11 +138,8 @@ impl Probes {
         }
         let overhead = spec.overhead.sample(&mut ctx.draw(Purpose::ProbeOverhead, client.name, client.requests_sent));
         ctx.after(spec.interval + overhead, Event::Probe(ProbeEvent::Sends(probe)));
-        let sent = spec
-            .targets(ctx.spec.control_plane.replicas)
-            .into_iter()
-            .map(|target| self.add_in_flight_request(probe, target, ctx));
-        let sent = sent.collect();
+        let targets = spec.targets(ctx.spec.control_plane.replicas);
+        let sent = targets.into_iter().map(|target| self.add_in_flight_request(probe, target, ctx)).collect();
         self.schedule_timeout(probe, ctx);
         sent
     }

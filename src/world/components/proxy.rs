@@ -106,16 +106,13 @@ impl Proxies {
     /// Handles a kube-proxy event.
     pub fn step(&mut self, event: ProxyEvent, ctx: &mut Ctx<'_>) {
         match event {
-            ProxyEvent::Syncs { node, generation } => {
-                if self.is_current_generation(node, generation) {
-                    self.start_sync(node, ctx);
-                }
+            ProxyEvent::Syncs { node, generation } if self.is_current_generation(node, generation) => {
+                self.start_sync(node, ctx)
             }
-            ProxyEvent::Synced { node, generation, revision } => {
-                if self.is_current_generation(node, generation) {
-                    self.finish_sync(node, revision, ctx);
-                }
+            ProxyEvent::Synced { node, generation, revision } if self.is_current_generation(node, generation) => {
+                self.finish_sync(node, revision, ctx)
             }
+            ProxyEvent::Syncs { .. } | ProxyEvent::Synced { .. } => {}
         }
     }
 
@@ -125,10 +122,7 @@ impl Proxies {
 
     /// Handles EndpointSlice changes from a kube-proxy's watch by requesting a sync, unless one is pending.
     pub fn heard(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        if let Some(proxy) = &mut self.nodes[node]
-            && proxy.running
-            && !proxy.sync_pending
-        {
+        if self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && !proxy.sync_pending) {
             self.request_sync(node, ctx);
         }
     }

@@ -129,13 +129,8 @@ impl StaticPods {
         manifest.manifest_version = Some(version);
         manifest.replacement_count += 1;
         let event = StaticPodEvent { master, process, turn: ManifestSwapStep::Stops, swap: manifest.replacement_count };
-        let hears = ctx.spec.timings.pod_worker;
-        let after = hears.sample(&mut ctx.draw(
-            Purpose::PodWorker,
-            static_pod_rng_name(master, process),
-            u64::from(event.swap),
-        ));
-        ctx.after(after, Event::StaticPod(event));
+        let mut draw = ctx.draw(Purpose::PodWorker, static_pod_rng_name(master, process), u64::from(event.swap));
+        ctx.after(ctx.spec.timings.pod_worker.sample(&mut draw), Event::StaticPod(event));
     }
 
     /// Handles a step in replacing a static pod. `runs` says whether the old process is still running.
@@ -147,10 +142,8 @@ impl StaticPods {
         match turn {
             ManifestSwapStep::Stops => {
                 ctx.notify(Notice::StaticPod(StaticPodNotice::Stops(master, process)));
-                ctx.after(
-                    PLEG_RELIST_PERIOD,
-                    Event::StaticPod(StaticPodEvent { turn: ManifestSwapStep::Looks(1), ..event }),
-                );
+                let turn = ManifestSwapStep::Looks(1);
+                ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn, ..event }));
             }
             ManifestSwapStep::Looks(relists) if runs => {
                 if PLEG_RELIST_PERIOD * u64::from(relists) >= STATIC_POD_GRACE_PERIOD {

@@ -17,7 +17,6 @@ use crate::world::spec::WebhookSpec;
 use crate::world::store::{ApiError, Change, Endpoint};
 use crate::world::tables::Serving;
 
-/// The state of one API server's connection to one webhook's backend.
 #[derive(Clone, Copy, Debug, Default)]
 struct WebhookConnection {
     /// The backend pod of the current HTTP/2 connection.
@@ -229,21 +228,23 @@ impl Api {
         connection.calls += 1;
         let name = Name::new("webhook").with(Name::new(&spec.name)).part(server.index() as u64);
         let mut draw = ctx.draw(Purpose::Webhook, name, connection.calls);
+        let timed_out = (spec.timeout, Some(LossCause::BlackHole));
         if connection.dead_connection_until.is_some_and(|until| until > ctx.now) {
-            return (spec.timeout, Some(LossCause::BlackHole));
+            return timed_out;
         }
         connection.dead_connection_until = None;
+        let network = &ctx.spec.timings.network;
         let answered = |draw: &mut crate::engine::Draw| {
-            let (there, back) = (ctx.spec.timings.network.sample(draw), ctx.spec.timings.network.sample(draw));
+            let (there, back) = (network.sample(draw), network.sample(draw));
             let duration = there + ctx.spec.apps[spec.app].latency.sample(draw) + back;
-            if duration < spec.timeout { (duration, None) } else { (spec.timeout, Some(LossCause::BlackHole)) }
+            if duration < spec.timeout { (duration, None) } else { timed_out }
         };
         let reached = |pod: PodId| ctx.store.pods().now(pod).node.is_some_and(|node| ctx.net.reaches(node));
         let kept = connection.pod.take().filter(|pod| !ctx.store.pods().now(*pod).gone);
         if let Some(pod) = kept {
             if !reached(pod) {
                 connection.dead_connection_until = Some(ctx.now + dead_connection_timeout_of(version));
-                return (spec.timeout, Some(LossCause::BlackHole));
+                return timed_out;
             }
             if ctx.serving.answers(pod) {
                 connection.pod = Some(pod);
@@ -252,18 +253,16 @@ impl Api {
         }
         let Some(backends) = webhook_backends(spec, node, version, ctx) else {
             // The API server's node has no kube-proxy rules yet, so the call to the webhook's cluster IP times out.
-            return (spec.timeout, Some(LossCause::BlackHole));
+            return timed_out;
         };
         if backends.is_empty() {
             return (Span::ZERO, Some(LossCause::NoEndpoint));
         }
         let pod = backends[draw.below(backends.len() as u64) as usize];
         match ctx.serving.of(pod) {
-            _ if !reached(pod) => (spec.timeout, Some(LossCause::BlackHole)),
-            Serving::Silent => (spec.timeout, Some(LossCause::BlackHole)),
-            Serving::Refusing | Serving::Closing => {
-                (ctx.spec.timings.network.sample(&mut draw) * 2, Some(LossCause::Refused))
-            }
+            _ if !reached(pod) => timed_out,
+            Serving::Silent => timed_out,
+            Serving::Refusing | Serving::Closing => (network.sample(&mut draw) * 2, Some(LossCause::Refused)),
             Serving::Open | Serving::Leaving => {
                 connection.pod = Some(pod);
                 answered(&mut draw)
@@ -292,12 +291,10 @@ impl Api {
         &mut self,
         request_id: RequestId,
     ) -> Option<(PodId, Vec<WebhookId>)> {
-        let pending = self
-            .requests
-            .get_mut(request_id)
-            .filter(|pending| pending.failed.iter().all(|call| call.failure_policy_ignore))?;
+        let pending = self.requests.get_mut(request_id)?;
         let Change::Evict { pod, .. } = pending.change else { return None };
-        Some((pod, pending.failed.iter().map(|call| call.webhook).collect()))
+        let all_failed_open = pending.failed.iter().all(|call| call.failure_policy_ignore);
+        all_failed_open.then(|| (pod, pending.failed.iter().map(|call| call.webhook).collect()))
     }
 
     pub(crate) fn deny_admission(&mut self, id: RequestId, error: ApiError, ctx: &mut Ctx<'_>) {

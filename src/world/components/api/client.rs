@@ -172,9 +172,8 @@ impl ApiClient {
     pub(super) fn set_rate_limit(&mut self, qps_and_burst: (u32, u32)) {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
-        for class in
-            self.rate_limit_classes.iter_mut().filter(|class| class.class_id != UNTHROTTLED_WRITES_TOKEN_BUCKET_ID)
-        {
+        let classes = self.rate_limit_classes.iter_mut();
+        for class in classes.filter(|class| class.class_id != UNTHROTTLED_WRITES_TOKEN_BUCKET_ID) {
             class.bucket = full;
         }
     }

@@ -153,10 +153,9 @@ impl Api {
     /// counted afterwards, because they are not scheduled as events (see `DeferredReconnect`).
     #[inline]
     pub(super) fn backfill_failed_reconnect_attempts(&mut self, client: ClientId, ctx: &Ctx<'_>) {
-        if let Some(deferred) =
-            self.clients[client].deferred_reconnect.filter(|deferred| deferred.next_attempt_at < ctx.now)
-        {
-            let is_current = deferred.generation == self.clients[client].generation;
+        let api_client = &self.clients[client];
+        if let Some(deferred) = api_client.deferred_reconnect.filter(|deferred| deferred.next_attempt_at < ctx.now) {
+            let is_current = deferred.generation == api_client.generation;
             self.clients[client].deferred_reconnect = is_current.then(|| DeferredReconnect {
                 next_attempt_at: self.backfill_failed_dials_until_now(client, deferred.next_attempt_at, ctx),
                 ..deferred
@@ -169,9 +168,8 @@ impl Api {
     fn backfill_failed_dials_until_now(&mut self, client: ClientId, mut next_dial_at: Time, ctx: &Ctx<'_>) -> Time {
         let dial_time = self.sample_network_delay(client, ctx) * 2;
         while next_dial_at < ctx.now {
-            let api_client = &mut self.clients[client];
-            (api_client.dial_count, api_client.consecutive_dial_failures) =
-                (api_client.dial_count + 1, api_client.consecutive_dial_failures + 1);
+            self.clients[client].dial_count += 1;
+            self.clients[client].consecutive_dial_failures += 1;
             next_dial_at += self.sample_reconnect_delay(client, dial_time, ctx);
         }
         next_dial_at
@@ -206,11 +204,8 @@ impl Api {
     /// cause this imbalance.
     pub(crate) fn move_all_lb_clients_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            let api_client = &self.clients[client];
-            if api_client.route == Route::Balanced
-                && api_client.is_connected()
-                && self.servers[server_id].accepts_connections()
-            {
+            let is_balanced = self.clients[client].route == Route::Balanced;
+            if is_balanced && self.clients[client].is_connected() && self.servers[server_id].accepts_connections() {
                 self.on_connected(client, server_id, ctx);
             }
         }
@@ -243,8 +238,7 @@ impl Api {
                 self.fail_request(request, ApiError::Reset, ctx);
             }
         }
-        let api_client = &self.clients[client];
-        if matches!(api_client.kind, ClientKind::Elected(..)) {
+        if matches!(self.clients[client].kind, ClientKind::Elected(..)) {
             self.set_api_availability_for_client(client, false, ctx);
         }
         if self.clients[client].keeps_watch_open() {
@@ -256,15 +250,12 @@ impl Api {
     /// Ends all connections to an API server. If `clients_see_close` is set the clients see the close; otherwise their
     /// connections hang.
     pub(super) fn cut_connections_to(&mut self, server_id: MasterId, clients_see_close: bool, ctx: &mut Ctx<'_>) {
+        use ConnectionState::{Connected, Disconnected, Hung};
         for client in self.clients.ids() {
             match self.clients[client].connection {
-                ConnectionState::Connected(server) | ConnectionState::Hung(server)
-                    if server == server_id && clients_see_close =>
-                {
-                    self.close_connection(client, ctx)
-                }
-                ConnectionState::Connected(server) if server == server_id => self.hang_connection(client, ctx),
-                ConnectionState::Connected(_) | ConnectionState::Hung(_) | ConnectionState::Disconnected => {}
+                Connected(to) | Hung(to) if to == server_id && clients_see_close => self.close_connection(client, ctx),
+                Connected(to) if to == server_id => self.hang_connection(client, ctx),
+                Connected(_) | Hung(_) | Disconnected => {}
             }
         }
     }
@@ -339,10 +330,8 @@ impl Api {
     /// notice an outage before other clients do, because they renew their leader election Lease every two seconds.
     pub(super) fn notify_kcm_and_scheduler_of_api_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
-            let api_client = &self.clients[client];
-            if api_client.connection == ConnectionState::Connected(server_id)
-                && matches!(api_client.kind, ClientKind::Elected(..))
-            {
+            let is_elected = matches!(self.clients[client].kind, ClientKind::Elected(..));
+            if is_elected && self.clients[client].connection == ConnectionState::Connected(server_id) {
                 self.update_api_availability_for_client(client, ctx);
             }
         }

@@ -184,7 +184,6 @@ pub struct Api {
     load_balancer: ApiLoadBalancer,
     requests: Requests,
     admission: AdmissionState,
-    /// Tracks which clients receive which watch events.
     watchers: publish::Watchers,
     /// The numbers of responding API servers and of API servers in the load balancer's rotation, as last written to the
     /// trace.
@@ -250,6 +249,7 @@ impl Api {
     /// Handles a scheduled API event, ignoring it if it is stale. Watch deliveries (`ApiEvent::Delivers`) are the
     /// caller's job, and are ignored here.
     pub fn step(&mut self, event: ApiEvent, ctx: &mut Ctx<'_>) {
+        let is_current = |master: MasterId, generation| self.servers[master].generation == generation;
         match event {
             ApiEvent::Arrives(request) => self.on_request_arrived(request, ctx),
             ApiEvent::Admitted(request) => self.finish_admission(request, ctx),
@@ -265,19 +265,17 @@ impl Api {
                     self.close_dead_connection(client, ctx);
                 }
             }
-            ApiEvent::Listens { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Listens { master, generation } if is_current(master, generation) => {
                 self.start_listening(master, ctx)
             }
-            ApiEvent::Readies { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Readies { master, generation } if is_current(master, generation) => {
                 self.mark_server_ready(master, ctx)
             }
-            ApiEvent::StopsListening { master, generation } if self.is_current_generation(master, generation) => {
-                self.close_listener(master, ctx);
+            ApiEvent::StopsListening { master, generation } if is_current(master, generation) => {
+                self.close_listener(master, ctx)
             }
-            ApiEvent::Killed { master, generation } if self.is_current_generation(master, generation) => {
-                self.exit_process(master, ctx)
-            }
-            ApiEvent::Starts { master, generation } if self.is_current_generation(master, generation) => {
+            ApiEvent::Killed { master, generation } if is_current(master, generation) => self.exit_process(master, ctx),
+            ApiEvent::Starts { master, generation } if is_current(master, generation) => {
                 let (node, version) = (self.servers[master].node, self.servers[master].version);
                 self.start(master, node, version, ctx);
             }
@@ -317,10 +315,6 @@ impl Api {
             | ApiEvent::Killed { .. }
             | ApiEvent::Starts { .. } => {}
         }
-    }
-
-    fn is_current_generation(&self, server_id: MasterId, generation: u32) -> bool {
-        self.servers[server_id].generation == generation
     }
 
     /// Whether this API server is listening and has a working etcd, whether or not its node is on the network.

@@ -85,12 +85,8 @@ impl Api {
             match touched {
                 ModifiedObject::Pod(pod) => {
                     controllers = true;
-                    let current = ctx.store.pods().now(pod);
-                    let status_only = ctx
-                        .store
-                        .pods()
-                        .at(pod, before)
-                        .is_some_and(|old| same_node_and_deletion_state(&old, &current));
+                    let (old, current) = (ctx.store.pods().at(pod, before), ctx.store.pods().now(pod));
+                    let status_only = old.is_some_and(|old| same_node_and_deletion_state(&old, &current));
                     scheduler |= !status_only;
                     // Skip the kubelet's watch event for a status-only pod change, because it normally wrote that
                     // status itself. Send the event if a webhook can reject Lease renewals: the node lifecycle

@@ -8,7 +8,6 @@ use crate::engine::Draw;
 use crate::world::ids::MasterId;
 use crate::world::spec::{ApiBalancerSpec, BalancingPolicy};
 
-/// The load balancer's state for one API server target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ApiServerLbTarget {
     /// Health checks of this API server run at `health_check_offset + k * interval`.
@@ -32,7 +31,6 @@ impl ApiServerLbTarget {
     }
 }
 
-/// The state of the load balancer in front of the API servers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ApiLoadBalancer {
     pub(super) backends: IdVec<MasterId, ApiServerLbTarget>,

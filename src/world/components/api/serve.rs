@@ -76,7 +76,6 @@ impl Api {
         }
     }
 
-    /// Passes an admitted request to the API server's etcd member.
     pub(super) fn propose_to_etcd(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let master = pending.server;
@@ -134,7 +133,6 @@ impl Api {
         Some((pending.server, change))
     }
 
-    /// Returns the client that sent the request, if the request is still in flight.
     pub(crate) fn client_of_request(&mut self, id: RequestId) -> Option<ClientId> {
         self.requests.get_mut(id).map(|pending| pending.client)
     }
@@ -179,18 +177,10 @@ impl Api {
     }
 
     fn send_response(reply: ReplyPolicy, result: ApiResult, at: Time, ctx: &mut Ctx<'_>) {
+        use ApiError::{Conflict, Forbidden, Members, NotFound, SeveralBudgets, TooManyRequests, Webhook};
         // Trace the error as an API failure, unless it is a regular answer of a working API server, such as a conflict.
         if let Err(error) = result
-            && !matches!(
-                error,
-                ApiError::TooManyRequests
-                    | ApiError::Conflict
-                    | ApiError::NotFound
-                    | ApiError::SeveralBudgets
-                    | ApiError::Forbidden
-                    | ApiError::Webhook
-                    | ApiError::Members
-            )
+            && !matches!(error, TooManyRequests | Conflict | NotFound | SeveralBudgets | Forbidden | Webhook | Members)
         {
             ctx.note(Fact::ApiFailed { error });
         }
@@ -259,8 +249,7 @@ impl Api {
         let server = &mut self.servers[master];
         match (server.stage, signal) {
             (ApiServerStage::Down | ApiServerStage::Draining, Signal::Term) => {}
-            (_, Signal::Kill) => self.exit_process(master, ctx),
-            (ApiServerStage::Starting, Signal::Term) => self.exit_process(master, ctx),
+            (_, Signal::Kill) | (ApiServerStage::Starting, Signal::Term) => self.exit_process(master, ctx),
             (ApiServerStage::Listening | ApiServerStage::Ready | ApiServerStage::ShutdownDelay, Signal::Term) => {
                 server.stage = ApiServerStage::ShutdownDelay;
                 server.generation += 1;
@@ -304,9 +293,8 @@ impl Api {
             }
         }
         // Also fail the requests in flight of clients that had already switched to another API server after GOAWAY.
-        for request in
-            self.requests.ids_matching(|pending| host_reachable && pending.server == server_id && pending.taken)
-        {
+        let is_reset = |pending: &PendingRequest| host_reachable && pending.server == server_id && pending.taken;
+        for request in self.requests.ids_matching(is_reset) {
             self.fail_request(request, ApiError::Reset, ctx);
         }
         self.update_lb_health_check_result(server_id, ctx);

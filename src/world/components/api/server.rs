@@ -54,7 +54,6 @@ impl ApiShutdownDeadlines {
     }
 }
 
-/// Whether an API server can process a new request now, queues it or rejects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ApiConcurrencyDecision {
     Admit,
@@ -84,7 +83,6 @@ pub(super) struct ApiServerState {
     pub(super) shutdown_deadlines: ApiShutdownDeadlines,
     /// During shutdown, whether a client behind the load balancer still has a watch open, which delays the exit.
     pub(super) has_lingering_watches: bool,
-    /// Number of requests being processed.
     pub(super) in_flight: u32,
     /// Requests queued by API Priority and Fairness, oldest first.
     pub(super) queued_requests: VecDeque<RequestId>,

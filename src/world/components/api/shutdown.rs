@@ -60,14 +60,12 @@ impl Api {
     /// unavailable.
     pub(super) fn reschedule_api_server_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
-        if server.stage != ApiServerStage::ShutdownDelay || server.shutdown_deadlines.endpoint_removed_at <= ctx.now {
+        let removed_at = server.shutdown_deadlines.endpoint_removed_at;
+        if server.stage != ApiServerStage::ShutdownDelay || removed_at <= ctx.now {
             return;
         }
         server.shutdown_deadlines.endpoint_removed_at = match server.etcd_available {
-            true => server
-                .shutdown_deadlines
-                .endpoint_removed_at
-                .min(ctx.now + server.sample_kubernetes_service_removal_time(ctx)),
+            true => removed_at.min(ctx.now + server.sample_kubernetes_service_removal_time(ctx)),
             false => ctx.now + API_SERVER_ENDPOINT_REMOVAL_TIMEOUT,
         };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
@@ -124,9 +122,8 @@ impl Api {
             return;
         }
         for client in self.clients.ids() {
-            if self.clients[client].connection == ConnectionState::Connected(server_id)
-                && self.clients[client].route == Route::Balanced
-            {
+            let api_client = &self.clients[client];
+            if api_client.connection == ConnectionState::Connected(server_id) && api_client.route == Route::Balanced {
                 self.move_to_another_server(client, ctx);
             }
         }

@@ -23,7 +23,6 @@ pub(super) fn is_client_skew_allowed(kind: ClientKind, client: Version, server: 
     client.minor <= server.minor && server.minor - client.minor <= max_skew
 }
 
-/// Whether two API servers may serve one cluster.
 pub(super) fn is_api_server_skew_allowed(one: Version, other: Version) -> bool {
     one.minor.abs_diff(other.minor) <= MAX_API_SERVER_MINOR_SKEW
 }

@@ -36,7 +36,6 @@ struct L2AnnouncerNode {
     pod_network_ready_at: Time,
 }
 
-/// The layer 2 address of one Service, and the node that announces it.
 #[derive(Clone, Copy, Debug)]
 struct L2ServiceAddress {
     spec: L2Announcement,
@@ -44,7 +43,6 @@ struct L2ServiceAddress {
     announcing_node: Option<NodeId>,
     /// The announcing node, or `None` if there is none or it drops all packets because it has no pod network yet.
     traffic_target: Option<NodeId>,
-    /// Whether the last election found no node that can announce the address.
     has_no_eligible_node: bool,
     is_election_scheduled: bool,
     /// Number of elections scheduled for this address so far. Seeds their random samples.
@@ -141,11 +139,8 @@ impl L2AnnouncementState {
 
     /// Rechecks which node announces the Service's layer 2 address after the workload's EndpointSlices change.
     pub(super) fn on_endpoints_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
-        if self
-            .addresses
-            .get(&app)
-            .is_some_and(|address| only_nodes_with_local_pod_may_announce(app, &address.spec, ctx))
-        {
+        let Some(address) = self.addresses.get(&app) else { return };
+        if only_nodes_with_local_pod_may_announce(app, &address.spec, ctx) {
             self.schedule_election_if_needed(app, None, ctx);
         }
     }
@@ -179,10 +174,8 @@ impl L2AnnouncementState {
     fn schedule_election(&mut self, app: AppId, delay: Span, ctx: &mut Ctx<'_>) {
         let Some(address) = self.addresses.get_mut(&app) else { return };
         (address.is_election_scheduled, address.election_count) = (true, address.election_count + 1);
-        ctx.after(
-            delay,
-            Event::Balancer(BalancerEvent::Settles { app, target: 0, generation: address.election_count }),
-        );
+        let event = BalancerEvent::Settles { app, target: 0, generation: address.election_count };
+        ctx.after(delay, Event::Balancer(event));
     }
 
     /// Moves a Service's layer 2 address to the node that wins the election. The new node has no state for the open
@@ -202,18 +195,12 @@ impl L2AnnouncementState {
         if winner.is_none() && self.elect_announcing_node(app, |_| true, ctx).is_some() {
             return self.schedule_election(app, CILIUM_LEASE_RETRY_PERIOD, ctx);
         }
-        let (holder, is_vacant) = (winner.or(address.announcing_node), winner.is_none());
-        self.addresses.insert(
-            app,
-            L2ServiceAddress {
-                announcing_node: holder,
-                has_no_eligible_node: is_vacant,
-                is_election_scheduled: false,
-                ..address
-            },
-        );
+        let (announcing_node, has_no_eligible_node) = (winner.or(address.announcing_node), winner.is_none());
+        let elected =
+            L2ServiceAddress { announcing_node, has_no_eligible_node, is_election_scheduled: false, ..address };
+        self.addresses.insert(app, elected);
         self.update_node_receiving_service_traffic(app, ctx);
-        if let Some(previous) = address.announcing_node.filter(|_| holder != address.announcing_node) {
+        if let Some(previous) = address.announcing_node.filter(|previous| announcing_node != Some(*previous)) {
             ctx.notify(Notice::Severed(app, LbTarget::Node(previous)));
         }
     }

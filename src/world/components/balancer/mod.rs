@@ -299,10 +299,8 @@ impl Balancers {
         if let Some((_, client)) = self.service_controller.filter(|_| backend.is_in_service()) {
             ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, ReplyPolicy::Never);
         }
-        ctx.after(
-            LB_TARGET_HEALTH_POLL_PERIOD,
-            Event::Balancer(BalancerEvent::AsksHealth { app, target: target_index }),
-        );
+        let next_poll = BalancerEvent::AsksHealth { app, target: target_index };
+        ctx.after(LB_TARGET_HEALTH_POLL_PERIOD, Event::Balancer(next_poll));
     }
 
     /// Reconciles the pod targets of the workload's load balancer, or applies `node_changes` if its targets are nodes.
@@ -400,10 +398,8 @@ impl Balancers {
         }
         at += spec.propagation.sample(&mut ctx.draw(Purpose::Balancer, backend.name, u64::from(backend.generation)));
         let at = if passes { at.max(backend.registered_at) } else { at };
-        ctx.at(
-            at,
-            Event::Balancer(BalancerEvent::Settles { app, target: target_index, generation: backend.generation }),
-        );
+        let event = BalancerEvent::Settles { app, target: target_index, generation: backend.generation };
+        ctx.at(at, Event::Balancer(event));
     }
 }
 

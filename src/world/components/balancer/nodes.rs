@@ -47,9 +47,9 @@ pub(super) struct LoadBalancerNodeTargets {
 
 impl LoadBalancerNodeTargets {
     pub(super) fn add_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
-        let removals_seen = self.workloads_of_removed_pods.len();
-        *self.nodes.entry(node, NodeTarget::default()) =
-            NodeTarget { name, pool, pod_removals_seen: removals_seen, ..NodeTarget::default() };
+        let pod_removals_seen = self.workloads_of_removed_pods.len();
+        let target = self.nodes.entry(node, NodeTarget::default());
+        *target = NodeTarget { name, pool, pod_removals_seen, ..NodeTarget::default() };
     }
 
     /// The node's index in every target group, if it has ever been a target.
@@ -89,12 +89,8 @@ impl LoadBalancerNodeTargets {
             if std::mem::replace(&mut node.should_register, is_wanted) != is_wanted {
                 let index = *node.index.get_or_insert(self.next_target_index);
                 self.next_target_index = self.next_target_index.max(index + 1);
-                changes.push(LbTargetChange {
-                    index,
-                    target: LbTarget::Node(id),
-                    name: node.name,
-                    should_register: is_wanted,
-                });
+                let target = LbTarget::Node(id);
+                changes.push(LbTargetChange { index, target, name: node.name, should_register: is_wanted });
             }
         }
         changes.sort_unstable_by_key(|change| change.index);

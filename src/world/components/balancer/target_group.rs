@@ -12,7 +12,6 @@ pub(super) struct LbTargetState {
     pub(super) name: Name,
     /// The load balancer checks this target's health at `health_check_offset + k * interval`, for any integer `k`.
     pub(super) health_check_offset: Time,
-    /// Whether the service controller wants the target to be registered.
     pub(super) should_register: bool,
     /// When the registration completes. The target gets no connections before then, whatever its health.
     pub(super) registered_at: Time,
@@ -60,7 +59,7 @@ impl LbTargetState {
 }
 
 /// Every target (node or pod) that a load balancer has ever had. Events refer to targets by their index in this group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct TargetGroup {
     pub(super) backends: Vec<LbTargetState>,
     /// Whether new connections go to all registered targets while none is in service.
@@ -76,15 +75,7 @@ pub(super) struct TargetGroup {
 
 impl TargetGroup {
     pub(super) fn new(fail_open: bool) -> TargetGroup {
-        let (backends, published) = (Vec::new(), Vec::new());
-        TargetGroup {
-            backends,
-            fail_open,
-            in_service_count: 0,
-            published_indices: published,
-            was_failing_open: false,
-            changed_index_range: None,
-        }
+        TargetGroup { fail_open, ..TargetGroup::default() }
     }
 
     pub(super) fn is_failing_open(&self) -> bool {

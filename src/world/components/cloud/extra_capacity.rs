@@ -48,9 +48,8 @@ impl SurgeCapacityUsage {
     pub(super) fn record_resize(&mut self, pool: Option<PoolId>, instance_delta: i32, ctx: &Ctx<'_>) {
         if counts_toward_extra_capacity(pool, ctx) {
             self.usage_mut(pool).net_added_instances += instance_delta;
-            self.peak_extra_instances = self
-                .peak_extra_instances
-                .max(self.group_usage.iter().map(|group| group.net_added_instances.max(0).unsigned_abs()).sum());
+            let extra = self.group_usage.iter().map(|group| group.net_added_instances.max(0).unsigned_abs()).sum();
+            self.peak_extra_instances = self.peak_extra_instances.max(extra);
         }
     }
 }
@@ -64,13 +63,9 @@ impl Cloud {
 
     /// Running time of one node pool's surge instances up to `now`: its share of [`Cloud::extra_machine_time`].
     pub(crate) fn extra_instance_time_of(&self, pool: PoolId, now: Time) -> Span {
-        let running =
-            self.extra_capacity.surge_start_times.iter().filter(|(node, _)| self.instances[*node].pool == Some(pool));
-        let past = self
-            .extra_capacity
-            .group_usage
-            .get(node_group_index(Some(pool)))
-            .map_or(Span::ZERO, |group| group.finished_surge_time);
+        let SurgeCapacityUsage { surge_start_times, group_usage, .. } = &self.extra_capacity;
+        let running = surge_start_times.iter().filter(|(node, _)| self.instances[*node].pool == Some(pool));
+        let past = group_usage.get(node_group_index(Some(pool))).map_or(Span::ZERO, |group| group.finished_surge_time);
         past + running.map(|(_, since)| now.since(*since)).sum()
     }
 

@@ -48,27 +48,18 @@ impl InstanceFaultState {
         if self.instance_defects.contains(&(node, InstanceDefect::NeverBoots)) {
             return false;
         }
-        match self.boot_hang_faults.iter_mut().find(|(other, _)| *other == node) {
-            Some((_, hangs)) => {
-                *hangs = true;
-                false
-            }
-            None => true,
-        }
+        let Some((_, hangs)) = self.boot_hang_faults.iter_mut().find(|(other, _)| *other == node) else { return true };
+        *hangs = true;
+        false
     }
 
-    /// Toggles a flapping link and schedules the next toggle.
     pub(super) fn toggle_flapping_link(&mut self, node: NodeId, injection_id: u32, ctx: &mut Ctx<'_>) {
-        let Some(at) = self.flapping_links.iter_mut().find(|at| at.node == node && at.injection_id == injection_id)
-        else {
-            return;
-        };
-        at.is_up = !at.is_up;
-        ctx.notify(Notice::Cloud(CloudNotice::Linked(node, at.is_up)));
-        ctx.after(
-            if at.is_up { at.up_duration } else { at.down_duration },
-            Event::Cloud(CloudEvent::Flaps { node, spell: injection_id }),
-        );
+        let is_current = |link: &&mut FlappingLink| link.node == node && link.injection_id == injection_id;
+        let Some(link) = self.flapping_links.iter_mut().find(is_current) else { return };
+        link.is_up = !link.is_up;
+        ctx.notify(Notice::Cloud(CloudNotice::Linked(node, link.is_up)));
+        let duration = if link.is_up { link.up_duration } else { link.down_duration };
+        ctx.after(duration, Event::Cloud(CloudEvent::Flaps { node, spell: injection_id }));
     }
 }
 
@@ -87,7 +78,6 @@ impl Cloud {
         self.health.instance_defects.iter().find(|(other, _)| *other == node).map(|(_, flaw)| *flaw)
     }
 
-    /// Gives a newly launched instance the defect of its node group's image, if any.
     pub(super) fn inherit_defect_from_machine_image(&mut self, node: NodeId) {
         let pool = self.instances[node].pool;
         let flaw = self.health.image_defects.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
@@ -123,15 +113,10 @@ impl Cloud {
     pub fn flaps(&mut self, node: NodeId, (down, up): (Span, Span), ctx: &mut Ctx<'_>) {
         self.settles(node, ctx);
         self.health.flap_injection_count += 1;
-        let spell = self.health.flap_injection_count;
-        self.health.flapping_links.push(FlappingLink {
-            node,
-            injection_id: spell,
-            down_duration: down,
-            up_duration: up,
-            is_up: true,
-        });
-        self.health.toggle_flapping_link(node, spell, ctx);
+        let injection_id = self.health.flap_injection_count;
+        let link = FlappingLink { node, injection_id, down_duration: down, up_duration: up, is_up: true };
+        self.health.flapping_links.push(link);
+        self.health.toggle_flapping_link(node, injection_id, ctx);
     }
 
     /// Stops a node's link from flapping and leaves it up.

@@ -27,7 +27,6 @@ pub(super) struct InstanceLaunchState {
     /// requests for upgrade tools to read.
     awaiting_retry: Vec<(LaunchRequest, u32)>,
     refused_launches: Vec<RefusedLaunch>,
-    /// Launch requests that were cancelled before they were fulfilled.
     cancelled_requests: Vec<LaunchRequest>,
 }
 
@@ -150,11 +149,8 @@ impl Cloud {
         if has_room(preferred_zone) {
             return Ok(preferred_zone);
         }
-        let others = ctx
-            .store
-            .layout()
-            .launch_zones(ctx.spec, pool)
-            .filter(|other| asked.zone_fallback && *other != preferred_zone && has_room(*other));
+        let zones = ctx.store.layout().launch_zones(ctx.spec, pool);
+        let others = zones.filter(|other| asked.zone_fallback && *other != preferred_zone && has_room(*other));
         others.min_by_key(|other| (self.instances_in_zone(pool, *other), *other)).ok_or(LaunchFailure::Zone)
     }
 

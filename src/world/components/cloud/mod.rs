@@ -105,7 +105,6 @@ pub struct Cloud {
     removal_count: u64,
     /// Each instance's boot sequence number, used to discard stale boot events.
     boot_counts: IdVec<NodeId, u32>,
-    /// The Kubernetes version in the launch template of control-plane instances.
     control_plane_template: Version,
     pool_templates: IdVec<PoolId, Version>,
     /// Each node pool's desired size minus its initial size.
@@ -122,13 +121,9 @@ pub struct Cloud {
 impl Cloud {
     /// Creates a cloud with no instances and every node group's template at `version`.
     pub fn new(version: Version, pools: usize) -> Cloud {
-        let (templates, grown) = ((0..pools).map(|_| version).collect(), (0..pools).map(|_| 0).collect());
-        Cloud {
-            control_plane_template: version,
-            pool_templates: templates,
-            pool_size_deltas: grown,
-            ..Cloud::default()
-        }
+        let (pool_templates, pool_size_deltas) =
+            ((0..pools).map(|_| version).collect(), (0..pools).map(|_| 0).collect());
+        Cloud { control_plane_template: version, pool_templates, pool_size_deltas, ..Cloud::default() }
     }
 
     /// All instances ever launched.
@@ -205,11 +200,8 @@ impl Cloud {
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.pool_templates[pool];
-        let (detached, running) = (false, true);
-        (
-            Instance { pool: Some(pool), master: None, slot, zone: ZoneId(0), version, detached, running, label },
-            incarnation,
-        )
+        let (pool, zone) = (Some(pool), ZoneId(0));
+        (Instance { pool, master: None, slot, zone, version, detached: false, running: true, label }, incarnation)
     }
 
     /// The instance launches that have failed and have not yet succeeded on a retry.
@@ -236,9 +228,7 @@ impl Cloud {
                 ctx.note(Fact::MachineOff { node });
                 ctx.notify(Notice::Cloud(CloudNotice::MachineOff(node)));
                 if !self.instances[node].detached {
-                    let wait = instance_spec(self.instances[node].pool, ctx).launch;
-                    let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));
-                    ctx.after(wait, Event::Cloud(CloudEvent::Launches(node)));
+                    self.schedule_replacement(node, ctx);
                 }
                 self.stop_counting_surge_instance_time(node, ctx);
             }
@@ -379,12 +369,8 @@ impl Cloud {
 
     /// Boots an instance again after a reboot. Its volumes are still attached.
     pub fn reboots(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let (name, boot) = (self.names[node], self.boot_counts[node]);
-        let wait = instance_spec(self.instances[node].pool, ctx).boot.sample(&mut ctx.draw(
-            Purpose::Boot,
-            name,
-            u64::from(boot),
-        ));
+        let (spec, boot) = (instance_spec(self.instances[node].pool, ctx), self.boot_counts[node]);
+        let wait = spec.boot.sample(&mut ctx.draw(Purpose::Boot, self.names[node], u64::from(boot)));
         if self.health.try_begin_boot(node) {
             ctx.after(wait, Event::Cloud(CloudEvent::Boots { node, boot }));
         }
@@ -422,6 +408,10 @@ impl Cloud {
         self.instances[node].detached = true;
         self.instance_index.remove_from_node_group(self.instances[node].pool, node);
         self.removal_count += 1;
+        self.schedule_replacement(node, ctx);
+    }
+
+    fn schedule_replacement(&self, node: NodeId, ctx: &mut Ctx<'_>) {
         let wait = instance_spec(self.instances[node].pool, ctx).launch;
         let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));
         ctx.after(wait, Event::Cloud(CloudEvent::Launches(node)));
@@ -430,18 +420,10 @@ impl Cloud {
 
 /// The instance settings of a node pool, or of the control plane if `pool` is `None`.
 fn instance_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
-    let spec = ctx.spec;
-    match pool {
-        Some(pool) => &spec.pools[pool].machine,
-        None => &spec.control_plane.machine,
-    }
+    pool.map_or(&ctx.spec.control_plane.machine, |pool| &ctx.spec.pools[pool].machine)
 }
 
 /// The node group settings of a node pool, or of the control plane if `pool` is `None`.
 fn node_group_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a NodeGroupSpec {
-    let spec = ctx.spec;
-    match pool {
-        Some(pool) => &spec.pools[pool].group,
-        None => &spec.control_plane.group,
-    }
+    pool.map_or(&ctx.spec.control_plane.group, |pool| &ctx.spec.pools[pool].group)
 }

@@ -94,12 +94,8 @@ impl Cloud {
             return None;
         }
         let spec = &ctx.spec.pools[pool];
-        let own: Vec<ZoneId> = self
-            .instances
-            .iter()
-            .filter(|machine| machine.running && !machine.detached && machine.pool == Some(pool))
-            .map(|machine| machine.zone)
-            .collect();
+        let is_member = |machine: &&Instance| machine.running && !machine.detached && machine.pool == Some(pool);
+        let own: Vec<ZoneId> = self.instances.iter().filter(is_member).map(|machine| machine.zone).collect();
         if (own.len() as i64) < i64::from(spec.count) + i64::from(self.pool_size_deltas[pool]) {
             return None;
         }

@@ -42,7 +42,6 @@ pub(super) struct HpaController {
     scalers: Vec<HpaState>,
 }
 
-/// The request rate and pod counts that an HPA sync observes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct HpaObservedLoad {
     /// Total request rate to the workload, in millionths of a request per second.
@@ -99,17 +98,11 @@ impl HpaController {
         }
     }
 
-    /// Schedules the first periodic sync at or after `not_before` for the autoscaler at `hpa_index`, unless an earlier
+    /// Schedules the first periodic sync at or after `not_before` for the autoscaler at `index`, unless an earlier
     /// one is scheduled.
-    fn schedule_sync(
-        &mut self,
-        hpa_index: usize,
-        not_before: Time,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn schedule_sync(&mut self, index: usize, not_before: Time, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let tick = not_before.max(ctx.now + Span::nanos(1)).next_tick(self.sync_offset, HPA_SYNC_PERIOD);
-        let scaler = &mut self.scalers[hpa_index];
+        let scaler = &mut self.scalers[index];
         if tick < scaler.next_sync_at {
             scaler.next_sync_at = tick;
             let event = ControllersEvent::Autoscale { master: manager.process.master, app: scaler.app };
@@ -139,11 +132,8 @@ impl HpaController {
         }
         let current =
             ctx.store.deployments().at(app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
-        let mut load = HpaObservedLoad {
-            request_rate_micros: groups().map(|group| group.rate_at(measured_at).micros()).sum(),
-            ready_pods: 0,
-            unready_pods: 0,
-        };
+        let request_rate_micros = groups().map(|group| group.rate_at(measured_at).micros()).sum();
+        let mut load = HpaObservedLoad { request_rate_micros, ready_pods: 0, unready_pods: 0 };
         for pod in ctx.store.pods_of(app) {
             if let Some(object) = manager.cached_pod(*pod, ctx).filter(|object| object.is_live()) {
                 load.ready_pods += u32::from(object.ready);

@@ -38,12 +38,8 @@ impl CloudNodeLifecycle {
     /// Deletes the Node object if the node is not Ready and its instance is gone.
     pub(super) fn delete_node_if_gone(&self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if should_delete_node(node, manager, ctx) {
-            manager.send_api_write_bypassing_workqueue(
-                NonWorkqueueWrite::NodeDeletion,
-                node,
-                Change::DeleteNode { node },
-                ctx,
-            );
+            let change = Change::DeleteNode { node };
+            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::NodeDeletion, node, change, ctx);
         }
     }
     /// Retries a failed Node deletion at the next periodic check.

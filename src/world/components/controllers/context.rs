@@ -1,14 +1,14 @@
 //! What each controller knows while it reconciles: its controller manager process, and the cluster as that process's
 //! watch last saw it.
 
-use crate::base::{Id, IdVec, Name};
+use crate::base::{Id, IdVec, Name, Time};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{NodeId, PodId, PoolId, ZoneId};
+use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::LeaderElectionParticipant;
-use crate::world::messages::{Ctx, ReplyPolicy};
+use crate::world::messages::{Ctx, Event, ReplyPolicy};
 use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
-use super::ReconcileKey;
+use super::{ControllersEvent, ReconcileKey};
 
 /// What the controllers know about a node's instance in addition to its Node object.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +21,8 @@ pub(super) struct InstanceInfo {
     pub(super) is_removed: bool,
     pub(super) volume_detach_hangs: bool,
 }
+
+pub(super) type Instances = IdVec<NodeId, InstanceInfo>;
 
 /// An API write that a controller sends directly, such as from a timer, instead of while reconciling an object from its
 /// work queue.
@@ -54,7 +56,7 @@ pub(super) struct ControllerContext<'a> {
     pub(super) process: LeaderElectionParticipant,
     /// The last store revision that the controller manager has observed through its watch.
     pub(super) watch_revision: Revision,
-    pub(super) instances: &'a IdVec<NodeId, InstanceInfo>,
+    pub(super) instances: &'a Instances,
 }
 
 impl ControllerContext<'_> {
@@ -76,6 +78,13 @@ impl ControllerContext<'_> {
     /// Whether the Node object exists and is not out of service.
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.cached_node(node, ctx).is_some() && !self.is_out_of_service_taint_in_effect(node, ctx)
+    }
+
+    /// Syncs the workload again at `at`, when a pod has been Ready for `minReadySeconds`. Ignores `Time::NEVER`.
+    pub(super) fn schedule_rollout_recheck(&self, app: AppId, at: Time, ctx: &mut Ctx<'_>) {
+        if at != Time::NEVER {
+            ctx.at(at, Event::Controllers(ControllersEvent::RolloutRecheck { master: self.process.master, app }));
+        }
     }
     /// Sends an API write for the object `key` that a controller is reconciling, tagged as
     /// [`ControllerWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also counts

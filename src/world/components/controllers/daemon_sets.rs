@@ -11,14 +11,14 @@
 
 use std::collections::BTreeSet;
 
+use super::ReconcileKey;
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
 use super::deployment::find_or_create_newest_revision;
 use super::workqueue::Workqueue;
-use super::{ControllersEvent, ReconcileKey};
 use crate::base::{IdVec, IntOrPercent, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
-use crate::world::messages::{Ctx, Event};
+use crate::world::messages::Ctx;
 use crate::world::spec::RolloutKind;
 use crate::world::store::{Change, DeploymentObject, NodeObject, PodObject};
 
@@ -54,7 +54,6 @@ impl DaemonSetController {
         let apps = ctx.spec.apps.entries().filter(|(_, app)| app.is_daemon());
         DaemonSetController { apps: apps.map(|(app, _)| (app, DaemonSetState::default())).collect() }
     }
-    /// Whether the scenario has no DaemonSets.
     pub(super) fn is_empty(&self) -> bool {
         self.apps.is_empty()
     }
@@ -122,13 +121,14 @@ impl DaemonSetController {
         }
         // Any non-zero `maxSurge` rounds up to at least one pod, so the real node count does not matter here.
         let surge = ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1) > 0;
-        let mut deletes = daemon.create_missing_and_list_surplus_pods(app, surge, newest, queue, manager, ctx);
+        let mut sync = DaemonSetSync { app, newest_revision: newest, queue, manager };
+        let mut deletes = daemon.create_missing_and_list_surplus_pods(surge, &mut sync, ctx);
         if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(daemon_set, newest, cache) {
             let snapshot = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
             deletes = match ctx.spec.apps[app].rollout.kind {
                 RolloutKind::OnDelete => Vec::new(),
                 RolloutKind::RollingUpdate | RolloutKind::Recreate if surge => {
-                    snapshot.run_max_surge_rollout_step(app, daemon, newest, queue, manager, ctx)
+                    snapshot.run_max_surge_rollout_step(daemon, &mut sync, ctx)
                 }
                 RolloutKind::RollingUpdate | RolloutKind::Recreate => snapshot.old_pods_to_delete(app, ctx),
             };
@@ -150,6 +150,14 @@ impl DaemonSetController {
     }
 }
 
+/// The DaemonSet that one sync works on, and where the sync sends its writes.
+struct DaemonSetSync<'a> {
+    app: AppId,
+    newest_revision: SetId,
+    queue: &'a mut Workqueue,
+    manager: &'a ControllerContext<'a>,
+}
+
 impl DaemonSetState {
     fn counts_mut(&mut self, node: NodeId) -> &mut DaemonSetPodCountsOnNode {
         self.pod_counts_by_node.entry(node, DaemonSetPodCountsOnNode::default())
@@ -158,13 +166,11 @@ impl DaemonSetState {
     /// Creates missing pods on the nodes that changed, and returns the surplus pods to delete from them.
     fn create_missing_and_list_surplus_pods(
         &mut self,
-        app: AppId,
         has_max_surge: bool,
-        newest_revision: SetId,
-        queue: &mut Workqueue,
-        manager: &ControllerContext<'_>,
+        sync: &mut DaemonSetSync<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
+        let DaemonSetSync { app, manager, .. } = *sync;
         let mut surplus = Vec::new();
         let mut creations_left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
@@ -186,7 +192,7 @@ impl DaemonSetState {
             }
             if missing {
                 creations_left -= 1;
-                self.create_pod(app, newest_revision, node, queue, manager, ctx);
+                self.create_pod(node, sync, ctx);
             } else if count.active > 1 && !has_max_surge {
                 surplus.extend(active_daemon_pods_on(app, node, manager, ctx).skip(1));
             }
@@ -194,17 +200,10 @@ impl DaemonSetState {
         surplus
     }
 
-    fn create_pod(
-        &mut self,
-        app: AppId,
-        set: SetId,
-        node: NodeId,
-        queue: &mut Workqueue,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn create_pod(&mut self, node: NodeId, sync: &mut DaemonSetSync<'_>, ctx: &mut Ctx<'_>) {
         self.expected_creations.insert(node);
-        queue.send_write(ReconcileKey::Deployment(app), Change::CreatePodAt { set, index: node.0 }, manager, ctx);
+        let change = Change::CreatePodAt { set: sync.newest_revision, index: node.0 };
+        sync.queue.send_write(ReconcileKey::Deployment(sync.app), change, sync.manager, ctx);
     }
 }
 
@@ -239,12 +238,7 @@ struct DaemonRolloutSnapshot {
 }
 
 impl DaemonRolloutSnapshot {
-    fn from_cache(
-        app: AppId,
-        newest: SetId,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) -> DaemonRolloutSnapshot {
+    fn from_cache(app: AppId, newest: SetId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) -> Self {
         let (store, workload) = (ctx.store, &ctx.spec.apps[app]);
         let mut pairs: IdVec<NodeId, DaemonSetRolloutPodsOnNode> =
             manager.instances.ids().map(|_| DaemonSetRolloutPodsOnNode::default()).collect();
@@ -266,17 +260,12 @@ impl DaemonRolloutSnapshot {
                 pair.old_pod_and_is_available = entry
             }
         }
-        if next_available_at != Time::NEVER {
-            let recheck = ControllersEvent::RolloutRecheck { master: manager.process.master, app };
-            ctx.at(next_available_at, Event::Controllers(recheck));
-        }
+        manager.schedule_rollout_recheck(app, next_available_at, ctx);
         let should_run_pod = |node: &NodeId| {
             manager.cached_node(*node, ctx).is_some()
                 && ctx.store.node_allows_workload(ctx.spec, app, *node, manager.instances[*node].pool)
         };
-        DaemonRolloutSnapshot {
-            nodes: manager.instances.ids().filter(should_run_pod).map(|node| (node, pairs[node])).collect(),
-        }
+        Self { nodes: manager.instances.ids().filter(should_run_pod).map(|node| (node, pairs[node])).collect() }
     }
 
     fn resolve_int_or_percent_of_nodes(&self, limit: IntOrPercent) -> usize {
@@ -308,14 +297,11 @@ impl DaemonRolloutSnapshot {
     /// that can be deleted because their replacements are available.
     fn run_max_surge_rollout_step(
         &self,
-        app: AppId,
         daemon: &mut DaemonSetState,
-        newest_revision: SetId,
-        queue: &mut Workqueue,
-        manager: &ControllerContext<'_>,
+        sync: &mut DaemonSetSync<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let limit = self.resolve_int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_surge);
+        let limit = self.resolve_int_or_percent_of_nodes(ctx.spec.apps[sync.app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old_pod_and_is_available, pair.new_pod_and_is_available) {
@@ -330,7 +316,7 @@ impl DaemonRolloutSnapshot {
         creates.extend(candidates);
         creates.truncate(MAX_POD_WRITES_PER_SYNC);
         for node in creates {
-            daemon.create_pod(app, newest_revision, node, queue, manager, ctx);
+            daemon.create_pod(node, sync, ctx);
         }
         deletes
     }

@@ -9,7 +9,7 @@ use super::rolling::{self, ReplicaCounts, RolloutStep};
 use super::workqueue::Workqueue;
 use crate::base::{IdVec, Time};
 use crate::world::ids::{AppId, PodId, SetId};
-use crate::world::messages::{Ctx, Event};
+use crate::world::messages::Ctx;
 use crate::world::spec::{AppSpec, PodController, RolloutKind, RolloutSpec};
 use crate::world::store::{Change, DeploymentObject};
 
@@ -19,7 +19,6 @@ pub(super) struct DeploymentController {
     last_desired_replicas: IdVec<AppId, Option<u32>>,
 }
 
-/// A Deployment as the controller last observed it.
 struct ObservedDeployment {
     replicas: u32,
     template_revision: u32,
@@ -110,22 +109,16 @@ impl DeploymentController {
             return;
         }
         let Some(deployment) = ObservedDeployment::from_cache(app, manager, ctx) else { return };
-        if ctx.spec.apps[app].rollout.kind == RolloutKind::Recreate
-            && scale_down_for_recreate(app, &deployment, queue, manager, ctx)
-        {
+        let rollout = &ctx.spec.apps[app].rollout;
+        if rollout.kind == RolloutKind::Recreate && scale_down_for_recreate(app, &deployment, queue, manager, ctx) {
             return;
         }
         if !deployment.replica_sets.iter().any(|set| set.is_new) {
-            return queue.send_write(
-                key,
-                Change::CreateSet { app, template: deployment.template_revision },
-                manager,
-                ctx,
-            );
+            let change = Change::CreateSet { app, template: deployment.template_revision };
+            return queue.send_write(key, change, manager, ctx);
         }
-        let (surge, unavailable) =
-            rolling::resolve_surge_and_unavailable(&ctx.spec.apps[app].rollout, deployment.replicas);
-        if let Some(targets) = self.proportional_replica_set_sizes(app, &deployment, &ctx.spec.apps[app].rollout) {
+        let (surge, unavailable) = rolling::resolve_surge_and_unavailable(rollout, deployment.replicas);
+        if let Some(targets) = self.proportional_replica_set_sizes(app, &deployment, rollout) {
             return scale_replica_sets(key, &deployment.replica_sets, &targets, queue, manager, ctx);
         }
         let (mut new, mut old_sets, mut old_counts) = (None, Vec::new(), Vec::new());
@@ -192,10 +185,7 @@ fn available_replicas(
             next_available_at = next_available_at.min(available_at);
         }
     }
-    if next_available_at != Time::NEVER {
-        let recheck = super::ControllersEvent::RolloutRecheck { master: manager.process.master, app };
-        ctx.at(next_available_at, Event::Controllers(recheck));
-    }
+    manager.schedule_rollout_recheck(app, next_available_at, ctx);
     available
 }
 

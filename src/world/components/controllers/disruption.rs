@@ -69,11 +69,8 @@ pub(super) fn desired_pdb_status(
 /// sync then fails (`getExpectedScale`) and no disruptions are allowed (`failSafe`).
 fn lacks_scale_subresource(pdb: &PdbSpec, ctx: &Ctx<'_>) -> bool {
     let needs_scale = !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
-    needs_scale
-        && pdb.apps.iter().any(|app| {
-            let app = &ctx.spec.apps[*app];
-            app.is_daemon() || app.keeper == PodController::Job
-        })
+    let apps = &ctx.spec.apps;
+    needs_scale && pdb.apps.iter().any(|app| apps[*app].is_daemon() || apps[*app].keeper == PodController::Job)
 }
 
 fn count_pdb_pods(pdb: &PdbSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbPodCounts {
@@ -108,7 +105,6 @@ pub(super) fn enqueue_pdb_if_stale(
     }
 }
 
-/// Runs one sync of a PodDisruptionBudget, and writes its status if it has changed.
 pub(super) fn reconcile_pdb(
     pdb_id: BudgetId,
     cache: &PodCache,

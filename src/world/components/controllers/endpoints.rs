@@ -38,11 +38,8 @@ pub(super) struct EndpointSliceController {
 }
 
 impl EndpointSliceController {
-    pub(super) fn new(apps: usize) -> EndpointSliceController {
-        EndpointSliceController {
-            apps: (0..apps).map(|_| PendingSliceChanges::default()).collect(),
-            written: IdVec::new(),
-        }
+    pub(super) fn new(apps: usize) -> Self {
+        Self { apps: (0..apps).map(|_| PendingSliceChanges::default()).collect(), written: IdVec::new() }
     }
 
     /// Records a pod's existing endpoint state, as found in a new leader's initial list.

@@ -3,9 +3,7 @@
 use super::autoscaling::HpaController;
 use super::cache::PodCache;
 use super::cloud_nodes::CloudNodeLifecycle;
-use super::context::{
-    ControllerContext, ControllerWriteOrigin, InstanceInfo, NonWorkqueueWrite, decode_api_write_origin,
-};
+use super::context::{ControllerContext, ControllerWriteOrigin, Instances, NonWorkqueueWrite, decode_api_write_origin};
 use super::daemon_sets::DaemonSetController;
 use super::deployment::{self, DeploymentController};
 use super::endpoints::EndpointSliceController;
@@ -86,12 +84,12 @@ impl ControllerManager {
         }
     }
 
-    fn context<'a>(&self, instances: &'a IdVec<NodeId, InstanceInfo>) -> ControllerContext<'a> {
+    fn context<'a>(&self, instances: &'a Instances) -> ControllerContext<'a> {
         ControllerContext { process: self.process, watch_revision: self.watch_revision, instances }
     }
 
     /// Sets up the leading controller manager at simulation start, with synced caches and empty work queues.
-    pub(super) fn start_as_synced_leader(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    pub(super) fn start_as_synced_leader(&mut self, instances: &Instances, ctx: &mut Ctx<'_>) {
         self.watch_revision = ctx.store.revision();
         (self.cache_sync_time_elapsed, self.controllers_started) = (true, true);
         self.fill_informer_caches(Time::ZERO, instances, ctx);
@@ -99,7 +97,7 @@ impl ControllerManager {
 
     /// Starts a newly elected controller manager's controllers once its informer caches have had time to sync and its
     /// watch is connected. Restarts every node's monitor grace period and checks every object once.
-    pub(super) fn try_start_controllers(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    pub(super) fn try_start_controllers(&mut self, instances: &Instances, ctx: &mut Ctx<'_>) {
         if self.controllers_started || !self.cache_sync_time_elapsed || !ctx.watches.is_connected(self.process.client) {
             return;
         }
@@ -112,7 +110,7 @@ impl ControllerManager {
         self.requeue_all_objects(instances, ctx);
     }
 
-    fn fill_informer_caches(&mut self, grace_start: Time, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn fill_informer_caches(&mut self, grace_start: Time, instances: &Instances, ctx: &mut Ctx<'_>) {
         let manager = self.context(instances);
         for pod in ctx.store.pods().ids() {
             if let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) {
@@ -136,7 +134,7 @@ impl ControllerManager {
         }
     }
 
-    fn requeue_all_objects(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn requeue_all_objects(&mut self, instances: &Instances, ctx: &mut Ctx<'_>) {
         let manager = self.context(instances);
         for app in ctx.spec.apps.ids() {
             self.queue.add(ReconcileKey::Deployment(app), &manager, ctx);
@@ -160,13 +158,7 @@ impl ControllerManager {
     }
 
     /// Processes the watch events between revisions `from` and `to`, or relists if they are no longer available.
-    pub(super) fn on_watch_events(
-        &mut self,
-        from: Revision,
-        to: Revision,
-        instances: &IdVec<NodeId, InstanceInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn on_watch_events(&mut self, from: Revision, to: Revision, instances: &Instances, ctx: &mut Ctx<'_>) {
         if !self.controllers_started {
             return self.try_start_controllers(instances, ctx);
         }
@@ -179,7 +171,7 @@ impl ControllerManager {
     }
 
     /// Relists all objects at revision `at` and processes every difference from the cache.
-    pub(super) fn relist(&mut self, at: Revision, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    pub(super) fn relist(&mut self, at: Revision, instances: &Instances, ctx: &mut Ctx<'_>) {
         if !self.controllers_started {
             return self.try_start_controllers(instances, ctx);
         }
@@ -190,12 +182,7 @@ impl ControllerManager {
         self.requeue_all_objects(instances, ctx);
     }
 
-    fn on_object_changed(
-        &mut self,
-        touched: ModifiedObject,
-        instances: &IdVec<NodeId, InstanceInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn on_object_changed(&mut self, touched: ModifiedObject, instances: &Instances, ctx: &mut Ctx<'_>) {
         let manager = self.context(instances);
         match touched {
             ModifiedObject::Pod(pod) => self.on_pod_changed(pod, instances, ctx),
@@ -205,8 +192,7 @@ impl ControllerManager {
             }
             ModifiedObject::Set(set) => {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
-                let app = ctx.store.sets().now(set).app;
-                self.enqueue_workload_and_track_rollout(app, &manager, ctx);
+                self.enqueue_workload_and_track_rollout(ctx.store.sets().now(set).app, &manager, ctx);
             }
             ModifiedObject::Deployment(app) => {
                 self.endpoints.on_service_changed(app, &mut self.queue, &manager, ctx);
@@ -232,16 +218,14 @@ impl ControllerManager {
         }
     }
 
-    fn on_pod_changed(&mut self, pod: PodId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn on_pod_changed(&mut self, pod: PodId, instances: &Instances, ctx: &mut Ctx<'_>) {
         let manager = self.context(instances);
         let Some(object) = ctx.store.pods().at(pod, manager.watch_revision) else { return };
         let change = self.cache.update_pod(pod, &object);
         let (old, new) = (change.old, change.new);
-        let orphaning_node = object
-            .node
-            .filter(|node| !self.in_service_nodes.contains(*node) && !manager.is_node_in_service(*node, ctx));
+        let is_orphaning = |node| !self.in_service_nodes.contains(node) && !manager.is_node_in_service(node, ctx);
         let (app, set) = (object.app, object.set);
-        if let Some(node) = orphaning_node {
+        if let Some(node) = object.node.filter(|node| is_orphaning(*node)) {
             self.gc.schedule_or_cancel_orphan_pod_gc(node, &manager, ctx);
         }
         if let Some(volume) = ctx.store.volume_of(pod) {
@@ -266,21 +250,17 @@ impl ControllerManager {
         }
         let workload = &ctx.spec.apps[app];
         let affects_recreate = old.exists != new.exists && workload.rollout.kind == RolloutKind::Recreate;
-        match workload.kind {
-            WorkloadKind::Deployment if affects_recreate || (old.active, old.healthy) != (new.active, new.healthy) => {
-                self.enqueue_workload_and_track_rollout(app, &manager, ctx);
-            }
-            WorkloadKind::Deployment => {}
-            WorkloadKind::StatefulSet { .. } => self.enqueue_workload_and_track_rollout(app, &manager, ctx),
-            WorkloadKind::DaemonSet { .. } => {
-                if self.daemon_sets.on_pod_changed(app, change, ctx) {
-                    self.enqueue_workload_and_track_rollout(app, &manager, ctx);
-                }
-            }
+        let affects_workload = match workload.kind {
+            WorkloadKind::Deployment => affects_recreate || (old.active, old.healthy) != (new.active, new.healthy),
+            WorkloadKind::StatefulSet { .. } => true,
+            WorkloadKind::DaemonSet { .. } => self.daemon_sets.on_pod_changed(app, change, ctx),
+        };
+        if affects_workload {
+            self.enqueue_workload_and_track_rollout(app, &manager, ctx);
         }
     }
 
-    fn on_node_changed(&mut self, node: NodeId, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    fn on_node_changed(&mut self, node: NodeId, instances: &Instances, ctx: &mut Ctx<'_>) {
         let manager = self.context(instances);
         self.in_service_nodes.set_membership(node, manager.is_node_in_service(node, ctx));
         self.nodes.on_node_changed(node, &mut self.queue, &manager, ctx);
@@ -290,47 +270,27 @@ impl ControllerManager {
         self.cloud.schedule_instance_check(node, ctx.now, &manager, ctx);
     }
 
-    pub(super) fn on_heartbeat_stopped(
-        &mut self,
-        node: NodeId,
-        instances: &IdVec<NodeId, InstanceInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn on_heartbeat_stopped(&mut self, node: NodeId, instances: &Instances, ctx: &mut Ctx<'_>) {
         if self.controllers_started {
             self.nodes.on_heartbeat_stopped(node, &self.context(instances), ctx);
         }
     }
-    pub(super) fn on_instance_removed(
-        &mut self,
-        node: NodeId,
-        instances: &IdVec<NodeId, InstanceInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn on_instance_removed(&mut self, node: NodeId, instances: &Instances, ctx: &mut Ctx<'_>) {
         if self.controllers_started {
             self.cloud.schedule_instance_check(node, ctx.now, &self.context(instances), ctx);
         }
     }
 
-    pub(super) fn resume_volume_detaches(
-        &mut self,
-        node: NodeId,
-        instances: &IdVec<NodeId, InstanceInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn resume_volume_detaches(&mut self, node: NodeId, instances: &Instances, ctx: &mut Ctx<'_>) {
         self.volumes.resume_detaches(node, &self.context(instances), ctx);
     }
 
     #[cfg(test)]
-    pub(super) fn schedule_node_health_check(&mut self, instances: &IdVec<NodeId, InstanceInfo>, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_node_health_check(&mut self, instances: &Instances, ctx: &mut Ctx<'_>) {
         self.nodes.schedule_health_check_from(ctx.now, &self.context(instances), ctx);
     }
 
-    pub(super) fn handle_event(
-        &mut self,
-        event: ControllersEvent,
-        instances: &IdVec<NodeId, InstanceInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn handle_event(&mut self, event: ControllersEvent, instances: &Instances, ctx: &mut Ctx<'_>) {
         if let ControllersEvent::CachesFilled { incarnation, .. } = event
             && incarnation == self.process.incarnation
         {
@@ -373,17 +333,12 @@ impl ControllerManager {
         }
     }
 
-    /// Gives the controller worker that just reconciled `finished_key` the next objects in its work queue, one by one.
+    /// Gives the controller worker that just reconciled `key` the next objects in its work queue, one by one.
     /// Stops when the queue is empty or the worker must wait for the response to an API write.
-    fn reconcile_queued_keys(
-        &mut self,
-        mut finished_key: ReconcileKey,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) {
-        while let Some(key) = self.queue.next_key_for_worker(finished_key) {
-            self.reconcile(key, manager, ctx);
-            finished_key = key;
+    fn reconcile_queued_keys(&mut self, mut key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+        while let Some(next) = self.queue.next_key_for_worker(key) {
+            self.reconcile(next, manager, ctx);
+            key = next;
         }
     }
 
@@ -418,7 +373,7 @@ impl ControllerManager {
         kind: u32,
         index: usize,
         result: ApiResult,
-        instances: &IdVec<NodeId, InstanceInfo>,
+        instances: &Instances,
         ctx: &mut Ctx<'_>,
     ) {
         let manager = self.context(instances);

@@ -34,7 +34,7 @@ use crate::world::lease::{Election, ElectionOrWriteResponse, LeadershipChange, L
 use crate::world::messages::{ApiResult, Ctx, Signal};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, Revision};
-use context::InstanceInfo;
+use context::{InstanceInfo, Instances};
 use manager::ControllerManager;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -164,7 +164,7 @@ pub enum ControllersEvent {
 #[derive(Clone, Debug)]
 pub struct Controllers {
     election: Election,
-    instances: IdVec<NodeId, InstanceInfo>,
+    instances: Instances,
     managers: IdVec<MasterId, Option<Box<ControllerManager>>>,
 }
 
@@ -192,13 +192,8 @@ impl Controllers {
             self.instances.len(),
             "a node was added to the simulated controllers out of index order"
         );
-        self.instances.push(InstanceInfo {
-            name,
-            pool,
-            zone: ZoneId(zone),
-            is_removed: false,
-            volume_detach_hangs: false,
-        });
+        let zone = ZoneId(zone);
+        self.instances.push(InstanceInfo { name, pool, zone, is_removed: false, volume_detach_hangs: false });
     }
 
     /// Returns the writes that initialize each PodDisruptionBudget's status from the pods and Deployments in the store.

@@ -177,8 +177,7 @@ impl NodeLifecycle {
                 self.check_list.mark_healthy(node, zone);
                 continue;
             }
-            let Some(object) = manager.cached_node(node, ctx) else { continue };
-            let object = object.clone();
+            let Some(object) = manager.cached_node(node, ctx).cloned() else { continue };
             let missed_heartbeats = || !renews && self.unreachable_at(node, ctx) <= ctx.now;
             if object.ready != NodeReady::Unknown && missed_heartbeats() {
                 self.mark_node_unknown(node, &object, manager, ctx);
@@ -331,8 +330,7 @@ impl NodeLifecycle {
     }
 
     fn schedule_eviction_queue_runs(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        for index in 0..self.zones.len() {
-            let zone = &mut self.zones[index];
+        for (index, zone) in self.zones.iter_mut().enumerate() {
             let Some(at) = zone.next_eviction_at(ctx.now) else { continue };
             // Process a zone's eviction queue at its next tick, but never at the instant when a node is queued, because
             // the watch cannot have delivered the node's Unknown condition by then.
@@ -472,12 +470,8 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
 fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
     for (pod, object) in manager.cached_pods_on(node, ctx) {
         if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
-            manager.send_api_write_bypassing_workqueue(
-                NonWorkqueueWrite::PodEviction,
-                node,
-                Change::DeletePod { pod, grace: None },
-                ctx,
-            );
+            let change = Change::DeletePod { pod, grace: None };
+            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::PodEviction, node, change, ctx);
         }
     }
 }

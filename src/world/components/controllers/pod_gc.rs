@@ -51,12 +51,8 @@ impl PodGc {
             return;
         }
         for pod in orphaned_pods(node, manager, ctx) {
-            manager.send_api_write_bypassing_workqueue(
-                NonWorkqueueWrite::OrphanPodDeletion,
-                node,
-                Change::RemovePod { pod },
-                ctx,
-            );
+            let change = Change::RemovePod { pod };
+            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::OrphanPodDeletion, node, change, ctx);
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.

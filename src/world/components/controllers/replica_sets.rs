@@ -34,7 +34,6 @@ struct ReplicaSetState {
     expected_creations: u32,
     /// Pods whose deletion the watch has not confirmed yet.
     expected_deletions: Vec<PodId>,
-    /// Number of pod creations in this sync that have not been sent yet.
     unsent_creations: u32,
     next_batch_size: u32,
     /// Number of a Job's pods that have failed so far, which determines the backoff before the next replacement.

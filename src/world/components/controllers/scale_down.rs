@@ -30,14 +30,11 @@ pub(super) fn pods_to_scale_down(
     nodes.sort_unstable();
     let pods_on = |node| nodes.partition_point(|other| *other <= node) - nodes.partition_point(|other| *other < node);
     let logarithmic = Behaviour::of(manager.process.version).logarithmic_scale_down;
-    let mut ranked: Vec<(PodDeletionRank, PodId)> = pods
-        .iter()
-        .filter(|(_, pod)| pod.set == set)
-        .map(|(id, pod)| {
-            let uid = logarithmic.then(|| ctx.store.pods().name(*id));
-            (pod_deletion_rank(*pod, pod.node.map_or(0, pods_on) as u32, uid, ctx.now), *id)
-        })
-        .collect();
+    let rank = |(id, pod): &(PodId, PodObject)| {
+        let uid = logarithmic.then(|| ctx.store.pods().name(*id));
+        (pod_deletion_rank(*pod, pod.node.map_or(0, pods_on) as u32, uid, ctx.now), *id)
+    };
+    let mut ranked: Vec<(PodDeletionRank, PodId)> = pods.iter().filter(|(_, pod)| pod.set == set).map(rank).collect();
     ranked.sort_unstable();
     ranked.into_iter().take(count).map(|(_, pod)| pod).collect()
 }

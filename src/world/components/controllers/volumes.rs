@@ -16,6 +16,7 @@ use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, PodObject};
+use VolumeOperation::{Attaching, AwaitingUnmount, DetachStuck, Detaching};
 
 /// A volume that is still mounted is force-detached after this long.
 /// Source: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration.
@@ -68,25 +69,25 @@ impl AttachDetachController {
         let users = nodes_of_pods_using_volume(volume, manager, ctx);
         let keeps_mounted = |node| object.mounted && !manager.is_out_of_service_taint_in_effect(node, ctx);
         match (object.attached, operation) {
-            (_, VolumeOperation::Attaching(..) | VolumeOperation::Detaching(_) | VolumeOperation::DetachStuck(_)) => {}
+            (_, Attaching(..) | Detaching(_) | DetachStuck(_)) => {}
             (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {
                 self.current_operations[volume] = VolumeOperation::None
             }
-            (Some(node), VolumeOperation::AwaitingUnmount(until)) if until > ctx.now && keeps_mounted(node) => {}
+            (Some(node), AwaitingUnmount(until)) if until > ctx.now && keeps_mounted(node) => {}
             (Some(node), VolumeOperation::None) if keeps_mounted(node) => {
                 let force_detach_at = ctx.now + MAX_WAIT_FOR_UNMOUNT;
-                self.start_operation(volume, VolumeOperation::AwaitingUnmount(force_detach_at), manager, ctx);
+                self.start_operation(volume, AwaitingUnmount(force_detach_at), manager, ctx);
             }
             (Some(_), _) => {
                 let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, false, ctx);
-                self.start_operation(volume, VolumeOperation::Detaching(at), manager, ctx);
+                self.start_operation(volume, Detaching(at), manager, ctx);
             }
             (None, _) => {
                 self.current_operations[volume] = VolumeOperation::None;
                 // Attach the volume only for a pod that is not being deleted (`DetermineVolumeAction`).
                 if let Some((node, _)) = users.iter().find(|(_, not_terminating)| *not_terminating) {
                     let at = ctx.now + ATTACH_DETACH_LOOP_PERIOD + self.sample_operation_duration(volume, true, ctx);
-                    self.start_operation(volume, VolumeOperation::Attaching(*node, at), manager, ctx);
+                    self.start_operation(volume, Attaching(*node, at), manager, ctx);
                 }
             }
         }
@@ -96,38 +97,30 @@ impl AttachDetachController {
     pub(super) fn finish_operation(&mut self, volume: VolumeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let Some(operation) = self.current_operations.get(volume).copied() else { return };
         let change = match operation {
-            VolumeOperation::Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
-            VolumeOperation::Detaching(at) if at == ctx.now => {
+            Attaching(node, at) if at == ctx.now => Change::AttachVolume { volume, node },
+            Detaching(at) if at == ctx.now => {
                 let node = ctx.store.volume(volume).attached;
                 if node.is_some_and(|node| manager.instances[node].volume_detach_hangs) {
-                    self.current_operations[volume] = VolumeOperation::DetachStuck(at);
+                    self.current_operations[volume] = DetachStuck(at);
                     return;
                 }
                 Change::DetachVolume { volume }
             }
-            VolumeOperation::AwaitingUnmount(at) if at == ctx.now => return self.reconcile(volume, manager, ctx),
-            VolumeOperation::None
-            | VolumeOperation::Attaching(..)
-            | VolumeOperation::Detaching(_)
-            | VolumeOperation::AwaitingUnmount(_)
-            | VolumeOperation::DetachStuck(_) => return,
+            AwaitingUnmount(at) if at == ctx.now => return self.reconcile(volume, manager, ctx),
+            VolumeOperation::None | Attaching(..) | Detaching(_) | AwaitingUnmount(_) | DetachStuck(_) => return,
         };
         self.current_operations[volume] = VolumeOperation::None;
-        manager.send_api_write_bypassing_workqueue(
-            NonWorkqueueWrite::VolumeAttachDetach,
-            NodeId(volume.0),
-            change,
-            ctx,
-        );
+        let write_kind = NonWorkqueueWrite::VolumeAttachDetach;
+        manager.send_api_write_bypassing_workqueue(write_kind, NodeId(volume.0), change, ctx);
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.
     pub(super) fn resume_detaches(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         for volume in self.current_operations.ids() {
-            let VolumeOperation::DetachStuck(since) = self.current_operations[volume] else { continue };
+            let DetachStuck(since) = self.current_operations[volume] else { continue };
             if ctx.store.volume(volume).attached == Some(node) {
                 let retry_at = next_detach_retry_time(since, ctx.now);
-                self.start_operation(volume, VolumeOperation::Detaching(retry_at), manager, ctx);
+                self.start_operation(volume, Detaching(retry_at), manager, ctx);
             }
         }
     }
@@ -140,7 +133,6 @@ impl AttachDetachController {
         ctx: &mut Ctx<'_>,
     ) {
         self.current_operations[volume] = operation;
-        use VolumeOperation::{Attaching, AwaitingUnmount, Detaching};
         let (Attaching(_, at) | Detaching(at) | AwaitingUnmount(at)) = operation else { return };
         ctx.at(at, Event::Controllers(ControllersEvent::Volume { master: manager.process.master, volume }));
     }

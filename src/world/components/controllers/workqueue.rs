@@ -11,6 +11,7 @@ use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::Change;
+use WorkqueueItemProcessingState::{Processing, Queued, Unassigned};
 
 /// Initial retry delay for an object whose writes failed. It doubles after each failure.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
@@ -30,7 +31,6 @@ struct WorkqueueItemState {
     /// Whether the object's next reconcile is waiting for a retry backoff to end.
     backing_off: bool,
     worker_assignment: WorkqueueItemProcessingState,
-    /// Number of writes for this object that have not been answered yet.
     writes_in_flight: u32,
     /// Whether the object was queued again while its writes were in flight.
     dirty: bool,
@@ -40,12 +40,10 @@ struct WorkqueueItemState {
 
 impl WorkqueueItemState {
     fn is_queued(&self) -> bool {
-        self.worker_assignment == WorkqueueItemProcessingState::Queued
-            || self.reconcile_at != Time::NEVER && !self.backing_off
+        self.worker_assignment == Queued || self.reconcile_at != Time::NEVER && !self.backing_off
     }
 }
 
-/// Whether an object is waiting for, or held by, a controller worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WorkqueueItemProcessingState {
     /// The object is neither waiting for a controller worker nor being reconciled by one.
@@ -59,7 +57,7 @@ enum WorkqueueItemProcessingState {
 const IDLE_WORKQUEUE_ITEM: WorkqueueItemState = WorkqueueItemState {
     reconcile_at: Time::NEVER,
     backing_off: false,
-    worker_assignment: WorkqueueItemProcessingState::Unassigned,
+    worker_assignment: Unassigned,
     writes_in_flight: 0,
     dirty: false,
     failed: false,
@@ -120,30 +118,25 @@ impl Workqueue {
         item.reconcile_at = Time::NEVER;
         // Do not start a sync while a write for this object is in flight (the Deployment progress deadline check writes
         // outside of syncs), or if the object already waits for a worker.
-        if item.writes_in_flight > 0 || item.worker_assignment == WorkqueueItemProcessingState::Queued {
+        if item.writes_in_flight > 0 || item.worker_assignment == Queued {
             item.dirty |= item.writes_in_flight > 0;
             return false;
         }
         let controller = ControllerKind::for_key(key, ctx);
         let is_taken = self.workers.assign_worker_or_queue(controller, key, &ctx.store.layout().controller_limits);
-        self.item_mut(key).worker_assignment = if is_taken {
-            WorkqueueItemProcessingState::Processing(controller)
-        } else {
-            WorkqueueItemProcessingState::Queued
-        };
+        self.item_mut(key).worker_assignment = if is_taken { Processing(controller) } else { Queued };
         is_taken
     }
     /// Releases the controller worker that reconciled `finished_key`, unless writes are still in flight, and returns
     /// the next key for that worker.
     pub(super) fn next_key_for_worker(&mut self, finished_key: ReconcileKey) -> Option<ReconcileKey> {
         let item = self.item_mut(finished_key);
-        let (WorkqueueItemProcessingState::Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight)
-        else {
+        let (Processing(controller), 0) = (item.worker_assignment, item.writes_in_flight) else {
             return None;
         };
-        item.worker_assignment = WorkqueueItemProcessingState::Unassigned;
+        item.worker_assignment = Unassigned;
         let next = self.workers.next_key_or_release_worker(controller)?;
-        self.item_mut(next).worker_assignment = WorkqueueItemProcessingState::Processing(controller);
+        self.item_mut(next).worker_assignment = Processing(controller);
         Some(next)
     }
     /// Sends a write for the object `key`, which is not reconciled again until all of its writes are answered.

@@ -46,7 +46,6 @@ pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     }
 }
 
-/// A zone's disruption level and rate-limited node eviction queue.
 #[derive(Clone, Debug)]
 pub(super) struct ZoneEvictions {
     pub(super) state: ZoneState,
@@ -54,7 +53,6 @@ pub(super) struct ZoneEvictions {
     pub(super) queue: VecDeque<NodeId>,
     /// Minimum time between two NoExecute taints, or `None` if evictions are stopped.
     eviction_interval: Option<Span>,
-    /// When the zone's rate limiter next allows a node eviction.
     next_token_at: Time,
     /// When the zone's node eviction queue is next processed, or `Time::NEVER`.
     pub(super) next_queue_run_at: Time,
@@ -102,7 +100,6 @@ impl ZoneEvictions {
         self.eviction_interval?;
         (!self.queue.is_empty()).then(|| now.max(self.next_token_at))
     }
-    /// Removes and returns the first queued node if the rate limiter has a token.
     pub(super) fn pop_node_if_rate_limit_allows(&mut self, now: Time) -> Option<NodeId> {
         let interval = self.eviction_interval?;
         if now < self.next_token_at {

@@ -8,6 +8,7 @@ use crate::base::Time;
 use crate::world::ids::RequestId;
 use crate::world::messages::{Ctx, Notice};
 use crate::world::store::ApiError;
+use EtcdWriteProgress::{Appended, AwaitingLeader, Dropped};
 
 /// A client write that is still in flight, or that failed but whose log entry may still be committed.
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +21,6 @@ pub(super) struct PendingWrite {
     progress: EtcdWriteProgress,
 }
 
-/// How far a client write has progressed toward the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EtcdWriteProgress {
     /// The write is waiting at the member that received it, because that member knows of no leader.
@@ -38,26 +38,21 @@ impl Etcd {
             return ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Refused))));
         }
         let deadline = ctx.now + self.settings.request_timeout();
-        let place = EtcdWriteProgress::AwaitingLeader;
-        let origin = member as u8;
         self.pending_writes.push(PendingWrite {
             request,
-            receiving_member: origin,
+            receiving_member: member as u8,
             deadline,
             timeout_scheduled: false,
             failed: false,
-            progress: place,
+            progress: AwaitingLeader,
         });
         self.forward_to_leader(self.pending_writes.len() - 1, ctx);
     }
 
-    /// Forwards the writes that were waiting at `member`, now that it knows of a leader.
     pub(super) fn forward_writes_awaiting_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.pending_writes.len() {
             let waiting = &self.pending_writes[which];
-            if usize::from(waiting.receiving_member) == member
-                && waiting.progress == EtcdWriteProgress::AwaitingLeader
-                && !waiting.failed
+            if usize::from(waiting.receiving_member) == member && waiting.progress == AwaitingLeader && !waiting.failed
             {
                 self.forward_to_leader(which, ctx);
             }
@@ -68,22 +63,20 @@ impl Etcd {
     fn forward_to_leader(&mut self, write_index: usize, ctx: &mut Ctx<'_>) {
         let origin = usize::from(self.pending_writes[write_index].receiving_member);
         let place = match self.members[origin].leader.map(usize::from) {
-            None => EtcdWriteProgress::AwaitingLeader,
+            None => AwaitingLeader,
             Some(lead) if self.accepts_proposals(lead, origin) => {
                 let (index, term) = self.append_proposal(lead, origin, ctx);
                 self.set_log_entry_of_pending_member_change(self.pending_writes[write_index].request, (index, term));
-                EtcdWriteProgress::Appended(index, term)
+                Appended(index, term)
             }
-            Some(_) => EtcdWriteProgress::Dropped,
+            Some(_) => Dropped,
         };
         self.pending_writes[write_index].progress = place;
         let in_time = match (place, self.members[origin].leader) {
-            (EtcdWriteProgress::Appended(index, _), Some(lead)) => {
+            (Appended(index, _), Some(lead)) => {
                 self.will_commit_by(lead.into(), index, self.pending_writes[write_index].deadline)
             }
-            (EtcdWriteProgress::AwaitingLeader | EtcdWriteProgress::Dropped | EtcdWriteProgress::Appended(..), _) => {
-                false
-            }
+            (AwaitingLeader | Dropped | Appended(..), _) => false,
         };
         if self.simulates_every_tick || !in_time {
             self.schedule_write_timeout(write_index, ctx);
@@ -121,7 +114,7 @@ impl Etcd {
         let Some(which) = self.pending_writes.iter().position(due) else { return };
         ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Unavailable))));
         self.mark_write_failed(which);
-        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, EtcdWriteProgress::Appended(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, Appended(..)));
     }
 
     fn mark_write_failed(&mut self, write_index: usize) {
@@ -138,7 +131,7 @@ impl Etcd {
                 self.mark_write_failed(which);
             }
         }
-        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, EtcdWriteProgress::Appended(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, Appended(..)));
     }
 
     /// Completes the pending writes up to the commit index `commit_index`. Writes found in the leader's log are
@@ -147,11 +140,11 @@ impl Etcd {
         let mut stored = std::mem::take(&mut self.committed_writes_buffer);
         let log = &self.members[leader].log;
         for waiting in &mut self.pending_writes {
-            let EtcdWriteProgress::Appended(index, term) = waiting.progress else { continue };
+            let Appended(index, term) = waiting.progress else { continue };
             if index > commit_index {
                 continue;
             }
-            waiting.progress = EtcdWriteProgress::Dropped;
+            waiting.progress = Dropped;
             if log.term_at(index) == Some(term) {
                 stored.push((index, term, waiting.request, waiting.failed));
                 waiting.failed = true;
@@ -167,6 +160,6 @@ impl Etcd {
             }
         }
         self.committed_writes_buffer = stored;
-        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, EtcdWriteProgress::Appended(..)));
+        self.pending_writes.retain(|w| !w.failed || matches!(w.progress, Appended(..)));
     }
 }

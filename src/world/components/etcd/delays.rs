@@ -116,7 +116,6 @@ impl EtcdSettings {
         ETCD_REQUEST_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
     }
 
-    /// Returns the longest time that a terminating member waits for its clients to disconnect.
     pub(super) fn client_drain_timeout(&self) -> Span {
         ETCD_CLIENT_DRAIN_TIMEOUT_BASE + self.duration_of_ticks(2 * self.election_ticks)
     }
@@ -145,11 +144,8 @@ impl EtcdSettings {
     /// using the same disk.
     pub(super) fn fsync_delay(&self, ctx: &Ctx<'_>, member: usize, write_kind: DiskWriteKind, ordinal: u64) -> Span {
         let busy = self.busy_fsync_latency.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
-        busy.unwrap_or(&self.fsync_latency).sample(&mut ctx.draw(
-            Purpose::Fsync,
-            member_rng_stream_name(member).part(write_kind as u64),
-            ordinal,
-        ))
+        let name = member_rng_stream_name(member).part(write_kind as u64);
+        busy.unwrap_or(&self.fsync_latency).sample(&mut ctx.draw(Purpose::Fsync, name, ordinal))
     }
 
     /// Returns the three delays of replicating entry `log_index` to member `follower`: delivery, fsync and acknowledgement.
@@ -191,14 +187,11 @@ impl EtcdSettings {
             true => [Span::ZERO; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
             false => drawn(&self.network_latency, Purpose::Network, message_rng_stream_name(from, follower, leg)),
         };
+        let fsync_name = member_rng_stream_name(follower).part(DiskWriteKind::Entry as u64);
         PresampledRaftReplicationDelays {
             leader_and_first_index: Some((leader, first_log_index)),
             delivery_delays: wire(leader, follower, RaftMessageKind::Append),
-            fsync_delays: drawn(
-                &self.fsync_latency,
-                Purpose::Fsync,
-                member_rng_stream_name(follower).part(DiskWriteKind::Entry as u64),
-            ),
+            fsync_delays: drawn(&self.fsync_latency, Purpose::Fsync, fsync_name),
             ack_delays: wire(follower, leader, RaftMessageKind::AppendAck),
         }
     }

@@ -11,10 +11,8 @@ use crate::world::messages::Ctx;
 impl Etcd {
     /// Handles an expired election timer by starting a campaign, unless the timer was cancelled.
     pub(super) fn on_election_timeout(&mut self, member: usize, timer_generation: u32, ctx: &mut Ctx<'_>) {
-        if self.members[member].timer_generation == timer_generation
-            && self.members[member].is_running()
-            && !self.members[member].is_leader()
-        {
+        let state = &self.members[member];
+        if state.timer_generation == timer_generation && state.is_running() && !state.is_leader() {
             self.start_election(member, ctx);
         }
     }
@@ -46,13 +44,8 @@ impl Etcd {
                 let state = &mut self.members[member];
                 state.log.truncate(state.log.received_index(ctx.now));
                 state.role = RaftRole::Candidate;
-                let durable = state.persist_hard_state(
-                    HardState { term, vote: Some(member as u8) },
-                    member,
-                    ctx.now,
-                    &settings,
-                    ctx,
-                );
+                let hard_state = HardState { term, vote: Some(member as u8) };
+                let durable = state.persist_hard_state(hard_state, member, ctx.now, &settings, ctx);
                 state.resample_election_timeout(member, &settings, ctx);
                 state.reset_election_timer(ctx.now);
                 self.start_campaign_with_own_vote(member, vote_kind, term, ctx);
@@ -63,9 +56,8 @@ impl Etcd {
     }
 
     fn start_campaign_with_own_vote(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
-        let tip = self.members[member].log.last_term_and_index(ctx.now);
-        self.members[member].campaign =
-            Some(Campaign { vote_kind, term, last_log_entry: tip, granted: 1 << member, refused: 0 });
+        let state = &mut self.members[member];
+        state.campaign = Some(Campaign::with_own_vote(member, vote_kind, term, state.log.last_term_and_index(ctx.now)));
     }
 
     fn send_vote_requests(&mut self, member: usize, ctx: &mut Ctx<'_>) {
@@ -73,13 +65,8 @@ impl Etcd {
         let config = self.membership_known_to(member);
         for to in 0..self.members.len() {
             if to != member && config.is_voter(to) && self.are_connected(member, to) {
-                let delay = self.settings.network_delay(
-                    ctx,
-                    member,
-                    to,
-                    RaftMessageKind::VoteRequest,
-                    vote_round_rng_key(ask, term),
-                );
+                let round = vote_round_rng_key(ask, term);
+                let delay = self.settings.network_delay(ctx, member, to, RaftMessageKind::VoteRequest, round);
                 self.schedule_after(delay, EtcdEvent::Asked { from: member as u8, to: to as u8, ask, term }, ctx);
             }
         }
@@ -139,12 +126,8 @@ impl Etcd {
         // A new term or vote must be persisted before the response is sent.
         let durable = self.members[to].hard_state_writes.last().map_or(ctx.now, |(_, durable)| (*durable).max(ctx.now));
         let start = self.members[to].start_count;
-        let (from, to) = (from as u8, to as u8);
-        self.schedule_etcd_event_at(
-            durable,
-            EtcdEvent::Saved { from: to, to: from, ask: vote_kind, term, granted, start },
-            ctx,
-        );
+        let saved = EtcdEvent::Saved { from: to as u8, to: from as u8, ask: vote_kind, term, granted, start };
+        self.schedule_etcd_event_at(durable, saved, ctx);
     }
 
     /// Sends a vote response once the voter's term and vote are durable, unless it has stopped or restarted since.
@@ -152,13 +135,8 @@ impl Etcd {
         let EtcdEvent::Saved { from, to, ask, term, granted, start } = persisted_event else { return };
         let voter = &self.members[usize::from(from)];
         if voter.is_running() && voter.start_count == start {
-            let delay = self.settings.network_delay(
-                ctx,
-                from.into(),
-                to.into(),
-                RaftMessageKind::VoteResponse,
-                vote_round_rng_key(ask, term),
-            );
+            let round = vote_round_rng_key(ask, term);
+            let delay = self.settings.network_delay(ctx, from.into(), to.into(), RaftMessageKind::VoteResponse, round);
             self.schedule_after(delay, EtcdEvent::Answered { from, to, ask, term, granted }, ctx);
         }
     }
@@ -172,25 +150,15 @@ impl Etcd {
             && free
             && campaign.last_log_entry >= state.log.last_term_and_index(ctx.now);
         let term = state.hard_state.term;
-        let delay = self.settings.network_delay(
-            ctx,
-            to,
-            from,
-            RaftMessageKind::VoteResponse,
-            vote_round_rng_key(VoteKind::Pre, campaign.term),
-        );
+        let round = vote_round_rng_key(VoteKind::Pre, campaign.term);
+        let delay = self.settings.network_delay(ctx, to, from, RaftMessageKind::VoteResponse, round);
         // A pre-vote request carries the candidate's term plus one, and a rejection carries the voter's term. The
         // candidate counts a rejection from its own term, steps down on one from a newer term, and ignores one from an
         // older term.
         let candidate_term = campaign.term - 1;
         if granted || term == candidate_term {
-            let answer = EtcdEvent::Answered {
-                from: to as u8,
-                to: from as u8,
-                ask: VoteKind::Pre,
-                term: campaign.term,
-                granted,
-            };
+            let (ask, term) = (VoteKind::Pre, campaign.term);
+            let answer = EtcdEvent::Answered { from: to as u8, to: from as u8, ask, term, granted };
             self.schedule_after(delay, answer, ctx);
         } else if term > candidate_term {
             self.schedule_after(delay, EtcdEvent::Higher { to: from as u8, term }, ctx);
@@ -233,12 +201,8 @@ impl Etcd {
             VoteKind::Pre => state.role == RaftRole::PreCandidate && state.hard_state.term + 1 == term,
             VoteKind::Vote | VoteKind::HandOver => state.role == RaftRole::Candidate && state.hard_state.term == term,
         };
-        let Some(ballot) =
-            state.campaign.as_mut().filter(|ballot| ballot.term == term && ballot.vote_kind == vote_kind)
-        else {
-            return;
-        };
-        if !wired || !stands {
+        let Some(ballot) = &mut state.campaign else { return };
+        if ballot.term != term || ballot.vote_kind != vote_kind || !wired || !stands {
             return;
         }
         *(if granted { &mut ballot.granted } else { &mut ballot.refused }) |= 1 << from;

@@ -112,10 +112,8 @@ impl Etcd {
     /// Returns how many times the etcd member's process has started, or `None` if a start has already failed on corrupt
     /// data that is not repaired yet.
     pub(crate) fn start_count_unless_start_blocked(&self, member: MasterId) -> Option<u32> {
-        self.members
-            .get(member.0 as usize)
-            .filter(|state| state.version_awaiting_repair.is_none())
-            .map(|state| state.start_count)
+        let state = self.members.get(member.0 as usize)?;
+        state.version_awaiting_repair.is_none().then_some(state.start_count)
     }
 
     /// Returns whether corrupt data prevents the member from starting. If so, records a trace event and saves `version`
@@ -129,7 +127,6 @@ impl Etcd {
         true
     }
 
-    /// Cancels the start that would follow a repair of the member's corrupt data.
     pub(super) fn cancel_restart_awaiting_data_repair(&mut self, member: MasterId) {
         if let Some(state) = self.members.get_mut(member.0 as usize) {
             state.version_awaiting_repair = None;

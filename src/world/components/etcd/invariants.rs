@@ -106,17 +106,7 @@ pub(super) struct RaftSafetyHistory {
 
 impl RaftSafetyHistory {
     pub(super) fn initial(leader: usize, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
-        let mut committed = RaftLog::default();
-        committed.append(1, now, now);
-        committed.clear_write_times();
-        RaftSafetyHistory {
-            leader_by_term: vec![(1, leader as u8)],
-            votes: Vec::new(),
-            committed_log: committed,
-            voters_at_last_commit: voters,
-            last_acknowledged: None,
-            first_violation: None,
-        }
+        Self { leader_by_term: vec![(1, leader as u8)], ..Self::new_after_snapshot_restore(1, voters, now) }
     }
 
     pub(super) fn new_after_snapshot_restore(term: Term, voters: EtcdMemberSet, now: Time) -> RaftSafetyHistory {
@@ -133,10 +123,14 @@ impl RaftSafetyHistory {
         }
     }
 
+    fn record_violation(&mut self, violation: RaftViolation) {
+        self.first_violation.get_or_insert(violation);
+    }
+
     /// Records that `member` won the election for `term`, and checks that no other member did.
     pub(super) fn record_leader(&mut self, member: usize, term: Term) {
         if self.leader_by_term.iter().any(|(t, m)| *t == term && usize::from(*m) != member) {
-            self.first_violation.get_or_insert(RaftViolation::ElectionSafety { term });
+            self.record_violation(RaftViolation::ElectionSafety { term });
         }
         self.leader_by_term.push((term, member as u8));
     }
@@ -145,7 +139,7 @@ impl RaftSafetyHistory {
     pub(super) fn record_vote(&mut self, voter: usize, term: Term, candidate: usize) {
         let twice = |(t, v, c): &(Term, u8, u8)| *t == term && usize::from(*v) == voter && usize::from(*c) != candidate;
         if self.votes.iter().any(twice) {
-            self.first_violation.get_or_insert(RaftViolation::OneVotePerTerm { member: voter as u32, term });
+            self.record_violation(RaftViolation::OneVotePerTerm { member: voter as u32, term });
         }
         self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_LENGTH_IN_RAFT_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
@@ -154,22 +148,17 @@ impl RaftSafetyHistory {
     /// Records that the leader of `leader_term` committed `log` up to `upto`, and checks it against earlier commits.
     pub(super) fn record_commit(&mut self, leader: usize, log: &RaftLog, upto: LogIndex, leader_term: Term, now: Time) {
         if let Some(term) = log.term_at(upto).filter(|term| *term != leader_term) {
-            self.first_violation.get_or_insert(RaftViolation::CommitOfOwnTerm {
-                member: leader as u32,
-                index: upto,
-                term,
-            });
+            self.record_violation(RaftViolation::CommitOfOwnTerm { member: leader as u32, index: upto, term });
         }
         if self.committed_log.extend_in_same_term(log, upto) {
             return;
         }
         let same = self.committed_log.common_prefix_end(log);
         if same < self.committed_log.last_index() {
-            self.first_violation
-                .get_or_insert(RaftViolation::LeaderCompleteness { member: leader as u32, index: same + 1 });
+            self.record_violation(RaftViolation::LeaderCompleteness { member: leader as u32, index: same + 1 });
         }
         if upto < self.committed_log.last_index() {
-            self.first_violation.get_or_insert(RaftViolation::CommitMonotone { index: upto });
+            self.record_violation(RaftViolation::CommitMonotone { index: upto });
         }
         self.committed_log.merge_entries_overwriting_conflicts(log, upto, now, now);
         self.committed_log.clear_write_times();
@@ -178,7 +167,7 @@ impl RaftSafetyHistory {
     /// Records that a write was acknowledged to its client, and checks that acknowledged indices increase.
     pub(super) fn record_client_ack(&mut self, index: LogIndex, term: Term) {
         if self.last_acknowledged.is_some_and(|(before, _)| before >= index) {
-            self.first_violation.get_or_insert(RaftViolation::CommitMonotone { index });
+            self.record_violation(RaftViolation::CommitMonotone { index });
         }
         self.last_acknowledged = Some((index, term));
     }
@@ -191,9 +180,7 @@ impl Etcd {
             let Some(leading) = &mut state.leader_state else { continue };
             let (term, index) = leading.last_checked_entry;
             if state.log.term_at(index) != Some(term) {
-                self.history
-                    .first_violation
-                    .get_or_insert(RaftViolation::LeaderAppendOnly { member: member as u32, index });
+                self.history.record_violation(RaftViolation::LeaderAppendOnly { member: member as u32, index });
             }
             leading.last_checked_entry = state.log.last_term_and_index(now);
         }

@@ -117,13 +117,9 @@ impl RaftLog {
         if self.term_ranges.last().is_none_or(|run| run.term != term) {
             self.term_ranges.push(SameTermEntries { first_index: self.last_index, term });
         }
-        self.writes.push(RaftLogAppendTiming {
-            first_index: self.last_index,
-            last_index: self.last_index,
-            arrives_at,
-            durable_at,
-        });
-        self.last_index
+        let index = self.last_index;
+        self.writes.push(RaftLogAppendTiming { first_index: index, last_index: index, arrives_at, durable_at });
+        index
     }
 
     /// Returns the index and arrival time of each entry in transit. `after` is the last index already received.

@@ -1,7 +1,7 @@
 //! The state of one etcd member: its process, Raft term and vote, and election timer.
 
 use super::delays::{DiskWriteKind, EtcdSettings};
-use super::leader_state::LeaderState;
+use super::leader_state::{LeaderState, ReplicationStreamState};
 use super::log::{LogIndex, RaftLog, Term, drop_items_before_last_match};
 use crate::base::{Span, Time, Version};
 use crate::world::messages::Ctx;
@@ -62,6 +62,17 @@ pub(super) struct Campaign {
     pub(super) refused: EtcdMemberSet,
 }
 
+impl Campaign {
+    pub(super) fn with_own_vote(
+        member: usize,
+        vote_kind: VoteKind,
+        term: Term,
+        last_log_entry: (Term, LogIndex),
+    ) -> Self {
+        Self { vote_kind, term, last_log_entry, granted: 1 << member, refused: 0 }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Member {
     pub(super) process: EtcdProcessState,
@@ -98,7 +109,6 @@ pub(super) struct Member {
     /// When the election timer was last reset. Not updated for each heartbeat; `Etcd::close_replication_stream` brings
     /// it up to date when heartbeats stop.
     pub(super) election_timer_reset_at: Time,
-    /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) fast_forwarded_ticks: u32,
     /// When this newly started member advanced its election timer to shorten its first timeout. A timer reset at or
     /// after this time cancels the advance.
@@ -194,6 +204,12 @@ impl Member {
         self.leader_state.is_some()
     }
 
+    /// Whether this member is a leader whose replication stream to `follower` is in `state`.
+    #[inline]
+    pub(super) fn has_stream_in_state(&self, follower: usize, state: ReplicationStreamState) -> bool {
+        self.leader_state.as_ref().is_some_and(|leading| leading.streams[follower].state == state)
+    }
+
     /// Returns the highest log index that this member knows to be committed. If it learns of a commit before it
     /// receives the entry, the entry counts from its arrival.
     pub(super) fn commit_index(&self, now: Time) -> LogIndex {
@@ -253,11 +269,8 @@ impl Member {
         }
         self.hard_state = hard_state;
         let before = self.hard_state_writes.last().map_or(Time::ZERO, |(_, durable)| *durable);
-        let durable = (at
-            + settings
-                .fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term))
-                .max(self.min_fsync_latency))
-        .max(before);
+        let fsync = settings.fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term));
+        let durable = (at + fsync.max(self.min_fsync_latency)).max(before);
         drop_items_before_last_match(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
         self.hard_state_writes.push((hard_state, durable));
         durable

@@ -8,8 +8,8 @@
 //! Simplification: a second change is rejected while one is pending. In real etcd, the request waits until the client
 //! times out.
 
-use super::log::LogIndex;
-use super::member::{EtcdMemberSet, EtcdProcessState};
+use super::log::{LogIndex, Term};
+use super::member::{EtcdMemberSet, EtcdProcessState, Member};
 use super::peer_connections::StreamCloseReason;
 use super::{Etcd, EtcdEvent};
 use crate::base::{Span, Time, Version};
@@ -99,7 +99,7 @@ pub(super) struct PendingMemberChange {
     pub(super) request: RequestId,
     change: MemberChange,
     /// The index and term of the change's log entry, once the leader has appended it.
-    pub(super) entry: Option<(LogIndex, super::log::Term)>,
+    pub(super) entry: Option<(LogIndex, Term)>,
 }
 
 /// The etcd cluster version, and any pending increase with the time at which it takes effect.
@@ -172,8 +172,7 @@ impl Etcd {
         if place >= super::MEMBERS_MAX as usize {
             return None;
         }
-        let phase = ctx.now;
-        self.members.push(super::member::Member::not_yet_joined(phase));
+        self.members.push(Member::not_yet_joined(ctx.now));
         for member in &mut self.members {
             if let Some(leading) = &mut member.leader_state {
                 leading.streams.push(super::leader_state::ReplicationStream::closed());
@@ -215,15 +214,9 @@ impl Etcd {
         if self.pending_member_change.is_some() {
             return Err(MemberRefusal::Pending);
         }
+        let is_free_slot = || about < self.members.len() && !config.contains(about) && !self.members[about].removed;
         match change {
-            MemberChange::AddVoter(_) | MemberChange::AddLearner(_) if about >= self.members.len() => {
-                Err(MemberRefusal::Exists)
-            }
-            MemberChange::AddVoter(_) | MemberChange::AddLearner(_)
-                if config.contains(about) || self.members[about].removed =>
-            {
-                Err(MemberRefusal::Exists)
-            }
+            MemberChange::AddVoter(_) | MemberChange::AddLearner(_) if !is_free_slot() => Err(MemberRefusal::Exists),
             MemberChange::AddVoter(_) => self.validate_member_add(true, receiving_member),
             MemberChange::AddLearner(_) => self.validate_member_add(false, receiving_member),
             MemberChange::Promote(_) => self.validate_learner_promotion(about, receiving_member),
@@ -237,8 +230,8 @@ impl Etcd {
         let started = self.count_started_members(config.voters);
         let size = config.voter_count() + 1;
         if !as_voter {
-            if !self.cluster_version().at_least(FIRST_ETCD_VERSION_WITH_LEARNERS.0, FIRST_ETCD_VERSION_WITH_LEARNERS.1)
-            {
+            let (major, minor) = FIRST_ETCD_VERSION_WITH_LEARNERS;
+            if !self.cluster_version().at_least(major, minor) {
                 return Err(MemberRefusal::NoLearners);
             }
             if config.learners.count_ones() >= MAX_ETCD_LEARNERS {
@@ -297,8 +290,7 @@ impl Etcd {
     }
 
     fn count_started_members(&self, set: EtcdMemberSet) -> usize {
-        let started =
-            |(member, state): &(usize, &super::member::Member)| set & (1 << member) != 0 && state.has_ever_started;
+        let started = |(member, state): &(usize, &Member)| set & (1 << member) != 0 && state.has_ever_started;
         self.members.iter().enumerate().filter(started).count()
     }
 
@@ -316,12 +308,7 @@ impl Etcd {
         (0..self.members.len()).filter(counts).count()
     }
 
-    /// Records the log entry of `request`, if it is the pending membership change.
-    pub(super) fn set_log_entry_of_pending_member_change(
-        &mut self,
-        request: RequestId,
-        entry: (LogIndex, super::log::Term),
-    ) {
+    pub(super) fn set_log_entry_of_pending_member_change(&mut self, request: RequestId, entry: (LogIndex, Term)) {
         if let Some(changing) = self.pending_member_change.as_mut().filter(|changing| changing.request == request) {
             changing.entry = Some(entry);
         }

@@ -137,7 +137,6 @@ pub struct Etcd {
     /// Bit mask of the voters that cannot reach any other voter. Their campaigns reach no peer, so they are computed on
     /// demand instead of being scheduled as events.
     isolated_voters: EtcdMemberSet,
-    /// Pairs of members between which the network path is cut.
     partitioned_pairs: Vec<(u8, u8)>,
     /// Whether all members have lost their data. No member can start until a snapshot is restored.
     all_data_lost: bool,
@@ -262,9 +261,7 @@ impl Etcd {
             EtcdEvent::Tick { member, start } => self.on_tick(member.into(), start, ctx),
             EtcdEvent::Beat { from, to, term, tick } => self.on_heartbeat(from.into(), to.into(), term, tick, ctx),
             EtcdEvent::BeatAnswered { from, to, term } => self.on_heartbeat_response(from.into(), to.into(), term, ctx),
-            EtcdEvent::Appended { from, to, term, index } => {
-                self.on_append(from.into(), to.into(), term, index, ctx);
-            }
+            EtcdEvent::Appended { from, to, term, index } => self.on_append(from.into(), to.into(), term, index, ctx),
             EtcdEvent::Acked { from, to, term, index } => self.on_append_ack(from.into(), to.into(), term, index, ctx),
         }
         self.report_status_changes(ctx);
@@ -327,10 +324,8 @@ impl Etcd {
     /// Sets whether an API server has watches open on this member. After SIGTERM, a member with no watches and no
     /// in-flight requests does not wait for clients.
     pub fn watched(&mut self, member: MasterId, watched: bool, ctx: &mut Ctx<'_>) {
-        let Some(state) = self.members.get_mut(member.0 as usize).filter(|state| state.has_open_watches != watched)
-        else {
-            return;
-        };
+        let state = self.members.get_mut(member.0 as usize);
+        let Some(state) = state.filter(|state| state.has_open_watches != watched) else { return };
         state.has_open_watches = watched;
         self.replay_isolated_member_election_timeouts(ctx);
         self.report_status_changes(ctx);
@@ -422,10 +417,7 @@ impl Etcd {
             return Some(member);
         }
         let lead = usize::from(self.members[member].leader?);
-        let hears = self.members[lead]
-            .leader_state
-            .as_ref()
-            .is_some_and(|leading| leading.streams[member].delivers_heartbeats());
+        let hears = self.members[lead].leader_state.as_ref()?.streams[member].delivers_heartbeats();
         (hears && self.members[lead].hard_state.term == self.members[member].hard_state.term).then_some(lead)
     }
 
@@ -447,12 +439,8 @@ impl Etcd {
             |(member, state): &(usize, &Member)| group.is_voter(*member) && state.is_running() && state.network_up;
         let up = self.members.iter().enumerate().filter(is_up).count() as u32;
         let voters = group.voter_count() as u32;
-        let shown = ReportedEtcdStatus {
-            serving: self.serving_members(),
-            voters_up: up,
-            voters,
-            leader: self.leader_with_quorum(),
-        };
+        let (serving, leader) = (self.serving_members(), self.leader_with_quorum());
+        let shown = ReportedEtcdStatus { serving, voters_up: up, voters, leader };
         let before = std::mem::replace(&mut self.reported_status, shown);
         if before == shown {
             return;

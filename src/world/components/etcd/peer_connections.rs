@@ -11,6 +11,7 @@ use super::member::{Campaign, HardState, RaftRole, VoteKind};
 use super::{Etcd, EtcdEvent};
 use crate::base::Time;
 use crate::world::messages::Ctx;
+use StreamCloseReason::{FollowerDied, FollowerHasNewerTerm, LeaderGone, LinkDown};
 
 /// Why the leader's replication stream to a follower ends, which determines the messages that are still delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,13 +64,7 @@ impl Etcd {
                 state.persist_hard_state(hard, member, at, &settings, ctx);
                 state.resample_election_timeout(member, &settings, ctx);
                 let (term, tip) = (state.hard_state.term, state.log.last_term_and_index(at));
-                state.campaign = Some(Campaign {
-                    vote_kind: VoteKind::Vote,
-                    term,
-                    last_log_entry: tip,
-                    granted: 1 << member,
-                    refused: 0,
-                });
+                state.campaign = Some(Campaign::with_own_vote(member, VoteKind::Vote, term, tip));
             }
         }
     }
@@ -80,11 +75,8 @@ impl Etcd {
         let state = &self.members[member];
         let saved = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable);
         if state.is_running() && state.role == RaftRole::Candidate && saved > ctx.now {
-            self.schedule_etcd_event_at(
-                saved,
-                EtcdEvent::Voted { member: member as u8, term: state.hard_state.term },
-                ctx,
-            );
+            let voted = EtcdEvent::Voted { member: member as u8, term: state.hard_state.term };
+            self.schedule_etcd_event_at(saved, voted, ctx);
         }
     }
 
@@ -144,24 +136,18 @@ impl Etcd {
         let tick = self.settings.tick_interval;
         let state = &mut self.members[leader];
         let (term, phase) = (state.hard_state.term, state.first_tick_at);
-        let Some(leading) = state
-            .leader_state
-            .as_mut()
-            .filter(|leading| leading.streams[follower].state == ReplicationStreamState::Disconnected)
-        else {
+        let Some(leading) = &mut state.leader_state else { return };
+        let stream = &mut leading.streams[follower];
+        if stream.state != ReplicationStreamState::Disconnected {
             return;
-        };
-        leading.streams[follower].state = ReplicationStreamState::Probing;
-        leading.streams[follower].opened_at = ctx.now;
+        }
+        (stream.state, stream.opened_at) = (ReplicationStreamState::Probing, ctx.now);
         let sent = if send_immediately { ctx.now } else { ctx.now.next_tick(phase, tick) };
         let round = sent.since(phase).as_nanos() / tick.as_nanos();
         let delay =
             self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Probe, (u64::from(term) << 32) + round);
-        self.schedule_etcd_event_at(
-            sent + delay,
-            EtcdEvent::Probed { from: leader as u8, to: follower as u8, term },
-            ctx,
-        );
+        let probed = EtcdEvent::Probed { from: leader as u8, to: follower as u8, term };
+        self.schedule_etcd_event_at(sent + delay, probed, ctx);
     }
 
     /// Opens every replication stream to or from a member that has just started or reconnected.
@@ -197,20 +183,16 @@ impl Etcd {
         let sent = self.members[leader].log.received_index(now);
         let log = &mut self.members[follower].log;
         match close_reason {
-            StreamCloseReason::LeaderGone => log.truncate(log.last_index().min(sent.max(log.received_index(now)))),
-            StreamCloseReason::LinkDown | StreamCloseReason::FollowerHasNewerTerm => {
-                log.truncate(log.received_index(now))
-            }
-            StreamCloseReason::FollowerDied => {}
+            LeaderGone => log.truncate(log.last_index().min(sent.max(log.received_index(now)))),
+            LinkDown | FollowerHasNewerTerm => log.truncate(log.received_index(now)),
+            FollowerDied => {}
         }
         if let Some(leading) = &mut self.members[leader].leader_state {
             let stream = &mut leading.streams[follower];
             stream.state = ReplicationStreamState::Disconnected;
             stream.acks.retain(|ack| match close_reason {
-                StreamCloseReason::LinkDown => ack.arrives_at <= now,
-                StreamCloseReason::FollowerDied
-                | StreamCloseReason::FollowerHasNewerTerm
-                | StreamCloseReason::LeaderGone => ack.durable_at <= now,
+                LinkDown => ack.arrives_at <= now,
+                FollowerDied | FollowerHasNewerTerm | LeaderGone => ack.durable_at <= now,
             });
         }
     }
@@ -223,7 +205,7 @@ impl Etcd {
         close_reason: StreamCloseReason,
         ctx: &Ctx<'_>,
     ) -> Time {
-        let on_wire_counts = close_reason == StreamCloseReason::LeaderGone;
+        let on_wire_counts = close_reason == LeaderGone;
         let limit = if on_wire_counts { Time::NEVER } else { ctx.now };
         let beat = self.find_map_heartbeats_newest_first(leader, follower, ctx, |sent, tick| {
             let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
@@ -252,16 +234,16 @@ impl Etcd {
             let answered =
                 arrives + self.settings.network_delay(ctx, follower, leader, RaftMessageKind::HeartbeatAck, tick);
             let counts = match close_reason {
-                StreamCloseReason::LinkDown | StreamCloseReason::LeaderGone => answered <= ctx.now,
-                StreamCloseReason::FollowerDied | StreamCloseReason::FollowerHasNewerTerm => arrives <= ctx.now,
+                LinkDown | LeaderGone => answered <= ctx.now,
+                FollowerDied | FollowerHasNewerTerm => arrives <= ctx.now,
             };
             counts.then_some(answered)
         });
         let Some(leading) = &self.members[leader].leader_state else { return answer };
         let stream = &leading.streams[follower];
         let acked = match close_reason {
-            StreamCloseReason::LinkDown | StreamCloseReason::LeaderGone => stream.last_ack_time(ctx.now),
-            StreamCloseReason::FollowerDied | StreamCloseReason::FollowerHasNewerTerm => {
+            LinkDown | LeaderGone => stream.last_ack_time(ctx.now),
+            FollowerDied | FollowerHasNewerTerm => {
                 stream.acks.iter().rev().find(|ack| ack.durable_at <= ctx.now).map_or(Time::ZERO, |ack| ack.arrives_at)
             }
         };
@@ -296,7 +278,7 @@ impl Etcd {
         for leader in 0..self.members.len() {
             let older = self.members[leader].is_leader() && self.members[leader].hard_state.term < term;
             if leader != member && older {
-                self.close_replication_stream(leader, member, StreamCloseReason::FollowerHasNewerTerm, ctx);
+                self.close_replication_stream(leader, member, FollowerHasNewerTerm, ctx);
                 self.open_replication_stream(leader, member, false, ctx);
                 self.reschedule_leader_timers(leader, ctx);
             }
@@ -309,7 +291,7 @@ impl Etcd {
             return;
         }
         for to in 0..self.members.len() {
-            self.close_replication_stream(member, to, StreamCloseReason::LeaderGone, ctx);
+            self.close_replication_stream(member, to, LeaderGone, ctx);
         }
         let state = &mut self.members[member];
         state.log.truncate(state.log.received_index(ctx.now));
@@ -335,8 +317,8 @@ impl Etcd {
             self.open_replication_streams_of(member, ctx);
         } else {
             for other in 0..self.members.len() {
-                self.close_replication_stream(other, member, StreamCloseReason::LinkDown, ctx);
-                self.close_replication_stream(member, other, StreamCloseReason::LinkDown, ctx);
+                self.close_replication_stream(other, member, LinkDown, ctx);
+                self.close_replication_stream(member, other, LinkDown, ctx);
             }
             self.members[member].network_up = false;
             self.schedule_all_write_timeouts(ctx);
@@ -351,8 +333,7 @@ impl Etcd {
         let round = self.settings.duration_of_ticks(self.settings.election_ticks);
         let left = self.settings.election_ticks.saturating_sub(leading.ticks_elapsed_at_election).max(1);
         let first = state.nth_tick_after(leading.elected_at, left, self.settings.tick_interval);
-        let at = (ctx.now + crate::base::Span::nanos(1)).next_tick(first, round);
-        Some(at)
+        Some((ctx.now + crate::base::Span::nanos(1)).next_tick(first, round))
     }
 
     /// Reschedules the leader's timers: its next commit and, if it may have lost quorum, its next quorum check.
@@ -362,16 +343,15 @@ impl Etcd {
         }
         let next = self.next_quorum_check(leader, ctx);
         let doubtful = self.count_voters_accepting_heartbeats_from(leader) < self.quorum_size(leader);
-        let Some(leading) = &self.members[leader].leader_state else { return };
-        let armed = leading.quorum_check_scheduled;
-        if let Some(leading) = &mut self.members[leader].leader_state {
-            leading.timer_generation += 1;
-            leading.next_commit = None;
-            leading.quorum_check_scheduled = doubtful || armed;
-            let alarm = leading.timer_generation;
-            if let (true, Some(at)) = (leading.quorum_check_scheduled, next) {
-                self.schedule_etcd_event_at(at, EtcdEvent::Check { member: leader as u8, alarm }, ctx);
-            }
+        let Some(leading) = &mut self.members[leader].leader_state else { return };
+        leading.timer_generation += 1;
+        leading.next_commit = None;
+        leading.quorum_check_scheduled |= doubtful;
+        let alarm = leading.timer_generation;
+        if leading.quorum_check_scheduled
+            && let Some(at) = next
+        {
+            self.schedule_etcd_event_at(at, EtcdEvent::Check { member: leader as u8, alarm }, ctx);
         }
         self.schedule_commit(leader, ctx);
     }
@@ -412,12 +392,8 @@ impl Etcd {
     pub(super) fn on_leadership_transfer(&mut self, to: usize, term: u32, ctx: &mut Ctx<'_>) {
         let state = &self.members[to];
         let votes = self.membership_known_to(to).is_voter(to) && !state.removed;
-        if votes
-            && state.is_running()
-            && state.network_up
-            && state.hard_state.term == term
-            && state.role == RaftRole::Follower
-        {
+        let follows_in_term = state.hard_state.term == term && state.role == RaftRole::Follower;
+        if votes && state.is_running() && state.network_up && follows_in_term {
             self.campaign(to, VoteKind::HandOver, ctx);
         }
     }

@@ -34,10 +34,8 @@ impl Etcd {
     pub(super) fn continue_shutdown_of_drained_members(&mut self, ctx: &mut Ctx<'_>) {
         for member in 0..self.members.len() {
             let state = &self.members[member];
-            if state.process == EtcdProcessState::Draining
-                && !state.has_open_watches
-                && !self.has_pending_writes(member)
-            {
+            let is_draining = state.process == EtcdProcessState::Draining;
+            if is_draining && !state.has_open_watches && !self.has_pending_writes(member) {
                 self.finish_client_drain(member, state.start_count, ctx);
             }
         }
@@ -56,14 +54,14 @@ impl Etcd {
         }
         state.process = EtcdProcessState::Exiting;
         self.reset_client_connections(member, ctx);
-        let event = match self.begin_leader_transfer(member, None, ctx) {
-            true => (
-                LEADER_TRANSFER_POLL_INTERVAL,
-                EtcdEvent::Leaving { member: member as u8, start: start_count, polls: 1 },
-            ),
-            false => (ETCD_PEER_CONNECTION_CLOSE_TIME, EtcdEvent::Exit { member: member as u8, start: start_count }),
-        };
-        self.schedule_after(event.0, event.1, ctx);
+        let is_transferring = self.begin_leader_transfer(member, None, ctx);
+        let (member, start) = (member as u8, start_count);
+        match is_transferring {
+            true => {
+                self.schedule_after(LEADER_TRANSFER_POLL_INTERVAL, EtcdEvent::Leaving { member, start, polls: 1 }, ctx)
+            }
+            false => self.schedule_after(ETCD_PEER_CONNECTION_CLOSE_TIME, EtcdEvent::Exit { member, start }, ctx),
+        }
     }
 
     /// Starts a leadership transfer to `preferred_successor`, or by default to the longest-connected follower, and
@@ -74,9 +72,7 @@ impl Etcd {
         let state = &mut self.members[member];
         let (term, last) = (state.hard_state.term, state.log.last_index());
         let Some(leading) = &mut state.leader_state else { return false };
-        let may = |to: usize| {
-            config.is_voter(to) && preferred_successor.is_none_or(|preferred_successor| preferred_successor == to)
-        };
+        let may = |to: usize| config.is_voter(to) && preferred_successor.is_none_or(|successor| successor == to);
         let flowing = |(to, stream): &(usize, &ReplicationStream)| {
             stream.state == ReplicationStreamState::Replicating && may(*to)
         };
@@ -107,11 +103,8 @@ impl Etcd {
         }
         let done = (!state.is_leader() && state.leader.is_some()) || waited >= limit || polls == u8::MAX;
         if done {
-            self.schedule_after(
-                ETCD_PEER_CONNECTION_CLOSE_TIME,
-                EtcdEvent::Exit { member: member as u8, start: start_count },
-                ctx,
-            );
+            let exit = EtcdEvent::Exit { member: member as u8, start: start_count };
+            self.schedule_after(ETCD_PEER_CONNECTION_CLOSE_TIME, exit, ctx);
         } else {
             let next = EtcdEvent::Leaving { member: member as u8, start: start_count, polls: polls + 1 };
             self.schedule_after(LEADER_TRANSFER_POLL_INTERVAL, next, ctx);
@@ -134,7 +127,6 @@ impl Etcd {
         self.report_status_changes(ctx);
     }
 
-    /// Aborts an etcd leadership transfer (`move-leader`) that has timed out.
     pub(super) fn on_leader_transfer_timeout(&mut self, member: usize, term: u32) {
         let state = &mut self.members[member];
         if state.process == EtcdProcessState::Up
@@ -145,7 +137,6 @@ impl Etcd {
         }
     }
 
-    /// Stops a terminating member's process at the end of its graceful shutdown.
     pub(super) fn finish_shutdown(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
         if self.is_shutting_down(member, start_count) {
             self.kill(member, ctx);

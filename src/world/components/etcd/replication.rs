@@ -21,10 +21,7 @@ impl Etcd {
     /// replies with a newer term.
     pub(super) fn on_first_append_from_leader(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let leader = &self.members[from];
-        let probing = leader
-            .leader_state
-            .as_ref()
-            .is_some_and(|leading| leading.streams[to].state == ReplicationStreamState::Probing);
+        let probing = leader.has_stream_in_state(to, ReplicationStreamState::Probing);
         if leader.hard_state.term != term || !probing || !self.are_connected(from, to) {
             return;
         }
@@ -40,13 +37,8 @@ impl Etcd {
         } else {
             state.reset_election_timer(ctx.now);
         }
-        let answer = self.settings.network_delay(
-            ctx,
-            to,
-            from,
-            RaftMessageKind::HeartbeatAck,
-            (u64::from(term) << 32) + u64::from(mine),
-        );
+        let rng_key = (u64::from(term) << 32) + u64::from(mine);
+        let answer = self.settings.network_delay(ctx, to, from, RaftMessageKind::HeartbeatAck, rng_key);
         let wait = self.catch_up_time(from, to, ctx);
         if let Some(leading) = &mut self.members[from].leader_state {
             leading.streams[to].state = ReplicationStreamState::CatchingUp;
@@ -84,10 +76,7 @@ impl Etcd {
         let follower = &self.members[to];
         let follows =
             follower.hard_state.term == term && follower.leader == Some(from as u8) && self.are_connected(from, to);
-        let joining = self.members[from]
-            .leader_state
-            .as_ref()
-            .is_some_and(|leading| leading.streams[to].state == ReplicationStreamState::CatchingUp);
+        let joining = self.members[from].has_stream_in_state(to, ReplicationStreamState::CatchingUp);
         if !follows || !joining || self.members[from].hard_state.term != term {
             return;
         }
@@ -197,10 +186,7 @@ impl Etcd {
         state.log.append(term, arrives, durable);
         self.schedule_leader_self_ack(leader, index, durable, ctx);
         for to in 0..self.members.len() {
-            let flows = |leading: &super::leader_state::LeaderState| {
-                leading.streams[to].state == ReplicationStreamState::Replicating
-            };
-            if self.members[leader].leader_state.as_ref().is_some_and(flows) {
+            if self.members[leader].has_stream_in_state(to, ReplicationStreamState::Replicating) {
                 self.send_entry(leader, to, index, arrives, ctx);
             }
         }
@@ -218,10 +204,8 @@ impl Etcd {
             true => self.members[leader].log.durable_at(index),
             false => leading.streams[member].ack_arrival(index),
         };
-        config
-            .upper_median_over_voters(held_from)
-            .unwrap_or(Time::NEVER)
-            .max(self.earliest_commit_time_given_leader_fsync(leader, index))
+        let held_by_quorum_at = config.upper_median_over_voters(held_from).unwrap_or(Time::NEVER);
+        held_by_quorum_at.max(self.earliest_commit_time_given_leader_fsync(leader, index))
     }
 
     /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
@@ -299,10 +283,7 @@ impl Etcd {
         let change = self.apply_committed_member_change(leader, upto);
         self.advance_commit_index(leader, upto, ctx);
         for to in 0..self.members.len() {
-            let flows = |leading: &super::leader_state::LeaderState| {
-                leading.streams[to].state == ReplicationStreamState::Replicating
-            };
-            if self.members[leader].leader_state.as_ref().is_some_and(flows) {
+            if self.members[leader].has_stream_in_state(to, ReplicationStreamState::Replicating) {
                 self.advance_commit_index(to, upto, ctx);
             }
         }

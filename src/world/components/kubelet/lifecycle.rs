@@ -2,7 +2,11 @@
 
 use std::collections::VecDeque;
 
-use super::worker::{PodWorker, PodWorkerStage};
+use super::worker::PodWorker;
+use super::worker::PodWorkerStage::{
+    Backoff, CleaningUp, CreatingSandbox, DeletionObserved, Done, Exited, PreStopHook, Pulling, RemovingSandbox,
+    Running, Starting, Stopping, Waiting,
+};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::{IdSet, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -76,7 +80,6 @@ pub(super) struct Kubelet {
     relist_phase: Time,
     status_sync_phase: Time,
     container_gc_phase: Time,
-    /// Whether a `StatusTick` event is already scheduled.
     pub(super) status_sync_scheduled: bool,
     /// Pods that have a pod worker, in the order in which the kubelet first observed them.
     pub(super) pods: Vec<PodId>,
@@ -160,7 +163,6 @@ impl Kubelet {
     pub(super) fn version_behaviour(&self) -> Behaviour {
         Behaviour::of(self.version)
     }
-    /// Whether the kubelet process is active and is the one identified by `incarnation`.
     pub(super) fn is_current_incarnation_and_initialized(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }
@@ -179,7 +181,6 @@ impl Kubelet {
     pub(super) fn next_container_gc(&self, now: Time) -> Time {
         now.next_tick(self.container_gc_phase, CONTAINER_GC_PERIOD)
     }
-    /// Whether the kubelet process has been active for less than `age` at time `at_time`.
     pub(super) fn is_uptime_less_than(&self, age: Span, at_time: Time) -> bool {
         self.active_since.is_some_and(|since| at_time.since(since) < age)
     }
@@ -437,21 +438,13 @@ impl Kubelets {
             }
             (false, true, true) => self.remove_sandbox(pod, ctx),
             (false, true, false) => match worker.stage {
-                PodWorkerStage::Pulling | PodWorkerStage::Backoff => self.ensure_image(pod, ctx),
-                PodWorkerStage::Starting => self.start_container(pod, ctx),
-                PodWorkerStage::Waiting
-                | PodWorkerStage::CreatingSandbox
-                | PodWorkerStage::Running
-                | PodWorkerStage::Exited
-                | PodWorkerStage::DeletionObserved
-                | PodWorkerStage::PreStopHook
-                | PodWorkerStage::Stopping
-                | PodWorkerStage::RemovingSandbox
-                | PodWorkerStage::CleaningUp
-                | PodWorkerStage::Done => self.await_exit_detection(pod, ctx),
+                Pulling | Backoff => self.ensure_image(pod, ctx),
+                Starting => self.start_container(pod, ctx),
+                Waiting | CreatingSandbox | Running | Exited | DeletionObserved | PreStopHook | Stopping
+                | RemovingSandbox | CleaningUp | Done => self.await_exit_detection(pod, ctx),
             },
             (false, false, true) => self.begin_pod_cleanup(pod, ctx),
-            (false, false, false) => self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx),
+            (false, false, false) => self.enter_stage_and_schedule_pod_sync(pod, Waiting, ctx),
         }
     }
 }

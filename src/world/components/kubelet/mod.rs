@@ -281,9 +281,7 @@ impl Kubelets {
             return;
         }
         let store = ctx.store;
-        let Some(touched) = store.touched_on(node, from, to) else {
-            return self.relist_from_api(node, to, ctx);
-        };
+        let Some(touched) = store.touched_on(node, from, to) else { return self.relist_from_api(node, to, ctx) };
         for touched in touched {
             match touched {
                 ModifiedObject::Pod(pod) => {
@@ -291,12 +289,9 @@ impl Kubelets {
                         self.on_pod_observed(node, pod, &object, ctx);
                     }
                 }
-                ModifiedObject::Node(other) => {
-                    if other == node {
-                        self.on_node_observed(node, to, ctx);
-                    }
-                }
-                ModifiedObject::Endpoint(_)
+                ModifiedObject::Node(other) if other == node => self.on_node_observed(node, to, ctx),
+                ModifiedObject::Node(_)
+                | ModifiedObject::Endpoint(_)
                 | ModifiedObject::Budget(_)
                 | ModifiedObject::Set(_)
                 | ModifiedObject::Deployment(_)
@@ -337,10 +332,9 @@ impl Kubelets {
         let known = self.workers.contains(pod);
         match (object.gone, object.deleting.is_some(), known) {
             (true, _, true) => self.on_pod_object_removed(pod, ctx),
-            (true, _, false) => {}
+            (true, _, false) | (false, false, true) => {}
             (false, true, true) => self.on_deletion_observed(pod, object, ctx),
             (false, true, false) => self.discard_terminating_pod(node, pod, object, ctx),
-            (false, false, true) => {}
             (false, false, false) => self.create_pod_worker(node, pod, object, ctx),
         }
     }
@@ -348,9 +342,7 @@ impl Kubelets {
     /// Moves a pod to its next startup or termination step when the current one ends. Does nothing if `generation`
     /// shows that the event was scheduled for an earlier step.
     fn on_stage_finished(&mut self, pod: PodId, generation: u32, ctx: &mut Ctx<'_>) {
-        let Some(worker) = self.workers.get(pod).filter(|worker| worker.generation == generation) else {
-            return;
-        };
+        let Some(worker) = self.workers.get(pod).filter(|worker| worker.generation == generation) else { return };
         match worker.stage {
             PodWorkerStage::Waiting => self.create_sandbox(pod, ctx),
             PodWorkerStage::CreatingSandbox => self.on_sandbox_created(pod, ctx),

@@ -47,21 +47,11 @@ impl ProbeState {
     }
     /// Returns a probe state whose attempts start at `start_time`, and succeed if `attempts_succeed` is set.
     pub(super) const fn new_probing_since(start_time: Time, attempts_succeed: bool) -> ProbeState {
-        ProbeState {
-            counted_until: start_time,
-            consecutive_results: 0,
-            last_succeeded: false,
-            next_succeeds: attempts_succeed,
-        }
+        Self { counted_until: start_time, next_succeeds: attempts_succeed, ..Self::not_probing() }
     }
     /// Returns a probe that has been succeeding for a long time.
     pub(super) const fn succeeding() -> ProbeState {
-        ProbeState {
-            counted_until: Time::ZERO,
-            consecutive_results: u32::MAX,
-            last_succeeded: true,
-            next_succeeds: true,
-        }
+        Self { counted_until: Time::ZERO, consecutive_results: u32::MAX, last_succeeded: true, next_succeeds: true }
     }
     /// Whether the probe has succeeded at least `successes` times in a row and is still succeeding.
     pub(super) fn is_stably_succeeding(self, successes: u32, now: Time) -> bool {
@@ -69,7 +59,6 @@ impl ProbeState {
             || successes == 0 && self.consecutive_results == 0;
         self.next_succeeds && reached_threshold && self.counted_until <= now
     }
-    /// Whether a probe attempt would succeed now.
     pub(super) const fn next_attempt_would_succeed(self) -> bool {
         self.next_succeeds
     }
@@ -85,7 +74,6 @@ impl ProbeState {
     pub(super) fn set_result(&mut self, succeeds: bool) {
         self.next_succeeds = succeeds;
     }
-    /// Counts one additional probe attempt outside the regular schedule.
     pub(super) fn count_extra_probe_attempt(&mut self) {
         self.record_attempts(1);
     }

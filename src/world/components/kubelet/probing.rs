@@ -44,10 +44,8 @@ impl Kubelets {
         worker.liveness = ProbeState::not_probing();
         worker.readiness = ProbeState::not_probing();
         if let Some(probe) = app.startup {
-            worker.readiness = ProbeState::new_probing_since(
-                probe_initial_delay_ends_at(worker, probe, ctx.now),
-                ctx.serving.answers(pod),
-            );
+            let from = probe_initial_delay_ends_at(worker, probe, ctx.now);
+            worker.readiness = ProbeState::new_probing_since(from, ctx.serving.answers(pod));
             return self.schedule_probe_threshold_reached_events(pod, ctx);
         }
         self.on_startup_passed(pod, ctx);

@@ -1,7 +1,10 @@
 //! Container exits, restarts and restart backoff (CrashLoopBackOff).
 
 use super::Kubelets;
-use super::worker::PodWorkerStage;
+use super::worker::PodWorkerStage::{
+    Backoff, CleaningUp, CreatingSandbox, DeletionObserved, Done, Exited, PreStopHook, Pulling, RemovingSandbox,
+    Running, Starting, Stopping, Waiting,
+};
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::{Ctx, Fact};
@@ -34,7 +37,7 @@ impl Kubelets {
     /// to run until the next PLEG relist detects the dead sandbox.
     pub fn sandbox_died(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        if worker.stage == PodWorkerStage::Running && !worker.is_deleted() {
+        if worker.stage == Running && !worker.is_deleted() {
             worker.sandbox_dead = true;
             self.schedule_pleg_check(pod, ctx);
         }
@@ -47,32 +50,21 @@ impl Kubelets {
         self.send_status_if_changed(pod, ctx);
     }
 
-    /// Advances the pod worker after the container has exited or been killed.
     pub(super) fn advance_pod_worker_on_container_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let deleted = worker.is_deleted();
         match worker.stage {
-            PodWorkerStage::Running => self.await_exit_detection(pod, ctx),
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if deleted => self.on_container_stopped(pod, ctx),
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if worker.sandbox_dead => {
-                self.remove_sandbox(pod, ctx)
-            }
+            Running => self.await_exit_detection(pod, ctx),
+            PreStopHook | Stopping if deleted => self.on_container_stopped(pod, ctx),
+            PreStopHook | Stopping if worker.sandbox_dead => self.remove_sandbox(pod, ctx),
             // The kubelet stopped this container in order to restart it, so it restarts it in the same pod sync.
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping => {
+            PreStopHook | Stopping => {
                 worker.stage_timestamp = ctx.now;
                 self.schedule_pleg_check(pod, ctx);
                 self.restart_container(pod, ctx);
             }
-            PodWorkerStage::DeletionObserved
-            | PodWorkerStage::Waiting
-            | PodWorkerStage::CreatingSandbox
-            | PodWorkerStage::Pulling
-            | PodWorkerStage::Starting
-            | PodWorkerStage::Exited
-            | PodWorkerStage::Backoff
-            | PodWorkerStage::RemovingSandbox
-            | PodWorkerStage::CleaningUp
-            | PodWorkerStage::Done => {}
+            DeletionObserved | Waiting | CreatingSandbox | Pulling | Starting | Exited | Backoff | RemovingSandbox
+            | CleaningUp | Done => {}
         }
     }
 
@@ -81,7 +73,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.stage_timestamp = ctx.now;
         let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Exited, at, ctx);
+        self.enter_pod_worker_stage_ending_at(pod, Exited, at, ctx);
     }
 
     /// Handles the PLEG relist that detects a container exit: reports the pod not Ready and restarts the container.
@@ -107,7 +99,7 @@ impl Kubelets {
             if is_reset { 1 } else { (worker.backoff_step + 1).min(RESTARTS_TO_REACH_MAX_CONTAINER_BACKOFF) };
         worker.backoff_used_at = at;
         if at > ctx.now {
-            self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Backoff, at, ctx);
+            self.enter_pod_worker_stage_ending_at(pod, Backoff, at, ctx);
         } else {
             self.start_container(pod, ctx);
         }

@@ -1,6 +1,9 @@
 //! Tracks when the container runtime is busy, which slows down components that share its disk or CPUs.
 
-use super::worker::PodWorkerStage;
+use super::worker::PodWorkerStage::{
+    self, Backoff, CleaningUp, CreatingSandbox, DeletionObserved, Done, Exited, PreStopHook, Pulling, RemovingSandbox,
+    Running, Starting, Stopping, Waiting,
+};
 use super::{KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
@@ -15,24 +18,12 @@ pub(super) const CONTAINER_KILL_DURATION: Span = Span::millis(50);
 /// preStop hook writes almost nothing.
 fn stage_writes_to_disk(stage: PodWorkerStage) -> bool {
     match stage {
-        PodWorkerStage::CreatingSandbox
-        | PodWorkerStage::Pulling
-        | PodWorkerStage::Starting
-        | PodWorkerStage::RemovingSandbox => true,
-        PodWorkerStage::Waiting
-        | PodWorkerStage::Running
-        | PodWorkerStage::Exited
-        | PodWorkerStage::Backoff
-        | PodWorkerStage::DeletionObserved
-        | PodWorkerStage::PreStopHook
-        | PodWorkerStage::Stopping
-        | PodWorkerStage::CleaningUp
-        | PodWorkerStage::Done => false,
+        CreatingSandbox | Pulling | Starting | RemovingSandbox => true,
+        Waiting | Running | Exited | Backoff | DeletionObserved | PreStopHook | Stopping | CleaningUp | Done => false,
     }
 }
 
 impl Kubelets {
-    /// Records the disk and CPU load caused by a pod worker that is in `stage` until `until`.
     pub(super) fn record_disk_and_cpu_load(
         &mut self,
         node: NodeId,
@@ -43,7 +34,7 @@ impl Kubelets {
         if stage_writes_to_disk(stage) {
             self.mark_runtime_busy(node, until, ctx);
         }
-        if self.models_cpu_contention && stage == PodWorkerStage::DeletionObserved {
+        if self.models_cpu_contention && stage == DeletionObserved {
             ctx.notify(Notice::Kubelet(KubeletNotice::ProcessorsWork(until)));
         }
     }

@@ -20,9 +20,8 @@ impl Kubelets {
         let client = kubelet.client;
         ctx.write(client, Change::NodeStatus { node, ready: NodeReady::False }, ReplyPolicy::Never);
         for pod in self.nodes[node].pods.clone() {
-            if self.pod_delays_node_shutdown(pod, ctx)
-                && self.workers.get(pod).is_some_and(|worker| !worker.is_deleted())
-            {
+            let is_live = || self.workers.get(pod).is_some_and(|worker| !worker.is_deleted());
+            if self.pod_delays_node_shutdown(pod, ctx) && is_live() {
                 let limit = self.nodes[node].instance_spec(ctx).shutdown_grace;
                 let grace = ctx.spec.apps[ctx.store.pods().app(pod)].grace.min(limit);
                 ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, ReplyPolicy::Never);

@@ -13,7 +13,6 @@ use crate::world::spec::PodHealth;
 use crate::world::store::PodObject;
 
 impl Kubelets {
-    /// Creates a pod worker for a newly observed pod that is bound to this node.
     pub(super) fn create_pod_worker(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let balancer = ctx.spec.apps[object.app].balancer.as_ref();
         let mut worker = PodWorker::new(node, object, ctx.now);

@@ -3,7 +3,10 @@
 //! Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go` (killContainer), `pkg/kubelet/status/status_manager.go`.
 
 use super::runtime::CONTAINER_KILL_DURATION;
-use super::worker::PodWorkerStage;
+use super::worker::PodWorkerStage::{
+    Backoff, CleaningUp, CreatingSandbox, DeletionObserved, Done, Exited, PreStopHook, Pulling, RemovingSandbox,
+    Running, Starting, Stopping, Waiting,
+};
 use super::{KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
 use crate::engine::Dist;
@@ -39,22 +42,17 @@ impl Kubelets {
         worker.set_grace_period(object.grace);
         let (node, stage) = (worker.node, worker.stage);
         match stage {
-            PodWorkerStage::Waiting => self.finish_unstarted_pod(pod, ctx),
-            PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting => self.remove_sandbox(pod, ctx),
-            PodWorkerStage::Pulling => {
+            Waiting => self.finish_unstarted_pod(pod, ctx),
+            CreatingSandbox | Starting => self.remove_sandbox(pod, ctx),
+            Pulling => {
                 self.remove_sandbox(pod, ctx);
                 self.cancel_pull(node, pod, ctx);
             }
-            PodWorkerStage::Running | PodWorkerStage::Exited | PodWorkerStage::Backoff => {
-                self.schedule_termination(pod, ctx)
-            }
+            Running | Exited | Backoff => self.schedule_termination(pod, ctx),
             // The container is already stopping for a restart, such as after a probe failure. Because the pod is now
             // being deleted, the stop continues but no restart follows.
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping => self.stop_non_readiness_probes(pod, ctx),
-            PodWorkerStage::DeletionObserved
-            | PodWorkerStage::RemovingSandbox
-            | PodWorkerStage::CleaningUp
-            | PodWorkerStage::Done => {}
+            PreStopHook | Stopping => self.stop_non_readiness_probes(pod, ctx),
+            DeletionObserved | RemovingSandbox | CleaningUp | Done => {}
         }
     }
 
@@ -79,19 +77,17 @@ impl Kubelets {
             worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(EFFECTIVE_GRACE_PERIOD_IF_ZERO));
         }
         match stage {
-            PodWorkerStage::PreStopHook | PodWorkerStage::Stopping if keeps_grace => {}
-            PodWorkerStage::Waiting | PodWorkerStage::Done => self.forget_pod(pod),
-            PodWorkerStage::CreatingSandbox | PodWorkerStage::Starting => self.remove_sandbox(pod, ctx),
-            PodWorkerStage::Pulling => {
+            PreStopHook | Stopping if keeps_grace => {}
+            Waiting | Done => self.forget_pod(pod),
+            CreatingSandbox | Starting => self.remove_sandbox(pod, ctx),
+            Pulling => {
                 self.remove_sandbox(pod, ctx);
                 self.cancel_pull(node, pod, ctx);
             }
-            PodWorkerStage::Running | PodWorkerStage::Exited | PodWorkerStage::Backoff => {
-                self.schedule_termination(pod, ctx)
-            }
-            PodWorkerStage::PreStopHook => self.send_sigterm(pod, MIN_SIGTERM_GRACE, ctx),
-            PodWorkerStage::Stopping => self.shorten_grace_period(pod, Span::ZERO, ctx),
-            PodWorkerStage::DeletionObserved | PodWorkerStage::RemovingSandbox | PodWorkerStage::CleaningUp => {}
+            Running | Exited | Backoff => self.schedule_termination(pod, ctx),
+            PreStopHook => self.send_sigterm(pod, MIN_SIGTERM_GRACE, ctx),
+            Stopping => self.shorten_grace_period(pod, Span::ZERO, ctx),
+            DeletionObserved | RemovingSandbox | CleaningUp => {}
         }
     }
 
@@ -100,39 +96,30 @@ impl Kubelets {
     fn shorten_grace_period(&mut self, pod: PodId, grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let takes_effect = worker.object_removed
-            || worker.stage == PodWorkerStage::DeletionObserved
+            || worker.stage == DeletionObserved
             || self.nodes[worker.node].version_behaviour().shortens_grace_under_way;
         if !takes_effect {
             return;
         }
         worker.set_grace_period(grace);
         match worker.stage {
-            PodWorkerStage::PreStopHook => {
+            PreStopHook => {
                 let at = (worker.stage_timestamp + self.pre_stop_duration(pod, ctx)).min(ctx.now + grace);
-                self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::PreStopHook, at, ctx);
+                self.enter_pod_worker_stage_ending_at(pod, PreStopHook, at, ctx);
             }
-            PodWorkerStage::Stopping => {
+            Stopping => {
                 let at = worker.stage_timestamp.min(ctx.now + grace.max(MIN_SIGTERM_GRACE));
                 worker.stage_timestamp = at;
-                self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Stopping, at, ctx);
+                self.enter_pod_worker_stage_ending_at(pod, Stopping, at, ctx);
             }
-            PodWorkerStage::Waiting
-            | PodWorkerStage::CreatingSandbox
-            | PodWorkerStage::Pulling
-            | PodWorkerStage::Starting
-            | PodWorkerStage::Running
-            | PodWorkerStage::Exited
-            | PodWorkerStage::Backoff
-            | PodWorkerStage::DeletionObserved
-            | PodWorkerStage::RemovingSandbox
-            | PodWorkerStage::CleaningUp
-            | PodWorkerStage::Done => {}
+            Waiting | CreatingSandbox | Pulling | Starting | Running | Exited | Backoff | DeletionObserved
+            | RemovingSandbox | CleaningUp | Done => {}
         }
     }
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::DeletionObserved, ctx);
+        self.enter_stage_and_schedule_pod_sync(pod, DeletionObserved, ctx);
         self.stop_non_readiness_probes(pod, ctx);
     }
 
@@ -148,7 +135,7 @@ impl Kubelets {
         if hook.is_zero() || grace.is_zero() {
             return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
         }
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::PreStopHook, ctx.now + hook.min(grace), ctx);
+        self.enter_pod_worker_stage_ending_at(pod, PreStopHook, ctx.now + hook.min(grace), ctx);
         if ctx.spec.apps[ctx.store.pods().app(pod)].unready_at_stop {
             self.serving_changed(pod, ctx);
         }
@@ -182,7 +169,7 @@ impl Kubelets {
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
         self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_DURATION, ctx);
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Stopping, ctx.now + remaining_grace, ctx);
+        self.enter_pod_worker_stage_ending_at(pod, Stopping, ctx.now + remaining_grace, ctx);
         if ctx.store.layout().network.is_unready_in_lameduck(ctx.store.pods().app(pod)) {
             self.serving_changed(pod, ctx);
         }
@@ -214,7 +201,7 @@ impl Kubelets {
             worker.stage_timestamp = Time::NEVER;
         }
         let duration = ctx.spec.timings.sandbox_removal;
-        self.enter_timed_stage(pod, PodWorkerStage::RemovingSandbox, duration, Purpose::SandboxRemoval, ctx);
+        self.enter_timed_stage(pod, RemovingSandbox, duration, Purpose::SandboxRemoval, ctx);
     }
 
     /// Handles the end of sandbox removal, after which the pod's IP address no longer responds.
@@ -246,7 +233,7 @@ impl Kubelets {
     /// Finishes a deleted pod for which nothing was created, and removes its Pod object immediately.
     pub(super) fn finish_unstarted_pod(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        worker.enter_stage(PodWorkerStage::Done);
+        worker.enter_stage(Done);
         let node = worker.node;
         self.delete_pod_object(node, pod, ctx);
     }

@@ -83,7 +83,6 @@ pub(super) struct PodWorker {
     pub(super) object_removed: bool,
     /// Whether the sandbox has died. It is recreated after the container has stopped.
     pub(super) sandbox_dead: bool,
-    /// Whether a readiness gate is keeping the pod from being Ready.
     pub(super) blocked_by_readiness_gate: bool,
     /// Whether the scenario specifies that this pod never becomes Ready.
     pub(super) never_ready: bool,
@@ -156,11 +155,8 @@ impl PodWorker {
     /// Whether the pod is being stopped because its sandbox died. Without a sandbox the pod has no IP address, so it is
     /// not an endpoint. Source: `pkg/kubelet/kubelet_pods.go`, generateAPIPodStatus.
     fn is_replacing_sandbox(&self) -> bool {
-        self.sandbox_dead
-            && matches!(
-                self.stage,
-                PodWorkerStage::PreStopHook | PodWorkerStage::Stopping | PodWorkerStage::RemovingSandbox
-            )
+        use PodWorkerStage::{PreStopHook, RemovingSandbox, Stopping};
+        self.sandbox_dead && matches!(self.stage, PreStopHook | Stopping | RemovingSandbox)
     }
     /// Whether the pod is being deleted or its Pod object is already removed.
     pub(super) fn is_deleted(&self) -> bool {
@@ -187,7 +183,6 @@ impl PodWorker {
             (self.stage_timestamp, self.grace_ms) = (Time::ZERO, 0);
         }
     }
-    /// Invalidates all pending stage and probe events of this pod worker.
     pub(super) fn cancel_pending_events(&mut self) {
         self.generation = self.generation.wrapping_add(1);
         self.probe_generation = self.probe_generation.wrapping_add(1);

@@ -30,7 +30,6 @@ enum PodWorkerLocation {
     Compact(u32),
 }
 
-/// Value in `PodWorkers::locations` for a pod that has no worker.
 const NO_POD_WORKER_INDEX: u32 = u32::MAX;
 /// Bit in a `PodWorkers::locations` entry that marks the worker as idle and stored in compact form.
 const POD_WORKER_STORED_COMPACTLY_FLAG: u32 = 1 << 31;

@@ -210,10 +210,7 @@ impl ReplicatedAppState {
             ReplicatedDataLocation::Volumes(volumes) => volumes.next_change_at(now),
         };
         let clients_give_up = self.unavailable_since.map(|since| since + application.client_retry_period);
-        [data, self.leadership.leader_change_ends_at(), clients_give_up]
-            .into_iter()
-            .flatten()
-            .filter(|at| *at > now)
-            .min()
+        let changes = [data, self.leadership.leader_change_ends_at(), clients_give_up];
+        changes.into_iter().flatten().filter(|at| *at > now).min()
     }
 }

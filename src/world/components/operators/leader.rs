@@ -6,6 +6,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::Ctx;
 use crate::world::spec::{AppLeadershipSpec, LeaderSwitchover, PodHealth, ReplicatedApp};
+use LeadershipState::{Electing, Leader, Switching, Vacant};
 
 /// Which pod leads a replicated application, or the progress of a change to a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,16 +38,16 @@ pub(super) struct AppLeaderElectionInputs<'a> {
 impl LeadershipState {
     pub(super) fn leader(self) -> Option<PodId> {
         match self {
-            LeadershipState::Leader(pod) => Some(pod),
-            LeadershipState::Vacant | LeadershipState::Switching { .. } | LeadershipState::Electing { .. } => None,
+            Leader(pod) => Some(pod),
+            Vacant | Switching { .. } | Electing { .. } => None,
         }
     }
 
     /// When the new leader takes over, or `None` if no switchover or election is in progress.
     pub(super) fn leader_change_ends_at(self) -> Option<Time> {
         match self {
-            LeadershipState::Switching { until, .. } | LeadershipState::Electing { until } => Some(until),
-            LeadershipState::Leader(_) | LeadershipState::Vacant => None,
+            Switching { until, .. } | Electing { until } => Some(until),
+            Leader(_) | Vacant => None,
         }
     }
 
@@ -65,40 +66,30 @@ impl LeadershipState {
         }
     }
 
-    fn next_state(
-        self,
-        inputs: AppLeaderElectionInputs<'_>,
-        sampler: &mut RandomSampler,
-        ctx: &Ctx<'_>,
-    ) -> LeadershipState {
+    fn next_state(self, inputs: AppLeaderElectionInputs<'_>, sampler: &mut RandomSampler, ctx: &Ctx<'_>) -> Self {
         let AppLeaderElectionInputs { application, spec, members, .. } = inputs;
         if members.up_and_required_voters(application, |_| true).is_some_and(|votes| votes.tolerable_failures() < 0) {
-            return LeadershipState::Vacant;
+            return Vacant;
         }
         let candidates: Vec<PodId> = members.leader_candidates().collect();
         match self {
-            LeadershipState::Leader(leader) if members.find_by_pod(leader).is_none() => LeadershipState::Vacant,
-            LeadershipState::Leader(leader) => match sampler.choose(&inputs.successor_candidates(leader, ctx), ctx) {
-                Some(successor) => LeadershipState::Switching {
-                    successor,
-                    until: ctx.now + sampler.sample_duration(&spec.switchover_time, ctx),
-                },
+            Leader(leader) if members.find_by_pod(leader).is_none() => Vacant,
+            Leader(leader) => match sampler.choose(&inputs.successor_candidates(leader, ctx), ctx) {
+                Some(successor) => {
+                    Switching { successor, until: ctx.now + sampler.sample_duration(&spec.switchover_time, ctx) }
+                }
                 None => self,
             },
-            LeadershipState::Vacant | LeadershipState::Electing { .. } if candidates.is_empty() => {
-                LeadershipState::Vacant
-            }
-            LeadershipState::Vacant => {
+            Vacant | Electing { .. } if candidates.is_empty() => Vacant,
+            Vacant => {
                 let wait =
                     if members.len() == 1 { Span::ZERO } else { sampler.sample_duration(&spec.failover_time, ctx) };
-                LeadershipState::Electing { until: ctx.now + wait }
+                Electing { until: ctx.now + wait }
             }
-            LeadershipState::Switching { successor, .. } if !candidates.contains(&successor) => LeadershipState::Vacant,
-            LeadershipState::Switching { until, .. } | LeadershipState::Electing { until } if ctx.now < until => self,
-            LeadershipState::Switching { successor, .. } => LeadershipState::Leader(successor),
-            LeadershipState::Electing { .. } => {
-                sampler.choose(&candidates, ctx).map_or(LeadershipState::Vacant, LeadershipState::Leader)
-            }
+            Switching { successor, .. } if !candidates.contains(&successor) => Vacant,
+            Switching { until, .. } | Electing { until } if ctx.now < until => self,
+            Switching { successor, .. } => Leader(successor),
+            Electing { .. } => sampler.choose(&candidates, ctx).map_or(Vacant, Leader),
         }
     }
 }

@@ -87,10 +87,9 @@ impl ReplicatedAppMembers {
     }
 
     pub(super) fn leader_candidates(&self) -> impl Iterator<Item = PodId> {
-        self.0
-            .iter()
-            .filter(|member| member.holds_data && member.is_in_sync() && !member.is_stopping())
-            .filter_map(ReplicatedAppMember::pod)
+        let may_lead =
+            |member: &&ReplicatedAppMember| member.holds_data && member.is_in_sync() && !member.is_stopping();
+        self.0.iter().filter(may_lead).filter_map(ReplicatedAppMember::pod)
     }
 
     pub(super) fn is_in_sync(&self, pod: PodId) -> bool {
@@ -171,10 +170,8 @@ impl ReplicatedAppMembers {
         let can_vote = |member: &&ReplicatedAppMember| {
             if application.min_in_sync > 0 { member.process.is_some() } else { member.is_in_sync_and_has_been_ready() }
         };
-        let (all, up) = (
-            voters.clone().count() as u32,
-            voters.filter(can_vote).filter(|member| member_stays_up(member)).count() as u32,
-        );
+        let all = voters.clone().count() as u32;
+        let up = voters.filter(can_vote).filter(|member| member_stays_up(member)).count() as u32;
         (all > 0).then_some(UpAndRequiredReplicas { up, needed: all / 2 + 1 })
     }
 

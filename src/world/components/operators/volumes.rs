@@ -12,6 +12,7 @@ use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::Ctx;
 use crate::world::spec::{OperatorPdbPolicy, ReplicatedApp, ReplicatedVolumesSpec, VolumeReplicaDrainPolicy};
 use crate::world::store::PdbDecision;
+use VolumeCopyState::{Failed, Healthy, Moving, Rebuilding};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct VolumeCopy {
@@ -39,11 +40,11 @@ enum VolumeCopyState {
 
 impl VolumeCopy {
     fn is_healthy(&self) -> bool {
-        matches!(self.state, VolumeCopyState::Healthy | VolumeCopyState::Moving { .. })
+        matches!(self.state, Healthy | Moving { .. })
     }
 
     fn is_on_or_moving_to(&self, node: NodeId) -> bool {
-        self.node == node || matches!(self.state, VolumeCopyState::Moving { to, .. } if to == node)
+        self.node == node || matches!(self.state, Moving { to, .. } if to == node)
     }
 }
 
@@ -88,7 +89,6 @@ impl StorageNodes {
         })
     }
 
-    /// Whether a volume has a healthy copy on a node that is not being drained.
     fn has_healthy_copy_on_non_draining_node(&self, copies: &[VolumeCopy]) -> bool {
         copies.iter().any(|copy| copy.is_healthy() && self.is_up_and_not_draining(copy.node))
     }
@@ -112,7 +112,7 @@ impl ReplicatedVolumes {
         let copies = application.replication_factor.map_or(nodes.len(), |copies| nodes.len().min(copies as usize));
         let count = storage.volume_count.filter(|_| !nodes.is_empty()).map_or(nodes.len(), |count| count as usize);
         let first = sampler.choose(&nodes, ctx).and_then(|node| nodes.binary_search(&node).ok()).unwrap_or(0);
-        let place = |at: usize| VolumeCopy { node: nodes[(first + at) % nodes.len()], state: VolumeCopyState::Healthy };
+        let place = |at: usize| VolumeCopy { node: nodes[(first + at) % nodes.len()], state: Healthy };
         let all = (0..count).map(|volume| (volume..volume + copies).map(place).collect()).collect();
         ReplicatedVolumes { copies_by_volume: all, replace_after: storage.rebuild_failed_copy_after }
     }
@@ -144,9 +144,9 @@ impl ReplicatedVolumes {
     /// The earliest time at which a volume copy finishes rebuilding or moving, or is due to be replaced.
     pub(super) fn next_change_at(&self, now: Time) -> Option<Time> {
         let due = |copy: &VolumeCopy| match copy.state {
-            VolumeCopyState::Healthy => None,
-            VolumeCopyState::Moving { until, .. } | VolumeCopyState::Rebuilding { until } => Some(until),
-            VolumeCopyState::Failed { since, .. } => Some(since + self.replace_after),
+            Healthy => None,
+            Moving { until, .. } | Rebuilding { until } => Some(until),
+            Failed { since, .. } => Some(since + self.replace_after),
         };
         self.copies_by_volume.iter().flatten().filter_map(due).filter(|at| *at > now).min()
     }
@@ -231,37 +231,24 @@ impl VolumeCopyStateMachine<'_> {
         let is_up = self.storage_nodes.is_up(copy.node);
         let mut finish_time = || now + sampler.sample_duration(&self.application.catch_up_time, ctx);
         let state = match copy.state {
-            VolumeCopyState::Healthy | VolumeCopyState::Moving { .. } if !is_up => {
-                VolumeCopyState::Failed { since: now, is_current: !has_source }
+            Healthy | Moving { .. } if !is_up => Failed { since: now, is_current: !has_source },
+            Healthy if self.must_leave_node(copies, copy) => {
+                let destination = self.storage_nodes.node_for_new_copy(copies, copy.node);
+                destination.map_or(Healthy, |to| Moving { to, until: finish_time() })
             }
-            VolumeCopyState::Healthy => {
-                match self
-                    .must_leave_node(copies, copy)
-                    .then(|| self.storage_nodes.node_for_new_copy(copies, copy.node))
-                {
-                    Some(Some(to)) => VolumeCopyState::Moving { to, until: finish_time() },
-                    Some(None) | None => VolumeCopyState::Healthy,
-                }
+            Moving { to, .. } if !self.storage_nodes.is_up(to) => Healthy,
+            Moving { to, until } if until <= now => {
+                return VolumeCopy { node: to, state: Healthy };
             }
-            VolumeCopyState::Moving { to, .. } if !self.storage_nodes.is_up(to) => VolumeCopyState::Healthy,
-            VolumeCopyState::Moving { to, until } if until <= now => {
-                return VolumeCopy { node: to, state: VolumeCopyState::Healthy };
-            }
-            VolumeCopyState::Rebuilding { .. } if !is_up || !has_source => {
-                VolumeCopyState::Failed { since: now, is_current: false }
-            }
-            VolumeCopyState::Rebuilding { until } if until <= now => VolumeCopyState::Healthy,
-            VolumeCopyState::Failed { is_current: true, .. } if is_up => VolumeCopyState::Healthy,
-            VolumeCopyState::Failed { .. } if is_up && has_source => {
-                VolumeCopyState::Rebuilding { until: finish_time() }
-            }
-            VolumeCopyState::Failed { since, .. } if has_source && since + self.rebuild_failed_copy_after <= now => {
-                let rebuilt = |node| VolumeCopy { node, state: VolumeCopyState::Rebuilding { until: finish_time() } };
+            Rebuilding { .. } if !is_up || !has_source => Failed { since: now, is_current: false },
+            Rebuilding { until } if until <= now => Healthy,
+            Failed { is_current: true, .. } if is_up => Healthy,
+            Failed { .. } if is_up && has_source => Rebuilding { until: finish_time() },
+            Failed { since, .. } if has_source && since + self.rebuild_failed_copy_after <= now => {
+                let rebuilt = |node| VolumeCopy { node, state: Rebuilding { until: finish_time() } };
                 return self.storage_nodes.node_for_new_copy(copies, copy.node).map_or(copy, rebuilt);
             }
-            VolumeCopyState::Moving { .. } | VolumeCopyState::Rebuilding { .. } | VolumeCopyState::Failed { .. } => {
-                copy.state
-            }
+            Healthy | Moving { .. } | Rebuilding { .. } | Failed { .. } => copy.state,
         };
         VolumeCopy { state, ..copy }
     }

@@ -3,7 +3,7 @@
 //! Source: `pkg/scheduler/internal/cache/cache.go`, `node_tree.go`. A terminating pod counts for resources and affinity
 //! until it is removed, but not for topology spread (`podtopologyspread/common.go`).
 
-use super::cached_node::{CachedNode, StaticNodeInfo};
+use super::cached_node::{CachedNode, NodeInfos};
 use super::classes::{NodeScoreCache, NodeScoresForEquivalentPods};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::NodeSearchOrder;
@@ -75,7 +75,7 @@ impl SchedulerCache {
     }
 
     /// Adds an empty node record for each instance that the scheduler's cache does not have yet.
-    pub(super) fn add_new_nodes(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>) {
+    pub(super) fn add_new_nodes(&mut self, node_infos: &NodeInfos) {
         let known = self.nodes.len();
         if known < node_infos.len() {
             self.nodes
@@ -84,12 +84,7 @@ impl SchedulerCache {
     }
 
     /// Updates the cache from a Node object. Returns whether anything relevant to scheduling changed.
-    pub(super) fn update_node(
-        &mut self,
-        node: NodeId,
-        object: &NodeObject,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
-    ) -> bool {
+    pub(super) fn update_node(&mut self, node: NodeId, object: &NodeObject, node_infos: &NodeInfos) -> bool {
         let cached_node = &mut self.nodes[node.index()];
         let old = (cached_node.exists, cached_node.cordoned, cached_node.tainted, cached_node.prefer_no_schedule);
         cached_node.exists = object.exists;
@@ -152,7 +147,7 @@ impl SchedulerCache {
     }
 
     /// Refreshes the cached feasibility and scores of all nodes for a workload's pods.
-    pub(super) fn refresh_scores(&mut self, app: AppId, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &Ctx<'_>) {
+    pub(super) fn refresh_scores(&mut self, app: AppId, node_infos: &NodeInfos, ctx: &Ctx<'_>) {
         self.classes.refresh_scores(app, &self.nodes, node_infos, ctx);
     }
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.

@@ -1,7 +1,8 @@
 //! The scheduler's view of a node: its allocatable resources and the resources requested on it.
 
 use super::unschedulable::Filter;
-use crate::world::ids::{AppId, ZoneId};
+use crate::base::IdVec;
+use crate::world::ids::{AppId, NodeId, ZoneId};
 use crate::world::spec::{AppSpec, ClusterLayout, NodeCapacity, NodeLocation, Spec};
 
 /// A node's identity and allocatable resources, which never change.
@@ -10,6 +11,8 @@ pub(super) struct StaticNodeInfo {
     pub(super) location: NodeLocation,
     pub(super) capacity: NodeCapacity,
 }
+
+pub(super) type NodeInfos = IdVec<NodeId, StaticNodeInfo>;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CachedNode {

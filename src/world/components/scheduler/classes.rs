@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::cached_node::{CachedNode, StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{
+    CachedNode, NodeInfos, StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource,
+};
 use super::scores::NodeBlockScores;
 use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
 use crate::base::{Id, IdSet, IdVec};
@@ -67,13 +69,7 @@ impl NodeScoreCache {
     }
 
     /// Recomputes this workload's cached scheduler score for each node that has changed since it was last scored.
-    pub(super) fn refresh_scores(
-        &mut self,
-        app: AppId,
-        nodes: &[CachedNode],
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
-        ctx: &Ctx<'_>,
-    ) {
+    pub(super) fn refresh_scores(&mut self, app: AppId, nodes: &[CachedNode], node_infos: &NodeInfos, ctx: &Ctx<'_>) {
         let (workload, layout) = (&ctx.spec.apps[app], ctx.store.layout());
         let compute_score = |node: NodeId| {
             let cached_node = Some(&nodes[node.index()]).filter(|cached_node| cached_node.exists)?;

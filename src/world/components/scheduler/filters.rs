@@ -3,10 +3,10 @@
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
 use super::cache::SchedulerCache;
-use super::cached_node::{CachedNode, StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{CachedNode, NodeInfos, failed_cordon_taint_or_label_filter, insufficient_resource};
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
-use crate::base::{Id, IdVec};
+use crate::base::Id;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::Ctx;
 use crate::world::spec::{
@@ -17,7 +17,7 @@ use crate::world::spec::{
 #[derive(Clone, Copy)]
 pub(super) struct CacheSnapshot<'a> {
     pub(super) cache: &'a SchedulerCache,
-    pub(super) node_infos: &'a IdVec<NodeId, StaticNodeInfo>,
+    pub(super) node_infos: &'a NodeInfos,
 }
 
 impl ClusterView for CacheSnapshot<'_> {
@@ -123,7 +123,7 @@ pub(super) fn check_daemon_pod_fits(
     app: AppId,
     node: NodeId,
     cache: &SchedulerCache,
-    node_infos: &IdVec<NodeId, StaticNodeInfo>,
+    node_infos: &NodeInfos,
     ctx: &Ctx<'_>,
 ) -> Result<NodeId, Unschedulable> {
     let workload = &ctx.spec.apps[app];

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::cache::SchedulerCache;
-use super::cached_node::{StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{NodeInfos, failed_cordon_taint_or_label_filter, insufficient_resource};
 use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_feasible_ignoring_capacity};
 use super::node_picker::NodePicker;
 use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
 use super::{SchedulerEvent, preemption};
-use crate::base::{Id, IdVec, Time};
+use crate::base::{Id, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::lease::LeaderElectionParticipant;
@@ -39,7 +39,6 @@ pub(super) struct Scheduler {
     queue: SchedulingQueue,
     /// Pods that preempted lower-priority pods, each with its nominated node.
     nominated: Vec<(PodId, NodeId)>,
-    /// Why each Pending pod's last scheduling attempt failed.
     unschedulable_reasons: BTreeMap<PodId, Unschedulable>,
     /// The current scheduling cycle: its pod, attempt number and end time.
     current_cycle: Option<(PodId, u32, Time)>,
@@ -68,7 +67,7 @@ impl Scheduler {
         &mut self,
         revision: Revision,
         enqueue_unbound: bool,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &NodeInfos,
         ctx: &mut Ctx<'_>,
     ) {
         self.watch_cursor = revision;
@@ -96,7 +95,7 @@ impl Scheduler {
         from: Revision,
         to: Revision,
         enqueue_unbound: bool,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &NodeInfos,
         ctx: &mut Ctx<'_>,
     ) {
         if to <= self.watch_cursor {
@@ -145,7 +144,7 @@ impl Scheduler {
         &mut self,
         pod: PodId,
         attempt: u32,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let object = ctx.store.pods().now(pod);
@@ -162,7 +161,7 @@ impl Scheduler {
         &mut self,
         pod: PodId,
         attempt: u32,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let (app, snapshot) = (ctx.store.pods().app(pod), CacheSnapshot { cache: &self.cache, node_infos });
@@ -198,7 +197,7 @@ impl Scheduler {
     }
 
     /// Ends the current scheduling cycle: binds the pod, or tries preemption and requeues it.
-    pub(super) fn end_cycle(&mut self, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
+    pub(super) fn end_cycle(&mut self, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
         let Some((pod, attempt, at)) = self.current_cycle else { return };
         if at != ctx.now {
             return;
@@ -235,7 +234,7 @@ impl Scheduler {
     }
 
     /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
-    fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &IdVec<NodeId, StaticNodeInfo>, ctx: &mut Ctx<'_>) {
+    fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().app(pod);
         if ctx.store.layout().workload_layout(app).never_preempts
             || !preemption::may_preempt(pod, self.nominated_node(pod), self.watch_cursor, ctx)
@@ -247,11 +246,9 @@ impl Scheduler {
             Some(node) => vec![node],
             None => nodes_feasible_ignoring_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
         };
-        let Some(found) =
-            preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx)
-        else {
-            return;
-        };
+        let target =
+            preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx);
+        let Some(found) = target else { return };
         let priority = |pod: PodId| preemption::pod_priority(pod, ctx);
         self.nominated
             .retain(|(other, node)| *other != pod && (*node != found.node || priority(*other) >= priority(pod)));
@@ -283,12 +280,7 @@ impl Scheduler {
 
     /// Retries the unschedulable pods that may now fit on one of `updated_nodes`. With `None`, retries all
     /// unschedulable pods.
-    fn retry_unschedulable(
-        &mut self,
-        updated_nodes: Option<&[NodeId]>,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn retry_unschedulable(&mut self, updated_nodes: Option<&[NodeId]>, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
         let (spec, store, cached_nodes) = (ctx.spec, ctx.store, &self.cache.nodes);
         let may_help = |pod: PodId| {
             let Some(updated_nodes) = updated_nodes else { return true };

@@ -24,7 +24,7 @@ use crate::world::lease::{Election, ElectionOrWriteResponse, LeaderElectionParti
 use crate::world::messages::{ApiResult, Ctx, Signal};
 use crate::world::spec::NodeLocation;
 use crate::world::store::{Component, Revision};
-use cached_node::StaticNodeInfo;
+use cached_node::{NodeInfos, StaticNodeInfo};
 use leader::Scheduler;
 pub use unschedulable::{Filter, Unschedulable};
 
@@ -60,7 +60,7 @@ pub enum SchedulerEvent {
 #[derive(Clone, Debug)]
 pub struct Schedulers {
     election: Election,
-    node_infos: IdVec<NodeId, StaticNodeInfo>,
+    node_infos: NodeInfos,
     leaders: IdVec<MasterId, Option<Box<Scheduler>>>,
     /// The scheduler that places the cluster's pods before the simulation starts.
     initial_scheduler: Option<Box<Scheduler>>,

@@ -5,15 +5,15 @@
 use std::ops::Range;
 
 use super::cache::SchedulerCache;
-use super::cached_node::StaticNodeInfo;
+use super::cached_node::NodeInfos;
 use super::classes::{MAX_NODE_SCORE, NodeScoresForEquivalentPods};
 use super::filters::{CacheSnapshot, PodSchedulingFilters};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::{NodeBitmask, NodeSearchOrder};
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
+use crate::base::Id;
 use crate::base::id_set::word_index_and_bit_mask;
-use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
 use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
@@ -90,7 +90,7 @@ impl NodePicker {
         pod: PodId,
         attempt: u64,
         cache: &mut SchedulerCache,
-        node_infos: &IdVec<NodeId, StaticNodeInfo>,
+        node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let (volume, name) = (VolumeAffinity::for_pod(pod, ctx), ctx.store.pods().name(pod));
@@ -102,10 +102,8 @@ impl NodePicker {
             (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());
         let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
         let feasible_in_block = |block: NodeBitmask| {
-            let open = NodeBitmask {
-                bits: block.bits & class.scores_of_node_block(block.block_index).feasible_mask(),
-                ..block
-            };
+            let feasible_mask = class.scores_of_node_block(block.block_index).feasible_mask();
+            let open = NodeBitmask { bits: block.bits & feasible_mask, ..block };
             if cache_suffices {
                 open.bits
             } else {
@@ -125,10 +123,8 @@ impl NodePicker {
         self.feasible.clear();
         self.feasible.extend(self.candidates.iter().map(|candidate| candidate.nodes));
         let break_tie = |ties: usize| ctx.draw(Purpose::SchedulerTie, name, attempt).below(ties as u64) as usize;
-        cache
-            .search_order
-            .pick_node_in_search_order(&mut self.feasible, start, break_tie)
-            .ok_or_else(|| filters.unschedulable_reasons())
+        let picked = cache.search_order.pick_node_in_search_order(&mut self.feasible, start, break_tie);
+        picked.ok_or_else(|| filters.unschedulable_reasons())
     }
 
     /// Collects feasible nodes from search position `start`, wrapping around, until enough are found. Returns the

@@ -17,7 +17,6 @@ pub(super) struct WorkloadPodCounts {
     /// The workload's (total, non-terminating) pod counts on each node that has more than one of its pods, sorted by
     /// node.
     overflow_list: Vec<(NodeId, (u32, u32))>,
-    /// Number of non-terminating pods in each zone.
     count_by_zone: Vec<u32>,
     /// The highest number of the workload's pods that any node has had.
     max_pods_per_node: u32,
@@ -29,10 +28,8 @@ impl WorkloadPodCounts {
         let (word, bit) = word_index_and_bit_mask(node);
         let [low, high] = self.common_count_indices.get(word).copied().unwrap_or_default();
         let common_index = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
-        COMMON_TOTAL_AND_NON_TERMINATING_COUNTS
-            .get(common_index)
-            .copied()
-            .unwrap_or_else(|| self.pod_counts_from_overflow_list(node))
+        let common = COMMON_TOTAL_AND_NON_TERMINATING_COUNTS.get(common_index).copied();
+        common.unwrap_or_else(|| self.pod_counts_from_overflow_list(node))
     }
     /// Groups up to 64 nodes by how many non-terminating pods of the workload they run, and calls `visit` with each
     /// group's bitmask and pod count. Bit `i` of `node_mask` selects the node with id `64 * block_index + i`.

@@ -6,8 +6,8 @@
 //! are best effort here, and are violated if there is no alternative. Victims are deleted gracefully, not evicted.
 
 use super::cache::SchedulerCache;
-use super::cached_node::{StaticNodeInfo, insufficient_resource};
-use crate::base::{DynSort, Id, IdVec, Time};
+use super::cached_node::{NodeInfos, StaticNodeInfo, insufficient_resource};
+use crate::base::{DynSort, Id, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId};
 use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
@@ -52,7 +52,7 @@ pub(super) fn pick_preemption_target(
     attempt: u32,
     mut nodes: Vec<NodeId>,
     cache: &SchedulerCache,
-    node_infos: &IdVec<NodeId, StaticNodeInfo>,
+    node_infos: &NodeInfos,
     cursor: Revision,
     ctx: &Ctx<'_>,
 ) -> Option<PreemptionCandidate> {

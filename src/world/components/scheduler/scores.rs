@@ -39,10 +39,8 @@ impl NodeBlockScores {
     pub(super) fn best_score_and_nodes(&self, node_mask: u64) -> (i32, u64) {
         self.score_bit_slices.iter().rev().fold((0, node_mask), |(score, node_mask), digit| {
             let with_bit_set = node_mask & digit;
-            (
-                2 * score + i32::from(with_bit_set != 0),
-                std::hint::select_unpredictable(with_bit_set != 0, with_bit_set, node_mask),
-            )
+            let best_nodes = std::hint::select_unpredictable(with_bit_set != 0, with_bit_set, node_mask);
+            (2 * score + i32::from(with_bit_set != 0), best_nodes)
         })
     }
 }

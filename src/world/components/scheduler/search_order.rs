@@ -100,10 +100,8 @@ impl NodeSearchOrder {
                 .fold((0, usize::MAX), |(zones_per_round, until), size| (zones_per_round + 1, until.min(size)));
             if remaining < zones_per_round * (until - round) {
                 let mut zones = self.zones.ids().filter(|zone| self.zones[*zone].nodes.len() > round);
-                return (
-                    round + remaining / zones_per_round,
-                    zones.nth(remaining % zones_per_round).unwrap_or(ZoneId(0)),
-                );
+                let zone = zones.nth(remaining % zones_per_round).unwrap_or(ZoneId(0));
+                return (round + remaining / zones_per_round, zone);
             }
             (round, remaining) = (until, remaining - zones_per_round * (until - round));
         }
@@ -118,12 +116,8 @@ impl NodeSearchOrder {
         pick_index: impl FnOnce(usize) -> usize,
     ) -> Option<NodeId> {
         let count = |blocks: &[NodeBitmask], (round, zone): (usize, ZoneId)| -> usize {
-            blocks
-                .iter()
-                .map(|block| self.mask_of_nodes_searched_before(*block, round, zone))
-                .filter(|bits| *bits != 0)
-                .map(|bits| bits.count_ones() as usize)
-                .sum()
+            let masks = blocks.iter().map(|block| self.mask_of_nodes_searched_before(*block, round, zone));
+            masks.filter(|bits| *bits != 0).map(|bits| bits.count_ones() as usize).sum()
         };
         let all: usize = blocks.iter().map(|block| block.len()).sum();
         let mut left =
@@ -156,10 +150,8 @@ impl NodeSearchOrder {
     /// `limit_index_in_zone` (from 0) among the nodes of `limit_zone`.
     #[inline]
     fn mask_of_nodes_searched_before(&self, block: NodeBitmask, limit_index_in_zone: usize, limit_zone: ZoneId) -> u64 {
-        let Some(first) = self.zones[block.zone].nodes.get(limit_index_in_zone + usize::from(block.zone < limit_zone))
-        else {
-            return block.bits;
-        };
+        let limit = limit_index_in_zone + usize::from(block.zone < limit_zone);
+        let Some(first) = self.zones[block.zone].nodes.get(limit) else { return block.bits };
         let (word, bit) = word_index_and_bit_mask(*first);
         match block.block_index.cmp(&word) {
             Ordering::Less => block.bits,
