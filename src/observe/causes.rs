@@ -7,6 +7,10 @@
 
 use std::collections::BTreeSet;
 
+use EventSubject::{
+    App, ClientRequests, ControlPlane, ControlPlaneNode, EndpointPropagation, Fault, NoEffect, Node, Pod, UpgradeStep,
+};
+
 use super::trace::{DisplayNames, Trace};
 use crate::base::Collect;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId};
@@ -41,55 +45,45 @@ enum EventSubject {
 
 fn event_subject(fact: &Fact) -> EventSubject {
     match *fact {
-        Fact::PodCreated { pod } | Fact::PodBound { pod, .. } | Fact::PodStarted { pod } => EventSubject::Pod(pod),
-        Fact::ApiMissed { pod } | Fact::PullFailed { pod } | Fact::PodListens { pod } => EventSubject::Pod(pod),
-        Fact::PodReady { pod, .. } | Fact::EndpointSet { pod, .. } | Fact::PodRestarted { pod } => {
-            EventSubject::Pod(pod)
-        }
-        Fact::Evicted { pod } | Fact::EvictionRefused { pod, .. } | Fact::PodPreempted { pod, .. } => {
-            EventSubject::Pod(pod)
-        }
-        Fact::PodDeleting { pod } | Fact::PodTerminating { pod } | Fact::PodKilled { pod } => EventSubject::Pod(pod),
-        Fact::PodExited { pod } | Fact::PodSilent { pod } | Fact::PodGone { pod } => EventSubject::Pod(pod),
-        Fact::MachineLaunched { node } | Fact::MachineUp { node } => EventSubject::Node(node),
-        Fact::MachineStopping { node } | Fact::MachineOff { node } => EventSubject::Node(node),
-        Fact::NodeRegistered { node, .. } | Fact::NodeReadyIs { node, .. } => EventSubject::Node(node),
-        Fact::NodeDeleted { node } => EventSubject::Node(node),
-        Fact::MemberStarted { member } | Fact::MemberStopped { member } => EventSubject::ControlPlaneNode(member),
-        Fact::MemberIs { member, .. } | Fact::MemberRefused { member, .. } => EventSubject::ControlPlaneNode(member),
-        Fact::MemberCorrupt { member } => EventSubject::ControlPlaneNode(member),
-        Fact::ServerReady { master } | Fact::ServerStopping { master } => EventSubject::ControlPlaneNode(master),
-        Fact::ServerStopped { master } | Fact::ServerInRotation { master, .. } => {
-            EventSubject::ControlPlaneNode(master)
-        }
-        Fact::RulesProgrammed { app, .. } | Fact::RouterFollows { app, .. } => EventSubject::EndpointPropagation(app),
-        Fact::AppScaled { app, .. } | Fact::RolloutStalled { app } | Fact::RolloutIs { app, .. } => {
-            EventSubject::App(app)
-        }
-        Fact::AppQuorumIs { app, .. } | Fact::AppLeaderIs { app, .. } => EventSubject::App(app),
-        Fact::PodInSync { pod } | Fact::EvictionDenied { pod, .. } | Fact::OperatorDeletes { pod } => {
-            EventSubject::Pod(pod)
-        }
-        Fact::StepBegan { unit, .. } => EventSubject::UpgradeStep(unit),
+        Fact::PodCreated { pod } | Fact::PodBound { pod, .. } | Fact::PodStarted { pod } => Pod(pod),
+        Fact::ApiMissed { pod } | Fact::PullFailed { pod } | Fact::PodListens { pod } => Pod(pod),
+        Fact::PodReady { pod, .. } | Fact::EndpointSet { pod, .. } | Fact::PodRestarted { pod } => Pod(pod),
+        Fact::Evicted { pod } | Fact::EvictionRefused { pod, .. } | Fact::PodPreempted { pod, .. } => Pod(pod),
+        Fact::PodDeleting { pod } | Fact::PodTerminating { pod } | Fact::PodKilled { pod } => Pod(pod),
+        Fact::PodExited { pod } | Fact::PodSilent { pod } | Fact::PodGone { pod } => Pod(pod),
+        Fact::MachineLaunched { node } | Fact::MachineUp { node } => Node(node),
+        Fact::MachineStopping { node } | Fact::MachineOff { node } => Node(node),
+        Fact::NodeRegistered { node, .. } | Fact::NodeReadyIs { node, .. } => Node(node),
+        Fact::NodeDeleted { node } => Node(node),
+        Fact::MemberStarted { member } | Fact::MemberStopped { member } => ControlPlaneNode(member),
+        Fact::MemberIs { member, .. } | Fact::MemberRefused { member, .. } => ControlPlaneNode(member),
+        Fact::MemberCorrupt { member } => ControlPlaneNode(member),
+        Fact::ServerReady { master } | Fact::ServerStopping { master } => ControlPlaneNode(master),
+        Fact::ServerStopped { master } | Fact::ServerInRotation { master, .. } => ControlPlaneNode(master),
+        Fact::RulesProgrammed { app, .. } | Fact::RouterFollows { app, .. } => EndpointPropagation(app),
+        Fact::AppScaled { app, .. } | Fact::RolloutStalled { app } | Fact::RolloutIs { app, .. } => App(app),
+        Fact::AppQuorumIs { app, .. } | Fact::AppLeaderIs { app, .. } => App(app),
+        Fact::PodInSync { pod } | Fact::EvictionDenied { pod, .. } | Fact::OperatorDeletes { pod } => Pod(pod),
+        Fact::StepBegan { unit, .. } => UpgradeStep(unit),
         Fact::ClientServed { client, .. } => match client {
-            ClientKind::Kubelet(node) | ClientKind::Proxy(node) => EventSubject::Node(node),
-            ClientKind::Router(pod, _) => EventSubject::Pod(pod),
+            ClientKind::Kubelet(node) | ClientKind::Proxy(node) => Node(node),
+            ClientKind::Router(pod, _) => Pod(pod),
             // Leader-elected components and upgrade tools lose API access when etcd or an API server fails. So
             // attribute the event to the control plane, not to the node that they run on.
-            ClientKind::Elected(..) | ClientKind::Operator(_) => EventSubject::ControlPlane,
+            ClientKind::Elected(..) | ClientKind::Operator(_) => ControlPlane,
         },
         // A leadership change is caused by another instance failing, so it concerns the whole control plane.
-        Fact::MemberLeads { .. } | Fact::MemberYields { .. } => EventSubject::ControlPlane,
-        Fact::LeaseTaken { .. } | Fact::LeaseLost { .. } => EventSubject::ControlPlane,
-        Fact::SnapshotTaken | Fact::QuorumIs { .. } | Fact::ApiServes { .. } => EventSubject::ControlPlane,
-        Fact::SkewBroken { .. } | Fact::ApiFailed { .. } | Fact::Probed { .. } => EventSubject::ControlPlane,
+        Fact::MemberLeads { .. } | Fact::MemberYields { .. } => ControlPlane,
+        Fact::LeaseTaken { .. } | Fact::LeaseLost { .. } => ControlPlane,
+        Fact::SnapshotTaken | Fact::QuorumIs { .. } | Fact::ApiServes { .. } => ControlPlane,
+        Fact::SkewBroken { .. } | Fact::ApiFailed { .. } | Fact::Probed { .. } => ControlPlane,
         // Faults, their repairs and etcd restores are relevant to every event that follows from them.
-        Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } | Fact::Restored { .. } => EventSubject::Fault,
-        Fact::LaunchRefused { .. } | Fact::WebhookFailed { .. } => EventSubject::Fault,
-        Fact::RequestsLost { .. } | Fact::Exposed { .. } => EventSubject::ClientRequests,
-        Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => EventSubject::ClientRequests,
+        Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } | Fact::Restored { .. } => Fault,
+        Fact::LaunchRefused { .. } | Fact::WebhookFailed { .. } => Fault,
+        Fact::RequestsLost { .. } | Fact::Exposed { .. } => ClientRequests,
+        Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => ClientRequests,
         // A cordon is left out of causal chains, because they already list the upgrade step that performs it.
-        Fact::StepEnded { .. } | Fact::PlanEnded { .. } | Fact::NodeCordoned { .. } => EventSubject::NoEffect,
+        Fact::StepEnded { .. } | Fact::PlanEnded { .. } | Fact::NodeCordoned { .. } => NoEffect,
     }
 }
 
@@ -132,21 +126,12 @@ struct ObjectsInCausalChain {
 
 impl ObjectsInCausalChain {
     /// Returns the pod, node or workload whose history can explain the trace event `fact`.
-    fn from_event(fact: &Fact, trace: &Trace) -> ObjectsInCausalChain {
-        let mut subjects = ObjectsInCausalChain {
-            request_path: backend_and_proxy_workloads(fact, &trace.names),
-            ..ObjectsInCausalChain::default()
-        };
+    fn from_event(fact: &Fact, trace: &Trace) -> Self {
+        use LossCause::{BlackHole, Dns, Refused, Reset, StreamDropped};
+        let mut subjects = Self { request_path: backend_and_proxy_workloads(fact, &trace.names), ..Self::default() };
         match pod_and_loss_cause(fact) {
-            Some((
-                Some(pod),
-                LossCause::Refused
-                | LossCause::Reset
-                | LossCause::BlackHole
-                | LossCause::StreamDropped
-                | LossCause::Dns,
-            )) => {
-                subjects.add_event_subject_to_chain(EventSubject::Pod(pod), trace);
+            Some((Some(pod), Refused | Reset | BlackHole | StreamDropped | Dns)) => {
+                subjects.add_event_subject_to_chain(Pod(pod), trace);
             }
             // For the other causes of loss, such as missing endpoints, the pod named in the event is not at fault.
             Some((_, _)) => {}
@@ -165,74 +150,56 @@ impl ObjectsInCausalChain {
         let names = &trace.names;
         let is_masters = |node: NodeId| names.master_of.get(node).is_some_and(Option::is_some);
         match subject {
-            EventSubject::Pod(_) | EventSubject::App(_) | EventSubject::UpgradeStep(UpgradeUnit::Pool(_))
-                if self.is_about_control_plane =>
-            {
-                false
+            Pod(_) | App(_) | UpgradeStep(UpgradeUnit::Pool(_)) if self.is_about_control_plane => false,
+            Node(node) | UpgradeStep(UpgradeUnit::Node(node)) => {
+                (!self.is_about_control_plane || is_masters(node))
+                    && (self.has_no_pod_or_node() || self.involves_node(node, names))
             }
-            EventSubject::Node(node) | EventSubject::UpgradeStep(UpgradeUnit::Node(node))
-                if self.is_about_control_plane && !is_masters(node) =>
-            {
-                false
-            }
-            EventSubject::Pod(pod) => match self.pod {
+            Pod(pod) => match self.pod {
                 Some(own) => own == pod,
                 None if self.app.is_some() => names.app_of.get(pod) == self.app.as_ref(),
                 None => {
                     self.request_path.is_none_or(|path| names.app_of.get(pod).is_some_and(|app| path.contains(app)))
                 }
             },
-            EventSubject::Node(node) => self.has_no_pod_or_node() || self.involves_node(node, names),
-            EventSubject::ControlPlaneNode(master) => {
+            ControlPlaneNode(master) => {
                 self.has_no_pod_or_node() && self.app.is_none() || self.control_plane_node == Some(master)
             }
-            EventSubject::App(app) => self.app.is_none_or(|own| own == app),
-            EventSubject::EndpointPropagation(app) => self.app == Some(app),
-            EventSubject::UpgradeStep(UpgradeUnit::Node(node)) => {
-                self.has_no_pod_or_node() || self.involves_node(node, names)
-            }
-            EventSubject::UpgradeStep(UpgradeUnit::Pool(_)) => self.control_plane_node.is_none(),
-            EventSubject::UpgradeStep(UpgradeUnit::Masters) => {
-                self.control_plane_node.is_some() || self.has_no_pod_or_node()
-            }
-            EventSubject::UpgradeStep(UpgradeUnit::Cluster) | EventSubject::Fault => true,
-            EventSubject::ControlPlane => self.has_no_pod_or_node() && self.app.is_none(),
-            EventSubject::ClientRequests | EventSubject::NoEffect => false,
+            App(app) => self.app.is_none_or(|own| own == app),
+            EndpointPropagation(app) => self.app == Some(app),
+            UpgradeStep(UpgradeUnit::Pool(_)) => self.control_plane_node.is_none(),
+            UpgradeStep(UpgradeUnit::Masters) => self.control_plane_node.is_some() || self.has_no_pod_or_node(),
+            UpgradeStep(UpgradeUnit::Cluster) | Fault => true,
+            ControlPlane => self.has_no_pod_or_node() && self.app.is_none(),
+            ClientRequests | NoEffect => false,
         }
     }
 
     /// Whether `node` is the node that this causal chain is about, or that node's predecessor or replacement.
     fn involves_node(&self, node: NodeId, names: &DisplayNames) -> bool {
         let master = names.master_of.get(node).copied().flatten();
-        let same_place = |own: NodeId| {
-            own == node
-                || node_name_without_replacement_suffix(names, own) == node_name_without_replacement_suffix(names, node)
-        };
+        let base_name = |node| node_name_without_replacement_suffix(names, node);
+        let same_place = |own: NodeId| own == node || base_name(own) == base_name(node);
         self.node.is_some_and(same_place) || master.is_some() && self.control_plane_node == master
     }
 
     /// Makes the causal chain follow the pod, node or workload that a newly found cause is about.
     fn add_event_subject_to_chain(&mut self, subject: EventSubject, trace: &Trace) {
         match subject {
-            EventSubject::Pod(pod) => {
+            Pod(pod) => {
                 self.pod = Some(pod);
                 self.app = trace.names.app_of.get(pod).copied();
                 if let Some(node) = trace.hosts.get(pod).copied().flatten() {
-                    self.add_event_subject_to_chain(EventSubject::Node(node), trace);
+                    self.add_event_subject_to_chain(Node(node), trace);
                 }
             }
-            EventSubject::Node(node) => {
+            Node(node) => {
                 self.node = Some(node);
                 self.control_plane_node = trace.names.master_of.get(node).copied().flatten();
             }
-            EventSubject::ControlPlaneNode(master) => self.control_plane_node = Some(master),
-            EventSubject::App(app) => self.app = Some(app),
-            EventSubject::EndpointPropagation(_)
-            | EventSubject::UpgradeStep(_)
-            | EventSubject::ControlPlane
-            | EventSubject::Fault
-            | EventSubject::ClientRequests
-            | EventSubject::NoEffect => {}
+            ControlPlaneNode(master) => self.control_plane_node = Some(master),
+            App(app) => self.app = Some(app),
+            EndpointPropagation(_) | UpgradeStep(_) | ControlPlane | Fault | ClientRequests | NoEffect => {}
         }
     }
 }
@@ -272,9 +239,7 @@ pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     let mut indices = cause_indices(trace, search_from);
     if let Some(pod) = ObjectsInCausalChain::from_event(&trace.records[last].fact, trace).pod {
         let earliest = indices.first().copied().unwrap_or(search_from);
-        indices.extend(
-            (earliest..last).filter(|index| event_subject(&trace.records[*index].fact) == EventSubject::Pod(pod)),
-        );
+        indices.extend((earliest..last).filter(|index| event_subject(&trace.records[*index].fact) == Pod(pod)));
     }
     // If the earliest cause is a component losing API access, continue the search among etcd and API server events.
     let earliest = indices.first().copied().unwrap_or(last);
@@ -350,6 +315,7 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
 /// Walks back through the trace from the event at `effect_index` to an upgrade step or fault. Returns the indices of
 /// the events on the way that concern the pod, node or workload in `subjects`.
 fn collect_cause_indices(mut subjects: ObjectsInCausalChain, trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
+    use UpgradeUnit::{Cluster, Masters, Pool};
     let (mut indices, mut below) = (BTreeSet::new(), effect_index);
     let mut event = Some(trace.records[effect_index].event);
     // The index of an upgrade step for a whole node group or cluster. Used only if the node has no later step.
@@ -363,10 +329,7 @@ fn collect_cause_indices(mut subjects: ObjectsInCausalChain, trace: &Trace, effe
             if waits || !subjects.is_relevant(event_subject(fact), trace) {
                 continue;
             }
-            if matches!(
-                fact,
-                Fact::StepBegan { unit: UpgradeUnit::Pool(_) | UpgradeUnit::Masters | UpgradeUnit::Cluster, .. }
-            ) {
+            if matches!(fact, Fact::StepBegan { unit: Pool(_) | Masters | Cluster, .. }) {
                 group_step = Some(index);
                 break;
             }

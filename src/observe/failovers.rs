@@ -57,9 +57,8 @@ impl ControlPlaneFailovers {
     }
 
     fn begin_api_reconnection(&mut self, control_plane_node: MasterId, now: Time) {
-        if !self.stopped_api_servers.contains(&control_plane_node)
-            && self.impaired_api_servers.iter().all(|(other, _)| *other != control_plane_node)
-        {
+        let is_impaired = self.impaired_api_servers.iter().any(|(other, _)| *other == control_plane_node);
+        if !is_impaired && !self.stopped_api_servers.contains(&control_plane_node) {
             self.impaired_api_servers.push((control_plane_node, now));
         }
     }

@@ -102,7 +102,6 @@ pub struct AppPods {
     pub healthy_min: u32,
     /// The most recent time that a pod stopped being healthy.
     pub fell: Option<Occurrence>,
-    /// The highest number of healthy pods since the upgrade last made progress.
     max_healthy_since_progress: u32,
     /// Pods created since the run began.
     pub created: u64,
@@ -238,9 +237,8 @@ impl RunStatistics {
     fn on_step_ended(&mut self, actor: ActorId, unit: UpgradeUnit, phase: StepPhase, now: Time) {
         self.record_upgrade_progress(now);
         let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
-        if let Some(last) =
-            self.steps_in_progress.iter().rposition(|(of, index)| *of == unit && same(&self.steps[*index]))
-        {
+        let is_this_step = |(of, index): &(UpgradeUnit, usize)| *of == unit && same(&self.steps[*index]);
+        if let Some(last) = self.steps_in_progress.iter().rposition(is_this_step) {
             let (_, index) = self.steps_in_progress.remove(last);
             self.steps[index].end = Some(now);
         }
@@ -401,9 +399,8 @@ impl RunStatistics {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>()
                 + self.pod_removals.count_pod_failures_just_before_eviction(apps, occurrence)
         };
-        let all = self
-            .pdb_requirements_by_app
-            .get_or_insert_with(|| Arc::new(pdb_indices_by_workload(self.apps.len(), demands)));
+        let build_index = || Arc::new(pdb_indices_by_workload(self.apps.len(), demands));
+        let all = self.pdb_requirements_by_app.get_or_insert_with(build_index);
         let mut concerned = all[app].iter().map(|index| &demands[*index]);
         if concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store)) {
             self.budget.0 += 1;

@@ -146,9 +146,8 @@ impl WorkloadImpactTracker {
                 }
             }
             Fact::Exposed { group, pod, loss, lasting } => {
-                self.affected_requests_mut((group, pod, loss), trace_event, state)
-                    .at_risk
-                    .add(trace_event.at - lasting, trace_event.at);
+                let affected = self.affected_requests_mut((group, pod, loss), trace_event, state);
+                affected.at_risk.add(trace_event.at - lasting, trace_event.at);
             }
             Fact::RequestsLost { group, pod, loss, count, .. } => {
                 self.affected_requests_mut((group, pod, loss), trace_event, state).lost += count;
@@ -195,50 +194,39 @@ impl WorkloadImpactTracker {
         failure_path: ClientPodAndFailureCause,
         state: RunState<'_>,
     ) -> (AppId, RequestFailureSymptom) {
+        use LossCause::{BlackHole, Refused, Reset, StreamDropped};
+        use RequestFailureSymptom as Symptom;
         let (group, pod, loss) = failure_path;
+        let is_live = |pod| state.store.pods().now(pod).is_live();
         let clients = &state.spec.groups[group];
         let entry = clients.via.unwrap_or(clients.app);
         let owner = pod.map(|pod| state.store.pods().app(pod));
         let network = &state.store.layout().network;
         let is_cached = network.dns_cache_settings(group).is_some() && state.statistics.apps[entry].healthy > 0;
         let symptom = match (loss, pod) {
-            (LossCause::NoEndpoint, _) if is_cached => RequestFailureSymptom::StaleDnsCache,
-            (LossCause::Refused | LossCause::BlackHole, Some(pod))
-                if is_cached && !state.store.pods().now(pod).is_live() =>
-            {
-                RequestFailureSymptom::StaleDnsCache
-            }
+            (LossCause::NoEndpoint, _) if is_cached => Symptom::StaleDnsCache,
+            (Refused | BlackHole, Some(pod)) if is_cached && !is_live(pod) => Symptom::StaleDnsCache,
             (LossCause::NoEndpoint, _) => {
                 // If the ingress controller or the backend workload has no Ready pod, blame that workload. Otherwise
                 // blame stale endpoints on the node or load balancer.
                 let without_pods =
                     [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
-                return without_pods.map_or((entry, RequestFailureSymptom::NodeOrLoadBalancer), |app| {
-                    (app, RequestFailureSymptom::NoEndpoints)
-                });
+                return without_pods.map_or((entry, Symptom::NodeOrLoadBalancer), |app| (app, Symptom::NoEndpoints));
             }
-            (LossCause::Dns, Some(_)) => RequestFailureSymptom::StaleDnsConntrack,
+            (LossCause::Dns, Some(_)) => Symptom::StaleDnsConntrack,
             (LossCause::Dns, None) => {
-                let Some(&dns) = network.dns_apps.first() else { return (clients.app, RequestFailureSymptom::Dns) };
+                let Some(&dns) = network.dns_apps.first() else { return (clients.app, Symptom::Dns) };
                 let is_down = state.statistics.apps[dns].healthy == 0;
-                return (dns, if is_down { RequestFailureSymptom::NoEndpoints } else { RequestFailureSymptom::Dns });
+                return (dns, if is_down { Symptom::NoEndpoints } else { Symptom::Dns });
             }
-            (LossCause::Overload, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::Overload),
-            (LossCause::ServerError, _) => return (owner.unwrap_or(clients.app), RequestFailureSymptom::ServerError),
-            (LossCause::NoTarget, _) => RequestFailureSymptom::NoHealthyTargets,
-            (LossCause::Refused | LossCause::Reset | LossCause::BlackHole | LossCause::StreamDropped, None) => {
-                RequestFailureSymptom::NodeOrLoadBalancer
-            }
-            (LossCause::Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => {
-                RequestFailureSymptom::PodNotListening
-            }
-            (LossCause::Refused | LossCause::Reset | LossCause::BlackHole | LossCause::StreamDropped, Some(pod))
-                if state.store.pods().now(pod).is_live() =>
-            {
-                RequestFailureSymptom::PodFailed
-            }
-            (LossCause::Refused | LossCause::BlackHole, Some(_)) => RequestFailureSymptom::DeletedPodStopped,
-            (LossCause::Reset | LossCause::StreamDropped, Some(_)) => RequestFailureSymptom::ConnectionsClosed,
+            (LossCause::Overload, _) => return (owner.unwrap_or(clients.app), Symptom::Overload),
+            (LossCause::ServerError, _) => return (owner.unwrap_or(clients.app), Symptom::ServerError),
+            (LossCause::NoTarget, _) => Symptom::NoHealthyTargets,
+            (Refused | Reset | BlackHole | StreamDropped, None) => Symptom::NodeOrLoadBalancer,
+            (Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => Symptom::PodNotListening,
+            (Refused | Reset | BlackHole | StreamDropped, Some(pod)) if is_live(pod) => Symptom::PodFailed,
+            (Refused | BlackHole, Some(_)) => Symptom::DeletedPodStopped,
+            (Reset | StreamDropped, Some(_)) => Symptom::ConnectionsClosed,
         };
         (owner.unwrap_or(entry), symptom)
     }
@@ -251,11 +239,8 @@ impl WorkloadImpactTracker {
         let pods = &figures.apps[app];
         if pods.healthy == 0 && pods.fell.is_some_and(|fell| fell.event == trace_event.event) {
             let down = &mut self.workloads.entry(app).or_default().current_downtime;
-            down.get_or_insert(WorkloadDowntime {
-                start_event: *trace_event,
-                duration: Span::ZERO,
-                recovery_stages: Vec::new(),
-            });
+            let start_event = *trace_event;
+            down.get_or_insert(WorkloadDowntime { start_event, duration: Span::ZERO, recovery_stages: Vec::new() });
         }
     }
 

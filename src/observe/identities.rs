@@ -31,13 +31,9 @@ impl StatefulIdentities {
     pub fn begin(store: &Store, spec: &Spec) -> StatefulIdentities {
         let stateful = spec.apps.entries().filter(|(_, app)| app.is_stateful());
         let pods = stateful.flat_map(|(app, _)| store.pods_of(app).iter().map(move |pod| (app, *pod)));
-        let running = pods.filter_map(|(app, pod)| Some((app, store.index_of(pod)?, pod))).collect_vec();
-        StatefulIdentities {
-            has_stateful_sets: spec.apps.iter().any(|app| app.is_stateful()),
-            running_pods: running,
-            twice: None,
-            times: 0,
-        }
+        let running_pods = pods.filter_map(|(app, pod)| Some((app, store.index_of(pod)?, pod))).collect_vec();
+        let has_stateful_sets = spec.apps.iter().any(|app| app.is_stateful());
+        Self { running_pods, has_stateful_sets, twice: None, times: 0 }
     }
 
     /// Updates the running pods from a trace event, and records any duplicate identity.

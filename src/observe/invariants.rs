@@ -118,14 +118,14 @@ struct PodLifecycleFlags(u8);
 
 impl PodLifecycleFlags {
     /// The pod was created during the run. Only for such pods is the order of lifecycle events checked.
-    const CREATED: PodLifecycleFlags = PodLifecycleFlags(1);
-    const BOUND: PodLifecycleFlags = PodLifecycleFlags(1 << 1);
-    const STARTED: PodLifecycleFlags = PodLifecycleFlags(1 << 2);
-    const STARTED_LISTENING: PodLifecycleFlags = PodLifecycleFlags(1 << 3);
-    const READY: PodLifecycleFlags = PodLifecycleFlags(1 << 4);
-    const OBJECT_REMOVED: PodLifecycleFlags = PodLifecycleFlags(1 << 5);
+    const CREATED: Self = Self(1);
+    const BOUND: Self = Self(1 << 1);
+    const STARTED: Self = Self(1 << 2);
+    const STARTED_LISTENING: Self = Self(1 << 3);
+    const READY: Self = Self(1 << 4);
+    const OBJECT_REMOVED: Self = Self(1 << 5);
     /// The pod's container has exited and has not been restarted.
-    const EXITED: PodLifecycleFlags = PodLifecycleFlags(1 << 6);
+    const EXITED: Self = Self(1 << 6);
 
     fn has(self, milestone: PodLifecycleFlags) -> bool {
         self.0 & milestone.0 != 0
@@ -144,9 +144,7 @@ pub struct SelfChecks {
     sigterms: BTreeMap<PodId, Time>,
     /// Instances launched in this run that have not yet registered as nodes.
     unregistered_nodes: Vec<NodeId>,
-    /// Lost requests reported in trace events, by client group.
     lost_requests_by_group: Vec<u64>,
-    /// For each workload, whether it has a readiness probe.
     has_readiness_probe: Vec<bool>,
 }
 

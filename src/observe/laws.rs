@@ -300,9 +300,8 @@ const FALLBACK_VIOLATION_TIME_AT_RUN_START: Occurrence = Occurrence { at: Time::
 fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let quorum = &evidence.figures.quorum;
     let (lost, _, breaks) = quorum.broken.figures(evidence.end);
-    let first = quorum
-        .first_break
-        .filter(|_| evidence.etcd_visible && objective.quorum_breaks.is_some_and(|most| breaks > most))?;
+    let is_violated = evidence.etcd_visible && objective.quorum_breaks.is_some_and(|most| breaks > most);
+    let first = quorum.first_break.filter(|_| is_violated)?;
     let up = quorum.up_min;
     let message = format!(
         "etcd lost quorum {} for {:.1} s in total: only {up} voting member{} up, so no writes could be committed",
@@ -371,44 +370,37 @@ fn check_api_degraded(evidence: &RunEvidence<'_>, objective: &Objective) -> Opti
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
     let first = evidence.figures.first_degraded.unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
-    let message = format!(
-        "some Kubernetes API requests could fail for {:.1} s in total; max_api_degraded allows {most}",
-        degraded.as_secs_f64()
-    );
+    let seconds = degraded.as_secs_f64();
+    let message =
+        format!("some Kubernetes API requests could fail for {seconds:.1} s in total; max_api_degraded allows {most}");
     Some(InvariantViolation { first, message })
 }
 
 fn check_version_skew(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (count, first) = evidence.figures.skew;
     let plural = if count == 1 { "" } else { "s" };
-    Some(InvariantViolation {
-        first: first?,
-        message: format!("the version skew policy was violated by {count} component connection{plural}"),
-    })
+    let message = format!("the version skew policy was violated by {count} component connection{plural}");
+    Some(InvariantViolation { first: first?, message })
 }
 
 fn check_pdbs(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (count, first) = evidence.figures.budget;
-    Some(InvariantViolation {
-        first: first?,
-        message: format!(
-            "a pod deletion left a workload with fewer healthy pods than its PodDisruptionBudget requires ({})",
-            format_occurrence_count(count)
-        ),
-    })
+    let (first, times) = (first?, format_occurrence_count(count));
+    let message = format!(
+        "a pod deletion left a workload with fewer healthy pods than its PodDisruptionBudget requires ({times})"
+    );
+    Some(InvariantViolation { first, message })
 }
 
 fn check_stateful_pod_identity(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let identities = &evidence.figures.identities;
     let (app, ordinal, first) = identities.twice?;
     let (name, times) = (&evidence.spec.apps[app].name, format_occurrence_count(identities.times));
-    Some(InvariantViolation {
-        first,
-        message: format!(
-            "StatefulSet pod {name}-{ordinal} started while its previous instance was still running (duplicate pods \
-             occurred {times})"
-        ),
-    })
+    let message = format!(
+        "StatefulSet pod {name}-{ordinal} started while its previous instance was still running (duplicate pods \
+         occurred {times})"
+    );
+    Some(InvariantViolation { first, message })
 }
 
 fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
@@ -425,10 +417,8 @@ fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
         1 => "; 1 other workload is also unavailable".to_owned(),
         n => format!("; {n} other workloads are also unavailable"),
     };
-    let message = format!(
-        "workload {} has only {healthy} of {} pods ready after the upgrade{others}",
-        workload.name, workload.replicas
-    );
+    let (name, replicas) = (&workload.name, workload.replicas);
+    let message = format!("workload {name} has only {healthy} of {replicas} pods ready after the upgrade{others}");
     Some(InvariantViolation { first, message })
 }
 
@@ -444,13 +434,12 @@ fn check_rollout_progress(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
 fn check_upgrade_completion(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let (ending, at) = evidence.ending;
     let message = match ending {
-        UpgradeEnding::Completed => return None,
+        UpgradeEnding::Completed | UpgradeEnding::Horizon(_) => return None,
         UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) if objective.completion == Completion::MayStopSafely => {
             return None;
         }
         UpgradeEnding::Failed(why) => format!("the upgrade failed: {why}"),
         UpgradeEnding::Stalled(why) => format!("the upgrade stalled: {why}"),
-        UpgradeEnding::Horizon(_) => return None,
     };
     Some(InvariantViolation { first: Occurrence { at, event: u64::MAX }, message })
 }

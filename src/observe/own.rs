@@ -172,27 +172,20 @@ impl InvariantMonitor {
     }
     /// Returns the name and result of each invariant that did not pass in a run that ends at `end`.
     pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, InvariantFailure)> {
+        use InvariantFailure::{Broken, NotExercised};
+        use InvariantTemporalOperator::{Always, Eventually, Sometimes};
         self.invariants.iter().filter_map(move |(law, first)| {
-            let breach = |first, what: &str| InvariantViolation {
-                first,
-                message: format!("custom invariant `{}` {what}", law.name),
-            };
+            let name = &law.name;
+            let breach =
+                |first, what: &str| InvariantViolation { first, message: format!("custom invariant `{name}` {what}") };
             let at_end = Occurrence { at: end, event: u64::MAX };
             let shown = match (law.when, first) {
-                (InvariantTemporalOperator::Always, Some(first)) => {
-                    InvariantFailure::Broken(breach(*first, "was violated"))
+                (Always, Some(first)) => Broken(breach(*first, "was violated")),
+                (Eventually, None) => Broken(breach(at_end, "was never satisfied during the run")),
+                (Sometimes, None) => {
+                    NotExercised(breach(at_end, "was never satisfied, so the run did not exercise it"))
                 }
-                (InvariantTemporalOperator::Eventually, None) => {
-                    InvariantFailure::Broken(breach(at_end, "was never satisfied during the run"))
-                }
-                (InvariantTemporalOperator::Sometimes, None) => InvariantFailure::NotExercised(breach(
-                    at_end,
-                    "was never satisfied, so the run did not exercise it",
-                )),
-                (InvariantTemporalOperator::Always, None)
-                | (InvariantTemporalOperator::Eventually | InvariantTemporalOperator::Sometimes, Some(_)) => {
-                    return None;
-                }
+                (Always, None) | (Eventually | Sometimes, Some(_)) => return None,
             };
             Some((law.name(), shown))
         })

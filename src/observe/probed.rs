@@ -28,7 +28,6 @@ pub struct ProbeSeries {
     pub fail_after: Span,
     /// The length and start of the longest time between two successful responses.
     pub longest_gap: Option<(Span, Time)>,
-    /// When the last successful response arrived.
     last_success_at: Option<Time>,
 }
 

@@ -71,20 +71,18 @@ impl EndpointPropagationOutage {
     pub(crate) fn find_in(trace: &Trace) -> Option<EndpointPropagationOutage> {
         let (pod, exposure) = longest_request_loss_window(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
-        let outages = pair_into_periods(trace, |fact| component_outage_start_or_end(fact, host))
-            .into_iter()
-            .filter_map(|(component, outage)| {
-                let (back, overlap) = (outage.end_event_index?, outage.overlap(exposure, trace));
-                let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
-                // A component on the pod's own node fails together with the pod. Blame its outage only if requests
-                // could still be dropped when it recovered.
-                let is_to_blame = overlap * MAX_LOSS_TO_BLAMED_OUTAGE_DURATION_RATIO > exposure.duration(trace)
-                    && (was_awaited || !component.runs_on_node(host));
-                is_to_blame.then_some(((was_awaited, overlap), outage))
-            });
-        outages
-            .max_by_key(|(weight, _)| *weight)
-            .map(|(_, outage)| EndpointPropagationOutage { risk_period: exposure, outage_period: outage })
+        let all = pair_into_periods(trace, |fact| component_outage_start_or_end(fact, host));
+        let outages = all.into_iter().filter_map(|(component, outage)| {
+            let (back, overlap) = (outage.end_event_index?, outage.overlap(exposure, trace));
+            let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
+            // A component on the pod's own node fails together with the pod. Blame its outage only if requests
+            // could still be dropped when it recovered.
+            let is_to_blame = overlap * MAX_LOSS_TO_BLAMED_OUTAGE_DURATION_RATIO > exposure.duration(trace)
+                && (was_awaited || !component.runs_on_node(host));
+            is_to_blame.then_some(((was_awaited, overlap), outage))
+        });
+        let (_, outage_period) = outages.max_by_key(|(weight, _)| *weight)?;
+        Some(Self { risk_period: exposure, outage_period })
     }
 }
 
@@ -105,6 +103,7 @@ pub(crate) fn longest_request_loss_window(trace: &Trace) -> Option<(Option<PodId
 /// If the event starts or ends an outage of a component that propagates endpoint changes, returns that component and
 /// `true` for a start. The components are the kubelet of node `host`, kube-controller-manager and all proxies.
 fn component_outage_start_or_end(fact: &Fact, host: Option<NodeId>) -> Option<(EndpointPropagationComponent, bool)> {
+    use EndpointPropagationComponent::{Client, ControllerManager};
     match *fact {
         Fact::ClientServed { client, served } => {
             let propagates = match client {
@@ -112,14 +111,10 @@ fn component_outage_start_or_end(fact: &Fact, host: Option<NodeId>) -> Option<(E
                 ClientKind::Proxy(_) | ClientKind::Router(..) => true,
                 ClientKind::Elected(..) | ClientKind::Operator(_) => false,
             };
-            propagates.then_some((EndpointPropagationComponent::Client(client), !served))
+            propagates.then_some((Client(client), !served))
         }
-        Fact::LeaseLost { component: Component::ControllerManager, .. } => {
-            Some((EndpointPropagationComponent::ControllerManager, true))
-        }
-        Fact::LeaseTaken { component: Component::ControllerManager, .. } => {
-            Some((EndpointPropagationComponent::ControllerManager, false))
-        }
+        Fact::LeaseLost { component: Component::ControllerManager, .. } => Some((ControllerManager, true)),
+        Fact::LeaseTaken { component: Component::ControllerManager, .. } => Some((ControllerManager, false)),
         _ => None,
     }
 }

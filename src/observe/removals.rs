@@ -16,7 +16,6 @@ pub(crate) struct FaultInducedPodRemovals {
     pub(crate) injections: Vec<(FaultId, Occurrence)>,
     /// The simulation event of the latest admitted eviction.
     last_eviction_event: Option<u64>,
-    /// The simulation event in which an operator last deleted one of its pods.
     pub(super) last_operator_deletion_event: Option<u64>,
     /// Pod failures since the first injected fault. Entries older than [`MAX_PDB_STATUS_UPDATE_DELAY`] are dropped lazily.
     recent_pod_failures: Vec<(AppId, Time)>,

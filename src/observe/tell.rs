@@ -134,12 +134,10 @@ fn describe_control_plane_event(fact: &Fact) -> Option<String> {
         }
         Fact::MemberIs { member, standing } => format!("etcd {} {}", at(member), standing.name()),
         Fact::MemberCorrupt { member } => format!("etcd {} failed to start: its data is corrupt", at(member)),
-        Fact::MemberRefused { member, version, cluster } => {
-            format!(
-                "etcd {} failed to start: version {version} is incompatible with cluster version {cluster}",
-                at(member)
-            )
-        }
+        Fact::MemberRefused { member, version, cluster } => format!(
+            "etcd {} failed to start: version {version} is incompatible with cluster version {cluster}",
+            at(member)
+        ),
         Fact::ServerReady { master } => format!("the API server {} became ready", at(master)),
         Fact::ServerStopping { master } => format!("the API server {} began shutting down", at(master)),
         Fact::ServerStopped { master } => format!("the API server {} stopped", at(master)),
@@ -255,19 +253,21 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
     if let Some(words) = describe_event_of_any_component(fact, names) {
         return words;
     }
+    let (pod_name, node_name) = (|pod| pod_name(names, pod), |node| node_name(names, node));
+    let workload_name = |app| workload_name(names, app);
     match *fact {
         Fact::PodBound { pod: id, node: to } => {
-            format!("pod {} was scheduled to {}", pod_name(names, id), node_name(names, to))
+            format!("pod {} was scheduled to {}", pod_name(id), node_name(to))
         }
         Fact::NodeRegistered { node: at, version } => {
-            format!("node {} registered with version {version}", node_name(names, at))
+            format!("node {} registered with version {version}", node_name(at))
         }
-        Fact::RolloutStalled { app } => describe_rollout(workload_name(names, app), RolloutStage::Late, 0),
+        Fact::RolloutStalled { app } => describe_rollout(workload_name(app), RolloutStage::Late, 0),
         Fact::RulesProgrammed { node: at, app } => {
-            format!("kube-proxy on {} updated its rules for {}", node_name(names, at), workload_name(names, app))
+            format!("kube-proxy on {} updated its rules for {}", node_name(at), workload_name(app))
         }
         Fact::RouterFollows { pod: id, app } => {
-            format!("proxy pod {} updated its backends for {}", pod_name(names, id), workload_name(names, app))
+            format!("proxy pod {} updated its backends for {}", pod_name(id), workload_name(app))
         }
         Fact::WebhookFailed { webhook, master, loss, ignored } => {
             let name = names.webhooks.get(webhook).map_or("(unknown)", String::as_str);
@@ -279,9 +279,9 @@ pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
             let (server, how) = (master.index() + 1, loss.name());
             format!("the API server on master-{server} failed to call webhook {name} ({how}): {then}")
         }
-        Fact::RolloutIs { app, stage, percent } => describe_rollout(workload_name(names, app), stage, percent),
+        Fact::RolloutIs { app, stage, percent } => describe_rollout(workload_name(app), stage, percent),
         Fact::AppScaled { app, replicas } => {
-            format!("replica count of {} was set to {replicas}", workload_name(names, app))
+            format!("replica count of {} was set to {replicas}", workload_name(app))
         }
         Fact::QuorumIs { up, voters } => format!("{up} of {voters} etcd voting members are up"),
         Fact::ApiServes { answering, in_rotation } => {

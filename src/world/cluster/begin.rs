@@ -395,12 +395,6 @@ impl World {
 
 /// Whether a notification sent while building the initial cluster only repeats its initial state and can be dropped.
 fn notification_repeats_initial_state(notice: &Notice) -> bool {
-    matches!(
-        notice,
-        Notice::Rules(..)
-            | Notice::TargetsChanged(_)
-            | Notice::Serves(..)
-            | Notice::Kubelet(KubeletNotice::Pulse(..))
-            | Notice::Leads(..)
-    )
+    use Notice::{Kubelet, Leads, Rules, Serves, TargetsChanged};
+    matches!(notice, Rules(..) | TargetsChanged(_) | Serves(..) | Kubelet(KubeletNotice::Pulse(..)) | Leads(..))
 }

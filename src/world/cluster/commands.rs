@@ -1,6 +1,8 @@
 //! Executes the commands that upgrade tools and other external agents send to the cluster, such as a cordon or a
 //! reboot. Fault injection is in `faults`.
 
+use UpgradeCommandOutcome::{Finished, InProgress, Write};
+
 use crate::base::{Id, Version};
 use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
@@ -90,19 +92,14 @@ impl World {
     pub fn order(&mut self, actor: ActorId, client: ClientId, order: u32, command: Command) {
         let to = ReplyTo::Actor { actor, order };
         match self.dispatch_command(command, to) {
-            UpgradeCommandOutcome::Write(change) => {
-                self.effects.requests.push(Request { client, change, reply: ReplyPolicy::Always(to) })
-            }
-            UpgradeCommandOutcome::Finished(result) => {
-                self.effects.queue.push(self.now, Event::Answer { to, result });
-            }
-            UpgradeCommandOutcome::InProgress => {}
+            Write(change) => self.effects.requests.push(Request { client, change, reply: ReplyPolicy::Always(to) }),
+            Finished(result) => _ = self.effects.queue.push(self.now, Event::Answer { to, result }),
+            InProgress => {}
         }
         self.flush_notifications_and_api_requests();
     }
 
     fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> UpgradeCommandOutcome {
-        use UpgradeCommandOutcome::{Finished, InProgress, Write};
         match command {
             Command::Cordon(node) => return Write(Change::Cordon { node, unschedulable: true }),
             Command::Uncordon(node) => return Write(Change::Cordon { node, unschedulable: false }),
@@ -125,9 +122,8 @@ impl World {
             Command::InjectFault(fault) => _ = self.effects.queue.push(self.now, Event::Fault(fault)),
             Command::Snapshot => return Finished(self.take_etcd_snapshot()),
             Command::Restore => {
-                return self
-                    .start_etcd_restore(Some(reply_to))
-                    .map_or_else(|error| Finished(Err(error)), |()| InProgress);
+                let started = self.start_etcd_restore(Some(reply_to));
+                return started.map_or_else(|error| Finished(Err(error)), |()| InProgress);
             }
             Command::RemoveMember(master) => {
                 self.api.move_clients_off_retired_server(master, &mut ctx!(self));
@@ -221,28 +217,21 @@ impl World {
     }
 
     pub(super) fn start_control_plane_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
+        use ControlPlaneProcess::{ApiServer, ControllerManager, Etcd, Scheduler};
         let node = self.control_plane[replica].node;
         let in_the_way = match process {
-            ControlPlaneProcess::ApiServer => self.api.holds_port(replica),
-            ControlPlaneProcess::Etcd | ControlPlaneProcess::ControllerManager | ControlPlaneProcess::Scheduler => {
-                self.is_process_running(replica, process)
-            }
+            ApiServer => self.api.holds_port(replica),
+            Etcd | ControllerManager | Scheduler => self.is_process_running(replica, process),
         };
         if in_the_way || !self.net.host(node).powered {
             return;
         }
         let version = self.static_pods.starts(replica, process, self.cloud.instances()[node].version);
         match process {
-            ControlPlaneProcess::Etcd => {
-                self.etcd.start(replica, self.spec.control_plane.etcd_of(version), &mut ctx!(self))
-            }
-            ControlPlaneProcess::ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
-            ControlPlaneProcess::ControllerManager => {
-                self.start_leader_elected_component(replica, Component::ControllerManager, version)
-            }
-            ControlPlaneProcess::Scheduler => {
-                self.start_leader_elected_component(replica, Component::Scheduler, version)
-            }
+            Etcd => self.etcd.start(replica, self.spec.control_plane.etcd_of(version), &mut ctx!(self)),
+            ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
+            ControllerManager => self.start_leader_elected_component(replica, Component::ControllerManager, version),
+            Scheduler => self.start_leader_elected_component(replica, Component::Scheduler, version),
         }
     }
 

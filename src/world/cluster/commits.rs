@@ -140,7 +140,7 @@ impl World {
             true => Some(Fact::PodGone { pod }),
             false => pod_before(pod).filter(|old| old.deleting.is_none()).map(|_| Fact::PodDeleting { pod }),
         };
-        match change {
+        match *change {
             Change::CreatePod { .. } | Change::CreatePodAt { .. } => {
                 for touched in store.objects_in_last_write() {
                     if let ModifiedObject::Pod(pod) = touched {
@@ -148,38 +148,34 @@ impl World {
                     }
                 }
             }
-            Change::Bind { pod, node } => facts.push(Fact::PodBound { pod: *pod, node: *node }),
+            Change::Bind { pod, node } => facts.push(Fact::PodBound { pod, node }),
             Change::PodStatus { pod, ready, .. } => {
-                if pod_before(*pod).is_some_and(|old| old.ready != *ready) {
-                    facts.push(Fact::PodReady { pod: *pod, ready: *ready });
+                if pod_before(pod).is_some_and(|old| old.ready != ready) {
+                    facts.push(Fact::PodReady { pod, ready });
                 }
             }
             Change::Evict { pod, .. } => {
-                facts.push(Fact::Evicted { pod: *pod });
-                facts.extend(leaves(*pod));
+                facts.push(Fact::Evicted { pod });
+                facts.extend(leaves(pod));
             }
             Change::Preempt { pod, by } => {
-                facts.push(Fact::PodPreempted { pod: *pod, by: *by });
-                facts.extend(leaves(*pod));
+                facts.push(Fact::PodPreempted { pod, by });
+                facts.extend(leaves(pod));
             }
-            Change::DeletePod { pod, .. } | Change::RemovePod { pod } => facts.extend(leaves(*pod)),
-            Change::Endpoints { pods, .. } => {
-                facts.extend(pods.iter().map(|(pod, endpoint)| Fact::EndpointSet { pod: *pod, endpoint: *endpoint }));
+            Change::DeletePod { pod, .. } | Change::RemovePod { pod } => facts.extend(leaves(pod)),
+            Change::Endpoints { ref pods, .. } => {
+                facts.extend(pods.iter().map(|&(pod, endpoint)| Fact::EndpointSet { pod, endpoint }));
             }
-            Change::RegisterNode { node, version } => {
-                facts.push(Fact::NodeRegistered { node: *node, version: *version });
-            }
+            Change::RegisterNode { node, version } => facts.push(Fact::NodeRegistered { node, version }),
             Change::NodeStatus { node, ready } => {
-                if store.nodes().at(*node, previous_revision).is_some_and(|old| old.ready != *ready) {
-                    facts.push(Fact::NodeReadyIs { node: *node, ready: *ready });
+                if store.nodes().at(node, previous_revision).is_some_and(|old| old.ready != ready) {
+                    facts.push(Fact::NodeReadyIs { node, ready });
                 }
             }
-            Change::Cordon { node, unschedulable } => {
-                facts.push(Fact::NodeCordoned { node: *node, unschedulable: *unschedulable });
-            }
-            Change::Scale { app, replicas } => facts.push(Fact::AppScaled { app: *app, replicas: *replicas }),
-            Change::DeleteNode { node } => facts.push(Fact::NodeDeleted { node: *node }),
-            Change::RolloutStalls { app, stalls: true } => facts.push(Fact::RolloutStalled { app: *app }),
+            Change::Cordon { node, unschedulable } => facts.push(Fact::NodeCordoned { node, unschedulable }),
+            Change::Scale { app, replicas } => facts.push(Fact::AppScaled { app, replicas }),
+            Change::DeleteNode { node } => facts.push(Fact::NodeDeleted { node }),
+            Change::RolloutStalls { app, stalls: true } => facts.push(Fact::RolloutStalled { app }),
             Change::BudgetStatus { .. }
             | Change::CreateSet { .. }
             | Change::ScaleSet { .. }

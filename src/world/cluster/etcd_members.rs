@@ -42,10 +42,8 @@ impl World {
         let (instance, incarnation) = self.cloud.grown_master(master, slot, zone);
         let version = instance.version;
         let elected = self.add_leader_election_clients(master, version);
-        self.control_plane.push(ControlPlaneReplica {
-            node: NodeId::from_index(self.cloud.instances().len()),
-            leader_election_clients: elected,
-        });
+        let node = NodeId::from_index(self.cloud.instances().len());
+        self.control_plane.push(ControlPlaneReplica { node, leader_election_clients: elected });
         self.controllers.add_master(elected[0]);
         self.schedulers.add_master(elected[1]);
         self.static_pods.add_master(version);
@@ -56,11 +54,11 @@ impl World {
     }
 
     pub(super) fn submit_etcd_member_change(&mut self, change: MemberChange, requester: EtcdMemberChangeRequester) {
-        let request = RequestId(FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID | self.etcd_member_changes.next_request_number);
-        self.etcd_member_changes.next_request_number =
-            (self.etcd_member_changes.next_request_number + 1) & (FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID - 1);
+        let changes = &mut self.etcd_member_changes;
+        let request = RequestId(FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID | changes.next_request_number);
+        changes.next_request_number = (changes.next_request_number + 1) & (FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID - 1);
         // Record the etcd membership request first, because its result may arrive while it is being submitted to etcd.
-        self.etcd_member_changes.waiting.push((request, requester));
+        changes.waiting.push((request, requester));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
             // Adding an etcd member that already exists counts as success, as in kubeadm.
             let is_already_member = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();

@@ -47,12 +47,8 @@ impl World {
                 let app = self.store.pods().app(pod);
                 let pods = self.store.pods_of(app);
                 let placed = pods.iter().filter(|pod| self.store.pods().now(**pod).node.is_some()).count() as u32;
-                Err(UnschedulableAtStart {
-                    app: self.spec.apps[app].name.clone(),
-                    placed,
-                    replicas: pods.len() as u32,
-                    why,
-                })
+                let (app, replicas) = (self.spec.apps[app].name.clone(), pods.len() as u32);
+                Err(UnschedulableAtStart { app, placed, replicas, why })
             }
             Some(_) | None => Ok(()),
         }

@@ -268,21 +268,16 @@ impl World {
             ClientKind::Kubelet(node) => self.kubelets.heard(node, from, revision, &mut ctx),
             ClientKind::Proxy(node) => self.proxies.heard(node, &mut ctx),
             ClientKind::Router(pod, _) => self.ingress_controllers.heard(pod, &mut ctx),
-            ClientKind::Elected(Component::ControllerManager, master) if resumes => {
-                self.controllers.heard(master, from, revision, &mut ctx);
-            }
-            ClientKind::Elected(Component::ControllerManager, master) => {
-                self.controllers.listed(master, revision, &mut ctx);
-            }
-            ClientKind::Elected(Component::Scheduler, master) if resumes => {
-                self.schedulers.heard(master, from, revision, &mut ctx);
-            }
-            ClientKind::Elected(Component::Scheduler, master) => self.schedulers.listed(master, revision, &mut ctx),
+            ClientKind::Elected(component, master) => match (component, resumes) {
+                (Component::ControllerManager, true) => self.controllers.heard(master, from, revision, &mut ctx),
+                (Component::ControllerManager, false) => self.controllers.listed(master, revision, &mut ctx),
+                (Component::Scheduler, true) => self.schedulers.heard(master, from, revision, &mut ctx),
+                (Component::Scheduler, false) => self.schedulers.listed(master, revision, &mut ctx),
+            },
             ClientKind::Operator(_) => {}
         }
     }
 
-    /// The control-plane replica that currently runs on `node`, if any.
     fn control_plane_replica_on(&self, node: NodeId) -> Option<MasterId> {
         self.cloud.instances()[node].master.filter(|master| self.control_plane[*master].node == node)
     }

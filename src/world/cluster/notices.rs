@@ -32,13 +32,11 @@ impl World {
             Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
             Notice::HostChanged(node) => self.on_host_changed(node),
-            Notice::StaticPod(StaticPodNotice::Stops(master, pod)) => {
-                self.stop_control_plane_process(master, pod, Signal::Term)
-            }
-            Notice::StaticPod(StaticPodNotice::Killed(master, pod)) => {
-                self.stop_control_plane_process(master, pod, Signal::Kill)
-            }
-            Notice::StaticPod(StaticPodNotice::Starts(master, pod)) => self.start_static_pod(master, pod),
+            Notice::StaticPod(notice) => match notice {
+                StaticPodNotice::Stops(master, pod) => self.stop_control_plane_process(master, pod, Signal::Term),
+                StaticPodNotice::Killed(master, pod) => self.stop_control_plane_process(master, pod, Signal::Kill),
+                StaticPodNotice::Starts(master, pod) => self.start_static_pod(master, pod),
+            },
             Notice::Joining(JoinNotice::Reconfigure(change, master)) => {
                 self.submit_etcd_member_change(change, EtcdMemberChangeRequester::Join(master));
             }
@@ -226,12 +224,10 @@ impl World {
         match self.client_kinds[client] {
             ClientKind::Kubelet(node) => self.kubelets.served(node, is_available, &mut ctx!(self)),
             ClientKind::Proxy(_) | ClientKind::Router(..) => {}
-            ClientKind::Elected(Component::ControllerManager, master) => {
-                self.controllers.served(master, is_available, &mut ctx!(self));
-            }
-            ClientKind::Elected(Component::Scheduler, master) => {
-                self.schedulers.served(master, is_available, &mut ctx!(self));
-            }
+            ClientKind::Elected(component, master) => match component {
+                Component::ControllerManager => self.controllers.served(master, is_available, &mut ctx!(self)),
+                Component::Scheduler => self.schedulers.served(master, is_available, &mut ctx!(self)),
+            },
             ClientKind::Operator(_) => self.changes.all(),
         }
     }

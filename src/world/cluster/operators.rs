@@ -52,12 +52,13 @@ impl World {
     /// Reconciles each operator-managed replicated application that the latest committed API write affects.
     #[inline(never)]
     pub(super) fn reconcile_apps_affected_by_write(&mut self) {
+        use ModifiedObject::{Budget, Deployment, Endpoint, Lease, Node, Pod, Set, Volume};
         let layout = &self.store.layout().operators;
         let mut concerned = Vec::new();
         for touched in self.store.objects_in_last_write() {
             match touched {
-                ModifiedObject::Node(_) => concerned.extend(0..layout.applications.len()),
-                ModifiedObject::Pod(pod) => {
+                Node(_) => concerned.extend(0..layout.applications.len()),
+                Pod(pod) => {
                     let app = self.store.pods().app(pod);
                     let is_used = |index: &usize| {
                         layout.applications[*index].node_storage.as_ref().is_some_and(|it| it.mounted_by.contains(&app))
@@ -65,12 +66,7 @@ impl World {
                     concerned.extend(layout.application_index.get(&app));
                     concerned.extend((0..layout.applications.len()).filter(is_used));
                 }
-                ModifiedObject::Endpoint(_)
-                | ModifiedObject::Budget(_)
-                | ModifiedObject::Set(_)
-                | ModifiedObject::Deployment(_)
-                | ModifiedObject::Lease(_)
-                | ModifiedObject::Volume(_) => {}
+                Endpoint(_) | Budget(_) | Set(_) | Deployment(_) | Lease(_) | Volume(_) => {}
             }
         }
         concerned.into_iter().for_each(|index| self.reconcile_operator_managed_app(index));
@@ -110,9 +106,8 @@ impl World {
     }
 
     fn can_commit_writes(&self) -> bool {
-        self.control_plane
-            .ids()
-            .any(|master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master)))
+        let can_commit = |master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master));
+        self.control_plane.ids().any(can_commit)
     }
 
     /// Handles an in-cluster operator's timer: reconciles its replicated application or its reaction to evictions.

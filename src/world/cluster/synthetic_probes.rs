@@ -112,11 +112,9 @@ impl World {
     }
 
     fn reset_synthetic_probe_requests(&mut self, server: MasterId, should_reset: impl Fn(&ProbeRequest) -> bool) {
-        let spec = &self.spec;
         let at = |flight: &ProbeRequest| {
-            flight.server == Some(server)
-                && spec.probes[flight.probe].kind == ProbeKind::ApiWrite
-                && should_reset(flight)
+            let is_api_write = self.synthetic_probe_kind(flight) == ProbeKind::ApiWrite;
+            flight.server == Some(server) && is_api_write && should_reset(flight)
         };
         for request in self.probes.matching(at) {
             self.finish_synthetic_probe(request, Err(ApiError::Reset), Span::ZERO);

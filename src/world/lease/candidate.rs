@@ -20,6 +20,11 @@ pub(super) struct LeaseRenewalSchedule {
 }
 
 impl LeaseRenewalSchedule {
+    /// Returns an uninterrupted schedule whose first renewal is at `origin`.
+    pub(super) fn starting_at(origin: Time, last_before_outage: Time) -> Self {
+        Self { renewal_origin: origin, resumed_at: origin, last_before_outage, stopped_at: None }
+    }
+
     pub(super) fn last_renewal(&self, now: Time, retry_period: Span) -> Time {
         let tick = now.last_tick(self.renewal_origin, retry_period).filter(|tick| *tick >= self.resumed_at);
         self.stopped_at.unwrap_or(tick.unwrap_or(self.last_before_outage))
@@ -68,12 +73,12 @@ impl LeaseCandidate {
         }
     }
     /// Creates the candidate for control-plane node `control_plane_index`, with its process not running.
-    pub(super) fn not_running(component: Component, control_plane_index: usize) -> LeaseCandidate {
+    pub(super) fn not_running(component: Component, control_plane_index: usize) -> Self {
         let process = Name::new(match component {
             Component::ControllerManager => "kube-controller-manager",
             Component::Scheduler => "kube-scheduler",
         });
-        LeaseCandidate {
+        Self {
             name: Name::new("master").part(control_plane_index as u64).with(process),
             cached_poll: None,
             running: false,
@@ -91,9 +96,6 @@ impl LeaseCandidate {
             clock_speed_percent: NORMAL_CLOCK_SPEED_PERCENT,
         }
     }
-}
-
-impl LeaseCandidate {
     #[inline]
     pub(super) fn next_lease_poll(&self, from: Time, ctx: &Ctx<'_>) -> LeasePollCursor {
         LeasePollSchedule { jitter_key: self.name.part(u64::from(self.incarnation)), first_poll: self.started }

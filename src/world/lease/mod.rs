@@ -112,6 +112,12 @@ struct LeaseRecord {
     releasing: bool,
 }
 
+impl LeaseRecord {
+    fn new(acquired_revision: Revision, renewing_leader: Option<MasterId>, last_renew_time: Time) -> Self {
+        Self { acquired_revision, renewing_leader, last_renew_time, releasing: false }
+    }
+}
+
 /// The leader election of one control-plane component, with a candidate on each control-plane node.
 #[derive(Clone, Debug)]
 pub(crate) struct Election {
@@ -127,12 +133,7 @@ impl Election {
     /// Creates an election with one stopped candidate for each API client in `clients`, one per control-plane node.
     pub(crate) fn new(component: Component, clients: Vec<ClientId>) -> Election {
         let candidates = (0..clients.len()).map(|slot| LeaseCandidate::not_running(component, slot)).collect();
-        let record = LeaseRecord {
-            acquired_revision: Revision(0),
-            renewing_leader: None,
-            last_renew_time: Time::ZERO,
-            releasing: false,
-        };
+        let record = LeaseRecord::new(Revision(0), None, Time::ZERO);
         Election { component, clients, candidates, record, schedules_every_poll: false }
     }
 
@@ -152,19 +153,9 @@ impl Election {
         }
         let phase = ctx.draw(Purpose::Phase, self.candidates[leader].name, 0).span_below(retry);
         let phase = Time::ZERO + phase;
-        self.candidates[leader].renewal_schedule = Some(LeaseRenewalSchedule {
-            renewal_origin: phase,
-            resumed_at: phase,
-            last_before_outage: Time::ZERO,
-            stopped_at: None,
-        });
+        self.candidates[leader].renewal_schedule = Some(LeaseRenewalSchedule::starting_at(phase, Time::ZERO));
         let since = ctx.store.lease(self.component).1;
-        self.record = LeaseRecord {
-            acquired_revision: since,
-            renewing_leader: Some(leader),
-            last_renew_time: Time::ZERO,
-            releasing: false,
-        };
+        self.record = LeaseRecord::new(since, Some(leader), Time::ZERO);
         self.schedule_standby_polls(ctx);
     }
 
@@ -175,9 +166,8 @@ impl Election {
     }
 
     pub(crate) fn leader(&self) -> Option<MasterId> {
-        self.record
-            .renewing_leader
-            .or_else(|| self.candidates.ids().find(|master| self.candidates[*master].renewal_schedule.is_some()))
+        let has_term = |master: &MasterId| self.candidates[*master].renewal_schedule.is_some();
+        self.record.renewing_leader.or_else(|| self.candidates.ids().find(has_term))
     }
     #[cfg(test)]
     pub(crate) fn is_leader(&self, replica: MasterId) -> bool {
@@ -189,13 +179,8 @@ impl Election {
     /// Returns the current process on this control-plane node, or the last one if none is running.
     pub(crate) fn process(&self, master: MasterId) -> LeaderElectionParticipant {
         let LeaseCandidate { incarnation, version, .. } = self.candidates[master];
-        LeaderElectionParticipant {
-            component: self.component,
-            master,
-            client: self.clients[master.index()],
-            incarnation,
-            version,
-        }
+        let client = self.clients[master.index()];
+        LeaderElectionParticipant { component: self.component, master, client, incarnation, version }
     }
     /// Returns the seed name for the random samples of the process on this control-plane node. Each restart changes it.
     pub(crate) fn random_stream_name(&self, replica: MasterId) -> Name {
@@ -324,10 +309,9 @@ impl Election {
             return self.become_leader(replica, ctx);
         }
         self.record_lease_observation(replica, ctx);
-        let duration =
-            self.candidates[replica].local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
-        let stale =
-            self.candidates[replica].last_observation.is_some_and(|seen| ctx.now >= seen.observed_at + duration);
+        let candidate = &self.candidates[replica];
+        let duration = candidate.local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
+        let stale = candidate.last_observation.is_some_and(|seen| ctx.now >= seen.observed_at + duration);
         if stale || self.is_lease_released(lease, since) {
             let candidate = &mut self.candidates[replica];
             candidate.acquiring = true;
@@ -354,18 +338,8 @@ impl Election {
         candidate.timer_generation += 1;
         candidate.acquiring = false;
         candidate.last_observation = None;
-        candidate.renewal_schedule = Some(LeaseRenewalSchedule {
-            renewal_origin: now,
-            resumed_at: now,
-            last_before_outage: now,
-            stopped_at: None,
-        });
-        self.record = LeaseRecord {
-            acquired_revision: since,
-            renewing_leader: Some(replica),
-            last_renew_time: now,
-            releasing: false,
-        };
+        candidate.renewal_schedule = Some(LeaseRenewalSchedule::starting_at(now, now));
+        self.record = LeaseRecord::new(since, Some(replica), now);
         ctx.note(Fact::LeaseTaken { component: self.component, master: replica });
         ctx.notify(Notice::Leads(self.component, replica, true));
         self.schedule_standby_polls(ctx);
@@ -429,12 +403,8 @@ impl Election {
         }
         let candidate = &mut self.candidates[replica];
         candidate.timer_generation += 1;
-        candidate.renewal_schedule = Some(LeaseRenewalSchedule {
-            renewal_origin: schedule.renewal_origin,
-            resumed_at: next,
-            last_before_outage: last,
-            stopped_at: None,
-        });
+        candidate.renewal_schedule =
+            Some(LeaseRenewalSchedule { resumed_at: next, last_before_outage: last, stopped_at: None, ..schedule });
         self.record.renewing_leader = Some(replica);
         self.schedule_standby_polls(ctx);
     }
@@ -491,13 +461,8 @@ impl Election {
             let duration = candidate.local_to_real_duration(ctx.spec.control_plane.controllers.lease_duration);
             self.candidates[replica].next_lease_poll(from.max(observed + duration), ctx).at
         };
-        ctx.at(
-            at,
-            event_for_component(
-                self.component,
-                LeaseEvent::Poll { master: replica, alarm: candidate.timer_generation },
-            ),
-        );
+        let poll = LeaseEvent::Poll { master: replica, alarm: candidate.timer_generation };
+        ctx.at(at, event_for_component(self.component, poll));
     }
 
     /// Returns the Lease's current state and when this standby first saw it, or will see it if the API stays available.
@@ -505,23 +470,19 @@ impl Election {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let candidate = &self.candidates[replica];
         let record = ctx.store.lease(self.component).1;
+        let has_changed = record != self.record.acquired_revision;
         let renewal = match self.record.renewing_leader {
-            Some(leader) if record == self.record.acquired_revision => {
+            Some(leader) if !has_changed => {
                 let term = self.candidates[leader].renewal_schedule;
                 term.map_or(self.record.last_renew_time, |term| term.last_renewal(ctx.now, retry))
             }
             // The Lease in the API store has changed since the last recorded acquisition, so treat it as written just
             // now.
-            Some(_) | None if record != self.record.acquired_revision => ctx.now,
+            Some(_) | None if has_changed => ctx.now,
             Some(_) | None => self.record.last_renew_time,
         };
         match candidate.last_observation {
-            Some(seen)
-                if seen.revision == record
-                    && (seen.renew_time >= renewal || record != self.record.acquired_revision) =>
-            {
-                seen
-            }
+            Some(seen) if seen.revision == record && (seen.renew_time >= renewal || has_changed) => seen,
             Some(_) | None => {
                 let found = candidate.next_lease_poll(renewal.max(candidate.api_access_since), ctx);
                 self.candidates[replica].cached_poll = Some(found);

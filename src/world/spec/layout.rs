@@ -220,12 +220,10 @@ impl ClusterLayout {
     /// Whether the scheduler sees a node group. It does not see a managed control plane or a pool that only hosts
     /// clients.
     pub(crate) fn is_visible_to_scheduler(&self, spec: &Spec, pool: Option<PoolId>) -> bool {
+        let plane = &spec.control_plane;
         match pool {
             Some(pool) => spec.pools[pool].runs_apps || spec.pools[pool].upgrade,
-            None => {
-                spec.control_plane.schedulable
-                    || !(spec.control_plane.managed || self.control_plane.hidden_from_scheduler)
-            }
+            None => plane.schedulable || !(plane.managed || self.control_plane.hidden_from_scheduler),
         }
     }
 
@@ -281,12 +279,10 @@ impl ClusterLayout {
 
 impl NodeCapacity {
     /// The allocatable resources that the scenario sets for every node of a node group.
-    pub(crate) fn of_node_group(spec: &Spec, pool: Option<PoolId>) -> NodeCapacity {
+    pub(crate) fn of_node_group(spec: &Spec, pool: Option<PoolId>) -> Self {
         match pool.map(|pool| &spec.pools[pool]) {
-            Some(pool) => NodeCapacity { cpu: pool.cpu, memory: pool.memory, pods: pool.max_pods },
-            None => {
-                NodeCapacity { cpu: spec.control_plane.cpu, memory: spec.control_plane.memory, pods: MASTER_MAX_PODS }
-            }
+            Some(pool) => Self { cpu: pool.cpu, memory: pool.memory, pods: pool.max_pods },
+            None => Self { cpu: spec.control_plane.cpu, memory: spec.control_plane.memory, pods: MASTER_MAX_PODS },
         }
     }
 }

@@ -37,22 +37,20 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             "Whether the application needs a majority of its voting members to serve requests.",
         ),
         Setting {
+            key: "copies",
+            kind: COPY_OR_VOLUME_COUNT_SETTING_TYPE,
+            default: "0",
+            about: "How many members hold each piece of data; 0 means all of them.",
             unit: "members",
-            ..off_by_default_setting(
-                "copies",
-                COPY_OR_VOLUME_COUNT_SETTING_TYPE,
-                "0",
-                "How many members hold each piece of data; 0 means all of them.",
-            )
+            source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
         },
         Setting {
+            key: "min_in_sync",
+            kind: COPY_OR_VOLUME_COUNT_SETTING_TYPE,
+            default: "0",
+            about: "How many copies must be in sync to accept a write; 0 means no limit.",
             unit: "copies",
-            ..off_by_default_setting(
-                "min_in_sync",
-                COPY_OR_VOLUME_COUNT_SETTING_TYPE,
-                "0",
-                "How many copies must be in sync to accept a write; 0 means no limit.",
-            )
+            source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
         },
         off_by_default_setting(
             "failure_domain",
@@ -80,22 +78,20 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             "When the leader hands over to another member: never, on SIGTERM, or when its node is cordoned.",
         ),
         Setting {
+            key: "switchover_time",
+            kind: SettingKind::Dist,
+            default: "\"1s\"",
+            about: "Time without a leader during a planned handover.",
+            unit: "",
             source: "rollproof's estimate: a planned handover needs no failure detection",
-            ..off_by_default_setting(
-                "switchover_time",
-                SettingKind::Dist,
-                "\"1s\"",
-                "Time without a leader during a planned handover.",
-            )
         },
         Setting {
+            key: "failover_time",
+            kind: SettingKind::Dist,
+            default: "\"10s\"",
+            about: "Time without a leader after the leader is lost.",
+            unit: "",
             source: "rollproof's estimate: a failure detection timeout and an election",
-            ..off_by_default_setting(
-                "failover_time",
-                SettingKind::Dist,
-                "\"10s\"",
-                "Time without a leader after the leader is lost.",
-            )
         },
         off_by_default_setting(
             "service",
@@ -123,22 +119,20 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
             "Whether a terminating member keeps running until the quorum holds without it, or it is killed.",
         ),
         Setting {
+            key: "volumes",
+            kind: COPY_OR_VOLUME_COUNT_SETTING_TYPE,
+            default: "0",
+            about: "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
             unit: "volumes",
-            ..off_by_default_setting(
-                "volumes",
-                COPY_OR_VOLUME_COUNT_SETTING_TYPE,
-                "0",
-                "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
-            )
+            source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
         },
         Setting {
+            key: "replace_after",
+            kind: DURATION_SETTING_KIND,
+            default: "\"10m\"",
+            about: "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
+            unit: "",
             source: LONGHORN_SETTINGS_CITATION,
-            ..off_by_default_setting(
-                "replace_after",
-                DURATION_SETTING_KIND,
-                "\"10m\"",
-                "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
-            )
         },
     ],
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_CITATION],
@@ -167,14 +161,13 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
              member while another is out of sync.",
         ),
         Setting {
+            key: "last_copy",
+            kind: SettingKind::Choice(&["block", "move", "move-all", "allow"]),
+            default: "\"block\"",
+            about: "With `per-node`, what happens if a cordoned node has a volume's last healthy copy: the drain \
+                    waits, that copy is moved, all copies on the node are moved, or the drain goes ahead.",
+            unit: "",
             source: LONGHORN_SETTINGS_CITATION,
-            ..off_by_default_setting(
-                "last_copy",
-                SettingKind::Choice(&["block", "move", "move-all", "allow"]),
-                "\"block\"",
-                "With `per-node`, what happens if a cordoned node has a volume's last healthy copy: the drain waits, \
-                 that copy is moved, all copies on the node are moved, or the drain goes ahead.",
-            )
         },
     ],
     sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_CITATION],
@@ -188,14 +181,13 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
     details: "",
     settings: &[
         Setting {
+            key: "answer",
+            kind: SettingKind::Choice(&["deny", "retry", "allow"]),
+            default: "\"deny\"",
+            about: "Whether the webhook denies an eviction with status 500, denies it with status 429, which drain \
+                    tools retry, or admits it.",
+            unit: "",
             source: STRIMZI_DRAIN_CLEANER_CITATION,
-            ..off_by_default_setting(
-                "answer",
-                SettingKind::Choice(&["deny", "retry", "allow"]),
-                "\"deny\"",
-                "Whether the webhook denies an eviction with status 500, denies it with status 429, which drain tools \
-                 retry, or admits it.",
-            )
         },
         off_by_default_setting(
             "moves_every",

@@ -58,12 +58,8 @@ pub(crate) struct PodSchedulingRules {
 }
 
 impl PodSchedulingRules {
-    pub(super) const NONE: PodSchedulingRules = PodSchedulingRules {
-        port_conflicts: Vec::new(),
-        spreads: Vec::new(),
-        anti_affinity: Vec::new(),
-        affinity: Vec::new(),
-    };
+    pub(super) const NONE: Self =
+        Self { port_conflicts: Vec::new(), spreads: Vec::new(), anti_affinity: Vec::new(), affinity: Vec::new() };
 }
 
 impl ClusterLayout {
@@ -158,28 +154,20 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     ) -> Self {
         let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
-            filter.checks.push(filter.build_rule_forbidding_pods_in_domain(
-                SchedulingConflict::HostPort,
-                &rules.port_conflicts,
-                TopologyKey::Host,
-                |_| true,
-            ));
+            let (conflict, apps) = (SchedulingConflict::HostPort, &rules.port_conflicts);
+            let check = filter.build_rule_forbidding_pods_in_domain(conflict, apps, TopologyKey::Host, |_| true);
+            filter.checks.push(check);
         }
         for constraint in &rules.spreads {
             filter.checks.push(filter.build_topology_spread_rule(spec, app, constraint, &rules.spreads));
         }
         for term in &rules.anti_affinity {
-            filter.checks.push(filter.build_rule_forbidding_pods_in_domain(
-                SchedulingConflict::AntiAffinity,
-                &term.apps,
-                term.key,
-                |_| true,
-            ));
+            let conflict = SchedulingConflict::AntiAffinity;
+            filter.checks.push(filter.build_rule_forbidding_pods_in_domain(conflict, &term.apps, term.key, |_| true));
         }
         for term in &rules.affinity {
-            let check =
-                filter
-                    .build_rule_forbidding_pods_in_domain(SchedulingConflict::Affinity, &term.apps, term.key, |_| true);
+            let conflict = SchedulingConflict::Affinity;
+            let check = filter.build_rule_forbidding_pods_in_domain(conflict, &term.apps, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
             let is_first = term.apps.contains(&app)
@@ -262,12 +250,8 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && (access.tolerated || !constraint.honors_taints)
                 && all_constraints.iter().all(has_label)
         };
-        let check = self.build_rule_forbidding_pods_in_domain(
-            SchedulingConflict::Spread,
-            &constraint.apps,
-            constraint.key,
-            is_eligible,
-        );
+        let (apps, key) = (&constraint.apps, constraint.key);
+        let check = self.build_rule_forbidding_pods_in_domain(SchedulingConflict::Spread, apps, key, is_eligible);
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));

@@ -18,14 +18,8 @@ pub(crate) enum WorkloadRole {
 }
 
 impl WorkloadRole {
-    const ALL: [WorkloadRole; 6] = [
-        WorkloadRole::Stateless,
-        WorkloadRole::DataStore,
-        WorkloadRole::QuorumMember,
-        WorkloadRole::Singleton,
-        WorkloadRole::Webhook,
-        WorkloadRole::AddOn,
-    ];
+    const ALL: [Self; 6] =
+        [Self::Stateless, Self::DataStore, Self::QuorumMember, Self::Singleton, Self::Webhook, Self::AddOn];
 
     /// The role's name, as written in a scenario's `role` key.
     pub(crate) const fn name(self) -> &'static str {

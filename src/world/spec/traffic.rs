@@ -116,10 +116,9 @@ impl ClientGroupSpec {
     /// The next time after `now` at which the request rate changes.
     pub fn next_change(&self, now: Time) -> Option<Time> {
         let step = self.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > now).min();
-        let wave = self.wave.filter(|wave| !(wave.period / STEPS_PER_REQUEST_RATE_SINE_PERIOD).is_zero()).map(|wave| {
-            let length = wave.period / STEPS_PER_REQUEST_RATE_SINE_PERIOD;
-            (now + Span::nanos(1)).next_tick(Time::ZERO, length)
-        });
+        let step_length =
+            self.wave.map(|wave| wave.period / STEPS_PER_REQUEST_RATE_SINE_PERIOD).filter(|it| !it.is_zero());
+        let wave = step_length.map(|length| (now + Span::nanos(1)).next_tick(Time::ZERO, length));
         step.into_iter().chain(wave).min()
     }
 

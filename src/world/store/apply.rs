@@ -23,63 +23,59 @@ impl Store {
     }
 
     fn try_apply(&mut self, change: &Change, now: Time) -> Result<(), ApiError> {
-        match change {
-            Change::CreatePod { set } => self.create_pod(*set, None, now),
-            Change::CreatePodAt { set, index } => self.create_pod(*set, Some(*index), now),
-            Change::Preempt { pod, .. } => self.delete_pod(*pod, None, now),
-            Change::AttachVolume { volume, node } => self.set_volume_attachment(*volume, Some(*node)),
-            Change::DetachVolume { volume } => self.set_volume_attachment(*volume, None),
+        match *change {
+            Change::CreatePod { set } => self.create_pod(set, None, now),
+            Change::CreatePodAt { set, index } => self.create_pod(set, Some(index), now),
+            Change::Preempt { pod, .. } => self.delete_pod(pod, None, now),
+            Change::AttachVolume { volume, node } => self.set_volume_attachment(volume, Some(node)),
+            Change::DetachVolume { volume } => self.set_volume_attachment(volume, None),
             Change::UnmountVolume { volume } => {
-                self.volumes[*volume].mounted = false;
-                self.record_change(ModifiedObject::Volume(*volume));
+                self.volumes[volume].mounted = false;
+                self.record_change(ModifiedObject::Volume(volume));
                 Ok(())
             }
             Change::RolloutStalls { app, stalls } => {
-                self.update_deployment(*app, |deployment| deployment.stalls = *stalls)
+                self.update_deployment(app, |deployment| deployment.stalls = stalls)
             }
-            Change::Bind { pod, node } => self.bind_pod(*pod, *node, now),
-            Change::PodStatus { pod, phase, ready } => self.set_pod_status(*pod, *phase, *ready, now),
-            Change::DeletePod { pod, grace } => self.delete_pod(*pod, *grace, now),
-            Change::RemovePod { pod } => self.remove_pod(*pod),
-            Change::Evict { pod, grace } => self.evict(*pod, *grace, now),
-            Change::Endpoints { pods, .. } => self.set_endpoints(pods),
+            Change::Bind { pod, node } => self.bind_pod(pod, node, now),
+            Change::PodStatus { pod, phase, ready } => self.set_pod_status(pod, phase, ready, now),
+            Change::DeletePod { pod, grace } => self.delete_pod(pod, grace, now),
+            Change::RemovePod { pod } => self.remove_pod(pod),
+            Change::Evict { pod, grace } => self.evict(pod, grace, now),
+            Change::Endpoints { ref pods, .. } => self.set_endpoints(pods),
             Change::BudgetStatus { .. } => self.update_pdb_status(change),
-            Change::CreateSet { app, template } => self.create_replica_set(*app, *template),
-            Change::ScaleSet { set, replicas } => self.scale_replica_set(*set, *replicas),
-            Change::Scale { app, replicas } => {
-                self.update_deployment(*app, |deployment| deployment.replicas = *replicas)
-            }
-            Change::NewTemplate { app } => self.update_deployment(*app, |deployment| {
+            Change::CreateSet { app, template } => self.create_replica_set(app, template),
+            Change::ScaleSet { set, replicas } => self.scale_replica_set(set, replicas),
+            Change::Scale { app, replicas } => self.update_deployment(app, |deployment| deployment.replicas = replicas),
+            Change::NewTemplate { app } => self.update_deployment(app, |deployment| {
                 deployment.template += 1;
                 deployment.stalls = false;
             }),
-            Change::Deliver { app, delivery } => self.apply_progressive_delivery(*app, *delivery),
-            Change::Lease { component, holder, known } => self.set_lease_holder(*component, *holder, *known),
+            Change::Deliver { app, delivery } => self.apply_progressive_delivery(app, delivery),
+            Change::Lease { component, holder, known } => self.set_lease_holder(component, holder, known),
             // A node Lease renewal changes no stored object, because renewal times are tracked separately.
             Change::Renew { .. } => Ok(()),
             Change::RegisterNode { node, version } => {
-                self.nodes.change(*node, self.revision, |object| object.register(*version, now));
-                self.record_change(ModifiedObject::Node(*node));
+                self.nodes.change(node, self.revision, |object| object.register(version, now));
+                self.record_change(ModifiedObject::Node(node));
                 Ok(())
             }
-            Change::NodeStatus { node, ready } => self.update_node(*node, |object| object.set_ready(*ready, now)),
-            Change::NodeTaints { node, no_schedule, no_execute } => self.update_node(*node, |object| {
-                object.no_schedule = *no_schedule;
+            Change::NodeStatus { node, ready } => self.update_node(node, |object| object.set_ready(ready, now)),
+            Change::NodeTaints { node, no_schedule, no_execute } => self.update_node(node, |object| {
+                object.no_schedule = no_schedule;
                 object.no_execute = no_execute.then(|| object.no_execute.unwrap_or(now));
             }),
             Change::Cordon { node, unschedulable } => {
-                self.update_node(*node, |object| object.unschedulable = *unschedulable)
+                self.update_node(node, |object| object.unschedulable = unschedulable)
             }
             Change::PreferNoSchedule { node, tainted } => {
-                self.update_node(*node, |object| object.prefer_no_schedule = *tainted)
+                self.update_node(node, |object| object.prefer_no_schedule = tainted)
             }
             Change::ExcludeFromBalancers { node, excluded } => {
-                self.update_node(*node, |object| object.excluded_from_balancers = *excluded)
+                self.update_node(node, |object| object.excluded_from_balancers = excluded)
             }
-            Change::OutOfService { node, tainted } => {
-                self.update_node(*node, |object| object.out_of_service = *tainted)
-            }
-            Change::DeleteNode { node } => self.update_node(*node, |object| object.exists = false),
+            Change::OutOfService { node, tainted } => self.update_node(node, |object| object.out_of_service = tainted),
+            Change::DeleteNode { node } => self.update_node(node, |object| object.exists = false),
         }
     }
 

@@ -80,21 +80,15 @@ impl Store {
     }
 
     pub(super) fn update_pdb_status(&mut self, change: &Change) -> Result<(), ApiError> {
-        let Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known } = change else {
+        let Change::BudgetStatus { budget, allowed, healthy, desired, expected, ref disrupted, known } = *change else {
             return Err(ApiError::NotFound);
         };
-        if self.pdbs.since(*budget) != *known {
+        if self.pdbs.since(budget) != known {
             return Err(ApiError::Conflict);
         }
-        let status = PdbObject {
-            allowed: *allowed,
-            healthy: *healthy,
-            desired: *desired,
-            expected: *expected,
-            disrupted: disrupted.clone(),
-        };
-        self.pdbs.change(*budget, self.revision, |current| *current = status);
-        self.record_change(ModifiedObject::Budget(*budget));
+        let status = PdbObject { allowed, healthy, desired, expected, disrupted: disrupted.clone() };
+        self.pdbs.change(budget, self.revision, |current| *current = status);
+        self.record_change(ModifiedObject::Budget(budget));
         Ok(())
     }
 }

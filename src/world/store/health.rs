@@ -17,12 +17,10 @@ pub(super) struct UnhealthyPod {
 
 impl Store {
     pub(crate) fn pod_health(&self, pod: PodId) -> PodHealth {
-        match self.unhealthy_pods.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
-            Ok(at) => {
-                self.layout.workload_layout(self.pods.app(pod)).pods[self.unhealthy_pods[at].initial_pod_index].health
-            }
-            Err(_) => PodHealth::Ready,
-        }
+        let Ok(at) = self.unhealthy_pods.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) else {
+            return PodHealth::Ready;
+        };
+        self.layout.workload_layout(self.pods.app(pod)).pods[self.unhealthy_pods[at].initial_pod_index].health
     }
 
     /// Marks a new pod as unhealthy if it takes the place of an unhealthy one. If no scheduled pod of the workload was

@@ -23,21 +23,14 @@ pub(super) const NO_OLDER_OBJECT_VERSION: u32 = u32::MAX;
 /// revision takes a step or two through that log. A read of the current value is a plain vector access.
 #[derive(Clone, Debug)]
 pub struct VersionedObjects<I, T> {
-    current: IdVec<I, CurrentObjectVersion<T>>,
-    undo_log: VecDeque<OldObjectVersion<T>>,
+    current: IdVec<I, ObjectVersion<T>>,
+    undo_log: VecDeque<ObjectVersion<T>>,
     /// Number of entries dropped from the front of `undo_log`.
     dropped_undo_entries: u32,
 }
 
 #[derive(Clone, Debug)]
-struct CurrentObjectVersion<T> {
-    value: T,
-    written_revision: u32,
-    previous_index: u32,
-}
-
-#[derive(Clone, Debug)]
-struct OldObjectVersion<T> {
+struct ObjectVersion<T> {
     value: T,
     written_revision: u32,
     previous_index: u32,
@@ -54,11 +47,8 @@ impl<I: Id, T: Clone> VersionedObjects<I, T> {
     }
     /// Adds an object that exists from revision `at`.
     pub fn create(&mut self, value: T, at: Revision) -> I {
-        self.current.push(CurrentObjectVersion {
-            value,
-            written_revision: revision_as_u32(at),
-            previous_index: NO_OLDER_OBJECT_VERSION,
-        })
+        let written_revision = revision_as_u32(at);
+        self.current.push(ObjectVersion { value, written_revision, previous_index: NO_OLDER_OBJECT_VERSION })
     }
     /// Changes an object at revision `at`. Its old value stays readable at earlier revisions.
     pub fn change(&mut self, id: I, at: Revision, change: impl FnOnce(&mut T)) {
@@ -69,15 +59,7 @@ impl<I: Id, T: Clone> VersionedObjects<I, T> {
                 self.dropped_undo_entries += 1;
             }
             let position = self.dropped_undo_entries + self.undo_log.len() as u32;
-            push_to_bounded_queue(
-                &mut self.undo_log,
-                MAX_OLD_OBJECT_VERSIONS,
-                OldObjectVersion {
-                    value: slot.value.clone(),
-                    written_revision: slot.written_revision,
-                    previous_index: slot.previous_index,
-                },
-            );
+            push_to_bounded_queue(&mut self.undo_log, MAX_OLD_OBJECT_VERSIONS, slot.clone());
             slot.previous_index = position;
             slot.written_revision = revision_as_u32(at);
         }

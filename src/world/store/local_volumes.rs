@@ -21,13 +21,8 @@ pub struct LocalVolume {
 /// pods.
 pub(super) fn unprovisioned_volumes(workload: &AppSpec) -> Vec<Option<LocalVolume>> {
     let count = match workload.volume {
-        Some(volume) if volume.on_node => {
-            if workload.is_stateful() {
-                workload.replicas
-            } else {
-                1
-            }
-        }
+        Some(volume) if volume.on_node && workload.is_stateful() => workload.replicas,
+        Some(volume) if volume.on_node => 1,
         Some(_) | None => 0,
     };
     vec![None; count as usize]

@@ -33,7 +33,6 @@ pub(super) struct ChangeLog {
 struct LogEntry {
     revision: u32,
     modified_object: ModifiedObject,
-    /// The previous change log entry for the same node.
     previous_for_node: LogEntryRef,
 }
 
@@ -75,11 +74,8 @@ impl ChangeLog {
         let index = self.dropped_entries + self.entries.len() as u32;
         let newest = LogEntryRef { position: index, revision };
         let older = node.map_or(LogEntryRef::NONE, |node| std::mem::replace(&mut self.newest_by_node[node], newest));
-        push_to_bounded_queue(
-            &mut self.entries,
-            MAX_CHANGE_LOG_ENTRIES,
-            LogEntry { revision, modified_object, previous_for_node: older },
-        );
+        let entry = LogEntry { revision, modified_object, previous_for_node: older };
+        push_to_bounded_queue(&mut self.entries, MAX_CHANGE_LOG_ENTRIES, entry);
     }
 
     /// Drops all change log entries up to `revision`, so that no watch can resume from an earlier one.

@@ -143,17 +143,12 @@ impl Store {
             store.deployments.create(deployment, Revision(1));
             store.routes.create(RouteObject::default(), Revision(1));
             store.pods_by_app.push(Vec::new());
-            let budgets = budgets_of[app].as_slice().into();
+            let pdbs = budgets_of[app].as_slice().into();
             let stateful = workload.is_stateful();
             let of_zone = workload.volume.filter(|volume| !volume.on_node);
             let count = of_zone.map_or(0, |_| if stateful { workload.replicas } else { 1 });
-            let volumes = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
-            store.workload_infos.push(WorkloadVolumesAndPdbs {
-                stateful,
-                first_volume: volumes,
-                pdbs: budgets,
-                pods_created: 0,
-            });
+            let first_volume = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
+            store.workload_infos.push(WorkloadVolumesAndPdbs { stateful, first_volume, pdbs, pods_created: 0 });
         }
         for budget in &spec.budgets {
             store.pdbs.create(PdbObject::default(), Revision(1));
@@ -325,15 +320,12 @@ impl Store {
     }
 
     fn record_change(&mut self, modified_object: ModifiedObject) {
+        use ModifiedObject::{Budget, Deployment, Endpoint, Lease, Node, Pod, Set, Volume};
         let node = match modified_object {
-            ModifiedObject::Pod(pod) => self.pods.now(pod).node,
-            ModifiedObject::Node(node) => Some(node),
-            ModifiedObject::Volume(volume) => self.volumes[volume].attached,
-            ModifiedObject::Endpoint(_)
-            | ModifiedObject::Budget(_)
-            | ModifiedObject::Set(_)
-            | ModifiedObject::Deployment(_)
-            | ModifiedObject::Lease(_) => None,
+            Pod(pod) => self.pods.now(pod).node,
+            Node(node) => Some(node),
+            Volume(volume) => self.volumes[volume].attached,
+            Endpoint(_) | Budget(_) | Set(_) | Deployment(_) | Lease(_) => None,
         };
         self.log.push(self.revision, modified_object, node);
     }

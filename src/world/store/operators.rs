@@ -48,13 +48,10 @@ impl Store {
     }
 
     pub(crate) fn service_selects_by_role(&self, app: AppId) -> bool {
-        self.layout
-            .operators
-            .replicated_app_of(app)
-            .is_some_and(|it| it.roles_selected_by_service() != PodsSelectedByService::All)
+        let application = self.layout.operators.replicated_app_of(app);
+        application.is_some_and(|it| it.roles_selected_by_service() != PodsSelectedByService::All)
     }
 
-    /// Whether the pod has the role that the Service of its workload `app` selects.
     #[inline]
     pub(crate) fn has_role_selected_by_service(&self, app: AppId, pod: PodId) -> bool {
         let Some(application) = self.layout.operators.replicated_app_of(app) else { return true };

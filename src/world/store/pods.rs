@@ -161,13 +161,12 @@ impl Pods {
         slot.ready_since = object.ready_since;
         (slot.phase, slot.ready) = (object.phase, object.ready);
         slot.deletion_state = DeletionState::from_flags(leaving.is_some(), object.gone);
-        self.healthy_pods.set_membership(
-            pod,
-            (slot.phase, slot.ready, slot.deletion_state) == (Phase::Running, true, DeletionState::NotRequested),
-        );
+        let is_healthy =
+            slot.phase == Phase::Running && slot.ready && slot.deletion_state == DeletionState::NotRequested;
+        self.healthy_pods.set_membership(pod, is_healthy);
+        let undo_index = slot.previous_index.wrapping_sub(self.dropped_undo_entries) as usize;
         if object.gone
-            && let Some(old) =
-                self.undo_log.get_mut(slot.previous_index.wrapping_sub(self.dropped_undo_entries) as usize)
+            && let Some(old) = self.undo_log.get_mut(undo_index)
         {
             old.removed_pod = true;
         }
@@ -192,11 +191,9 @@ impl Pods {
             let position = self.dropped_undo_entries + self.undo_log.len() as u32;
             let leaving = self.deletion_request(index);
             let slot = &mut self.slots[index];
-            push_to_bounded_queue(
-                &mut self.undo_log,
-                MAX_OLD_OBJECT_VERSIONS,
-                UndoEntry { pod, removed_pod: slot.deletion_state.is_removed(), slot: *slot, deletion: leaving },
-            );
+            let entry =
+                UndoEntry { pod, removed_pod: slot.deletion_state.is_removed(), slot: *slot, deletion: leaving };
+            push_to_bounded_queue(&mut self.undo_log, MAX_OLD_OBJECT_VERSIONS, entry);
             (slot.written_revision, slot.previous_index) = (revision_as_u32(revision), position);
         }
         Some(index)

@@ -17,9 +17,8 @@ pub(super) struct ArrivalProcess {
 }
 
 impl ArrivalProcess {
-    pub(super) fn new(spec: &ClientGroupSpec, name: Name, draws: &Draws, now: Time) -> ArrivalProcess {
-        let mut clock =
-            ArrivalProcess { rate: Rate::ZERO, rate_since: now, first_arrival_offset: Span::ZERO, rate_changes: 0 };
+    pub(super) fn new(spec: &ClientGroupSpec, name: Name, draws: &Draws, now: Time) -> Self {
+        let mut clock = Self { rate: Rate::ZERO, rate_since: now, first_arrival_offset: Span::ZERO, rate_changes: 0 };
         clock.update_rate(spec, name, draws, now);
         clock
     }

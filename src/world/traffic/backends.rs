@@ -34,7 +34,6 @@ pub(super) struct Backends {
     pub(super) availability: BTreeMap<AppId, ReplicatedAppServingState>,
     /// Whether any pod has been created from a faulty template that slows its responses.
     pub(super) has_slow_replica_set: bool,
-    /// Whether any pod has ever been warming up or on a CPU-starved node.
     pub(super) has_had_slow_pod: bool,
     /// For tests: always store a request share per pod, even if thousands of pods have equal shares. Results must not
     /// change.
@@ -66,15 +65,9 @@ pub(super) enum ServingSpeed {
 }
 
 impl PodServerProcessState {
-    fn not_started(set: SetId) -> PodServerProcessState {
+    fn not_started(set: SetId) -> Self {
         let speed_and_node = (ServingSpeed::Full as u32) << PACKED_NODE_ID_BIT_WIDTH | UNBOUND_NODE_ID;
-        PodServerProcessState {
-            replica_set: set,
-            speed_and_node,
-            generation: 0,
-            serving: Serving::Silent,
-            stage: ProcessStage::None,
-        }
+        Self { replica_set: set, speed_and_node, generation: 0, serving: Serving::Silent, stage: ProcessStage::None }
     }
     pub(super) fn node(self) -> Option<NodeId> {
         let node = self.speed_and_node & UNBOUND_NODE_ID;
@@ -181,8 +174,7 @@ impl ConnectResponse {
 
 impl Backends {
     pub(super) fn new(ctx: &Ctx<'_>) -> Backends {
-        let mut backends =
-            Backends { accepting_pods: ctx.spec.apps.iter().map(|_| None).collect(), ..Backends::default() };
+        let mut backends = Self { accepting_pods: ctx.spec.apps.iter().map(|_| None).collect(), ..Self::default() };
         for group in ctx.spec.groups.iter() {
             if let ClientPlacement::App(app) = group.place {
                 backends.accepting_pods[app] = Some(Vec::new());
@@ -195,14 +187,9 @@ impl Backends {
     pub(super) fn add_new_nodes(&mut self, ctx: &Ctx<'_>) {
         while self.nodes.len() < ctx.net.len() {
             let node = NodeId::from_index(self.nodes.len());
-            let state = NodeConnectivityAndPods {
-                name: Name::default(),
-                pool: None,
-                host: ctx.net.host(node),
-                pods: Vec::new(),
-            };
-            self.nodes.push(state);
-            self.set_host_state(node, ctx.net.host(node));
+            let host = ctx.net.host(node);
+            self.nodes.push(NodeConnectivityAndPods { name: Name::default(), pool: None, host, pods: Vec::new() });
+            self.set_host_state(node, host);
         }
     }
     pub(super) fn set_node_identity(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
@@ -239,8 +226,8 @@ impl Backends {
     }
     fn track_replica_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
         while self.serving_profiles.len() <= set.index() {
-            self.serving_profiles
-                .push(ReplicaSetServingBehaviour::for_replica_set(SetId::from_index(self.serving_profiles.len()), ctx));
+            let next = SetId::from_index(self.serving_profiles.len());
+            self.serving_profiles.push(ReplicaSetServingBehaviour::for_replica_set(next, ctx));
         }
         self.may_return_errors |= self.serving_profiles[set].error_fraction > 0.0;
         self.has_slow_replica_set |= self.serving_profiles[set].slowdown_factor > 1;

@@ -5,7 +5,7 @@
 
 use super::connect_outcomes::{ConnectFailureOdds, ConnectOutcomes};
 use super::groups::ClientGroup;
-use super::in_flight_outcome::InFlightOutcome;
+use super::in_flight_outcome::InFlightOutcome::{self, Lost, Resent};
 use super::time_at_risk::PodAndLossCause;
 use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::{ClientPlacement, Connections};
@@ -26,11 +26,7 @@ impl ConnectFailureOdds {
     }
 
     /// Adds `count` load balancer targets to `target_counts_by_odds`, which counts the targets with equal failure probabilities.
-    pub(super) fn tally_lb_targets_with_these_odds(
-        self,
-        target_counts_by_odds: &mut Vec<(ConnectFailureOdds, usize)>,
-        count: usize,
-    ) {
+    pub(super) fn tally_lb_targets_with_these_odds(self, target_counts_by_odds: &mut Vec<(Self, usize)>, count: usize) {
         match target_counts_by_odds.iter_mut().find(|(other, _)| *other == self) {
             Some((_, known)) => *known += count,
             None => target_counts_by_odds.push((self, count)),
@@ -97,11 +93,8 @@ fn lb_refusal_and_timeout_probabilities(
     let tries = (tries as usize).min(targets.iter().map(|(_, count)| count).sum());
     let patience = max_timeouts.min(tries as u64) as usize;
     let columns = patience + 2;
-    let mut attempts = BalancerRetryProbabilities {
-        failure_probabilities: vec![0.0; (tries + 1) * columns],
-        columns,
-        target_count: 0,
-    };
+    let failure_probabilities = vec![0.0; (tries + 1) * columns];
+    let mut attempts = BalancerRetryProbabilities { failure_probabilities, columns, target_count: 0 };
     attempts.failure_probabilities[0] = 1.0;
     targets.iter().for_each(|(fails, count)| attempts.add_targets(*fails, *count));
     let failing: Vec<&[f64]> = attempts.failure_probabilities.chunks(columns).collect();
@@ -150,16 +143,11 @@ impl ClientGroup {
     /// target before the client times out.
     pub(super) fn outcome_after_balancer_retry(&self, outcome: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
         let spec = &ctx.spec.groups[self.id];
-        let balancer = match (spec.place, spec.connections) {
-            (ClientPlacement::Outside, Connections::New) => ctx.spec.apps[self.app].balancer.as_ref(),
-            _ => None,
-        };
-        let Some(balancer) = balancer else { return outcome };
+        let (ClientPlacement::Outside, Connections::New) = (spec.place, spec.connections) else { return outcome };
+        let Some(balancer) = &ctx.spec.apps[self.app].balancer else { return outcome };
         match outcome {
-            InFlightOutcome::Lost(LossCause::Refused) if balancer.next_tries > 0 => InFlightOutcome::Resent,
-            InFlightOutcome::Lost(LossCause::BlackHole) if balancer.silences(spec.timeout) > 0 => {
-                InFlightOutcome::Resent
-            }
+            Lost(LossCause::Refused) if balancer.next_tries > 0 => Resent,
+            Lost(LossCause::BlackHole) if balancer.silences(spec.timeout) > 0 => Resent,
             _ => outcome,
         }
     }

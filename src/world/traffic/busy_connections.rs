@@ -4,6 +4,8 @@
 //! number is Poisson-distributed for any service time distribution (M/G/infinity). With evenly spaced arrivals, it is a
 //! sum of independent Bernoulli trials, one per earlier request: is it still in service, and did this client send it?
 
+use BusyConnectionCountTailProbabilities::{Normal, Table};
+
 use super::numeric::bisect;
 use super::service_time::ServiceTime;
 use crate::base::{Rate, Span};
@@ -42,13 +44,7 @@ enum BusyConnectionCountTailProbabilities {
 impl BusyConnectionCountDistribution {
     /// Builds the distribution for one of `clients` clients. A request holds its connection for the service time plus
     /// the network `delay`.
-    pub(super) fn new(
-        arrivals: Arrivals,
-        rate: Rate,
-        clients: usize,
-        time: ServiceTime,
-        delay: Span,
-    ) -> BusyConnectionCountDistribution {
+    pub(super) fn new(arrivals: Arrivals, rate: Rate, clients: usize, time: ServiceTime, delay: Span) -> Self {
         let share = 1.0 / clients.max(1) as f64;
         let per_second = rate.as_f64();
         let mean = per_second * share * (time.mean_secs() + delay.as_secs_f64());
@@ -63,25 +59,18 @@ impl BusyConnectionCountDistribution {
             }
             Some(trials) => {
                 let variance: f64 = trials.iter().map(|p| p * (1.0 - p)).sum();
-                BusyConnectionCountTailProbabilities::Normal {
-                    mean: trials.iter().sum(),
-                    std_dev: libm::sqrt(variance),
-                }
+                Normal { mean: trials.iter().sum(), std_dev: libm::sqrt(variance) }
             }
             None if mean < MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
-            None => BusyConnectionCountTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) },
+            None => Normal { mean, std_dev: libm::sqrt(mean) },
         };
-        BusyConnectionCountDistribution { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
+        Self { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
     }
     /// Returns the fraction of requests that must open a new connection because all `open_connections` ones are busy.
     pub(super) fn new_connection_fraction(&self, open_connections: u64) -> f64 {
         let share = match &self.tail_probabilities {
-            BusyConnectionCountTailProbabilities::Table { tails, .. } => {
-                tails.get(open_connections as usize).copied().unwrap_or_default()
-            }
-            BusyConnectionCountTailProbabilities::Normal { mean, std_dev } => {
-                normal_tail(open_connections as f64 - 0.5, *mean, *std_dev)
-            }
+            Table { tails, .. } => tails.get(open_connections as usize).copied().unwrap_or_default(),
+            Normal { mean, std_dev } => normal_tail(open_connections as f64 - 0.5, *mean, *std_dev),
         };
         if share < NEGLIGIBLE_PROBABILITY { 0.0 } else { share }
     }
@@ -93,11 +82,11 @@ impl BusyConnectionCountDistribution {
     /// 0.50, 0.32, 0.13 and 0.04 of the requests, against Erlang's 0.50, 0.30, 0.14 and 0.05.
     pub(super) fn fraction_on_most_recent_connections(&self, connection_count: u64) -> f64 {
         match &self.tail_probabilities {
-            BusyConnectionCountTailProbabilities::Table { prefix_sums: sums, .. } => {
+            Table { prefix_sums: sums, .. } => {
                 let all = sums.last().copied().unwrap_or(1.0);
                 sums.get(connection_count as usize).copied().unwrap_or(all) / all
             }
-            BusyConnectionCountTailProbabilities::Normal { mean, std_dev } => {
+            Normal { mean, std_dev } => {
                 let (top, connection_count) = (mean + 1.0, connection_count as f64);
                 let z = if *std_dev > 0.0 { (connection_count - top) / std_dev } else { 0.0 };
                 let density = libm::exp(-z * z / 2.0) / libm::sqrt(std::f64::consts::TAU);
@@ -122,8 +111,8 @@ impl BusyConnectionCountDistribution {
     }
     fn max_busy_connections(&self) -> u64 {
         match &self.tail_probabilities {
-            BusyConnectionCountTailProbabilities::Table { tails, .. } => tails.len().max(1) as u64,
-            BusyConnectionCountTailProbabilities::Normal { mean, std_dev } => (mean + 8.0 * std_dev) as u64 + 2,
+            Table { tails, .. } => tails.len().max(1) as u64,
+            Normal { mean, std_dev } => (mean + 8.0 * std_dev) as u64 + 2,
         }
     }
 }
@@ -177,20 +166,17 @@ fn poisson_pmf(mean: f64) -> Vec<f64> {
 }
 
 fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyConnectionCountTailProbabilities {
-    let mut tails: Vec<f64> = masses
-        .iter()
-        .rev()
-        .scan(0.0, |sum, mass| {
-            *sum += mass;
-            Some(*sum)
-        })
-        .collect();
+    let running_sum = |sum: &mut f64, mass: &f64| {
+        *sum += mass;
+        Some(*sum)
+    };
+    let mut tails: Vec<f64> = masses.iter().rev().scan(0.0, running_sum).collect();
     tails.reverse();
     let mut sums = vec![0.0];
     for tail in &tails {
         sums.push(sums.last().copied().unwrap_or_default() + tail);
     }
-    BusyConnectionCountTailProbabilities::Table { tails, prefix_sums: sums }
+    Table { tails, prefix_sums: sums }
 }
 
 fn normal_tail(x: f64, mean: f64, std_dev: f64) -> f64 {

@@ -117,7 +117,7 @@ impl ClientRequestOutcomeProbabilities {
         idempotent: bool,
         now: Time,
         backends: &Backends,
-    ) -> ClientRequestOutcomeProbabilities {
+    ) -> Self {
         let is_black_hole = |((pod, loss), _): &(PodAndLossCause, f64)| pod.is_some() && *loss == LossCause::BlackHole;
         let from_node = client.location.node().is_some();
         let has_stale = !client.stale_conntrack.is_empty();
@@ -128,7 +128,7 @@ impl ClientRequestOutcomeProbabilities {
             client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
         let refills = pool_changes && cannot_fail;
         let odds_change = has_stale || creates_stale || pool_changes && !cannot_fail;
-        ClientRequestOutcomeProbabilities {
+        Self {
             request_shares: request_fractions_by_pod(client, backends),
             failures: if odds_change || cannot_fail { Vec::new() } else { client.connect_outcomes.failures.clone() },
             risks: possible_loss_causes_of_client(client, streams, idempotent, now, backends),
@@ -151,9 +151,9 @@ fn request_fractions_by_pod(client: &Client, backends: &Backends) -> Vec<PackedP
     let mut shares: Vec<PackedPodRequestFraction> = Vec::with_capacity(new + client.pool.open.len());
     if new_fraction > 0.0 {
         for (via, paths) in client.connect_outcomes.successes_by_lb_target() {
-            shares.extend(
-                paths.iter().map(|(path, part)| PackedPodRequestFraction::new(via, path.pod, part * new_fraction)),
-            );
+            for (path, part) in paths {
+                shares.push(PackedPodRequestFraction::new(via, path.pod, part * new_fraction));
+            }
         }
     }
     let answered = client.pool.request_fractions().filter(|(open, _)| open.health(backends).answers_next_request());

@@ -55,12 +55,7 @@ impl ConnectOutcomes {
         ConnectOutcomes { failures: vec![(risk, 1.0)], ..ConnectOutcomes::default() }
     }
     /// Computes the outcome probabilities for a client that connects through a node's kube-proxy rules.
-    pub(super) fn for_client_on_node(
-        node: NodeId,
-        app: AppId,
-        routing: &RoutingTables,
-        backends: &Backends,
-    ) -> ConnectOutcomes {
+    pub(super) fn for_client_on_node(node: NodeId, app: AppId, routing: &RoutingTables, backends: &Backends) -> Self {
         let mut outcomes = ConnectOutcomes::default();
         outcomes.recompute_for_client_on_node(node, app, routing, backends);
         outcomes
@@ -92,12 +87,7 @@ impl ConnectOutcomes {
     }
     /// Computes the outcome probabilities for external clients that use the workload's load balancer. `request_timeout`
     /// is their request timeout.
-    pub(super) fn for_external_clients(
-        app: AppId,
-        request_timeout: Span,
-        backends: &Backends,
-        ctx: &Ctx<'_>,
-    ) -> ConnectOutcomes {
+    pub(super) fn for_external_clients(app: AppId, request_timeout: Span, backends: &Backends, ctx: &Ctx<'_>) -> Self {
         let Some(balancer) = backends.balancer_targets(app).filter(|balancer| !balancer.targets().is_empty()) else {
             return ConnectOutcomes::always_failing((None, LossCause::NoTarget));
         };
@@ -121,13 +111,10 @@ impl ConnectOutcomes {
                 // The chance of reaching a pod is the same through every reachable load balancer target node, so do not
                 // record which node the connection goes through.
                 LbNodeForwarding::ToPods(pods) => {
-                    pods.iter().for_each(|&(pod, part)| {
-                        outcomes.record_connect_success_or_failure(
-                            ConnectionPath { via: None, pod },
-                            share * part,
-                            backends,
-                        )
-                    });
+                    for &(pod, part) in pods {
+                        let path = ConnectionPath { via: None, pod };
+                        outcomes.record_connect_success_or_failure(path, share * part, backends);
+                    }
                 }
             }
             if retries.is_some() {
@@ -164,21 +151,15 @@ impl ConnectOutcomes {
         let mut good = self.successes[..classes[0].paths.start].to_vec();
         for target in balancer.targets() {
             let LbTarget::Node(node) = *target else { continue };
-            let Some(class) = classes.iter().find(|class| Some(class.id) == balancer.equivalent_node_set_of(node))
-            else {
-                continue;
-            };
+            let id = balancer.equivalent_node_set_of(node);
+            let Some(class) = classes.iter().find(|class| Some(class.id) == id) else { continue };
             let via_node = |(path, part): &(ConnectionPath, f64)| {
                 (ConnectionPath { via: Some(node), pod: path.pod }, part / f64::from(class.node_count))
             };
             good.extend(self.successes[class.paths.clone()].iter().map(via_node));
         }
-        Cow::Owned(ConnectOutcomes {
-            successes: good,
-            failures: self.failures.clone(),
-            retries_hide_failures: self.retries_hide_failures,
-            target_classes: None,
-        })
+        let (failures, retries_hide_failures) = (self.failures.clone(), self.retries_hide_failures);
+        Cow::Owned(Self { successes: good, failures, retries_hide_failures, target_classes: None })
     }
     /// Makes each fraction of connections in `failures` fail, and scales down the other outcomes to keep a sum of 1.
     pub(super) fn inject_failures(&mut self, failures: impl Iterator<Item = (PodAndLossCause, f64)> + Clone) {

@@ -148,9 +148,8 @@ impl ConnectionPool {
         for open in self.open.iter_mut().filter(|open| open.path.pod == pod) {
             open.is_half_open = true;
         }
-        self.open.retain(|o| {
-            o.path.pod != pod || backends.connect_response(o.path.via, pod) == ConnectResponse::DropPackets
-        });
+        let drops_packets = |via| backends.connect_response(via, pod) == ConnectResponse::DropPackets;
+        self.open.retain(|open| open.path.pod != pod || drops_packets(open.path.via));
     }
     /// Whether every request finds a healthy connection that stays open, so that requests cannot change the pool.
     pub(super) fn is_full_and_healthy(&self, backends: &Backends) -> bool {
@@ -344,17 +343,15 @@ impl ConnectionPool {
         let connect_odds = connect_odds.expanded_to_individual_lb_target_nodes(backends);
         let mut left = new_connections;
         let mut share = connect_odds.connection_stays_open_chance(backends);
-        for (path, part) in connect_odds.successes.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod))
-        {
+        let lasting = || connect_odds.successes.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod));
+        for (path, part) in lasting() {
             let count = if share <= *part { left } else { draw.binomial(left, part / share) };
             share -= part;
             left -= count;
             self.add_connections(*path, count);
         }
         // Assign any connections left over from rounding to the last path whose pod is not shutting down.
-        if let Some((path, _)) =
-            connect_odds.successes.iter().rev().find(|(path, _)| !backends.is_announcing_shutdown(path.pod))
-        {
+        if let Some((path, _)) = lasting().next_back() {
             self.add_connections(*path, left);
         }
     }
@@ -397,10 +394,8 @@ fn add_expected_losses_and_reconnects(
     } else if fails <= 0.0 {
         first - requests_per_connection * libm::exp(-requests_per_connection)
     } else {
-        (first
-            + libm::exp(-requests_per_connection * success_probability) * libm::expm1(-requests_per_connection * fails)
-                / fails)
-            / success_probability
+        let never_connects = libm::exp(-requests_per_connection * success_probability);
+        (first + never_connects * libm::expm1(-requests_per_connection * fails) / fails) / success_probability
     };
     let (lost, made) = match health_and_pod {
         None => (None, from_start),

@@ -180,7 +180,7 @@ fn source_port_cycle_secs(attempts_per_sec: f64) -> f64 {
 
 impl ConntrackEntryBatch {
     /// Merges two groups of conntrack entries, preserving each pod's total number of connection attempts.
-    fn merged_with(&self, other: &ConntrackEntryBatch) -> ConntrackEntryBatch {
+    fn merged_with(&self, other: &ConntrackEntryBatch) -> Self {
         let (from, to) = (self.from.min(other.from), self.to.max(other.to));
         let (mine, others) = (self.total_attempts(), other.total_attempts());
         let weighed = |batch: &ConntrackEntryBatch, by: f64| {
@@ -190,14 +190,9 @@ impl ConntrackEntryBatch {
         let mut parts: Vec<(PodId, f64)> = weighed(self, mine / all);
         parts.extend::<Vec<_>>(weighed(other, others / all));
         sum_shares_by_pod(&mut parts);
-        let rate = all / to.since(from).as_secs_f64();
-        ConntrackEntryBatch {
-            from,
-            to,
-            attempts_per_sec: rate,
-            pod_fractions: parts.into(),
-            port_cycle_secs: self.port_cycle_secs.max(other.port_cycle_secs),
-        }
+        let attempts_per_sec = all / to.since(from).as_secs_f64();
+        let port_cycle_secs = self.port_cycle_secs.max(other.port_cycle_secs);
+        Self { from, to, attempts_per_sec, pod_fractions: parts.into(), port_cycle_secs }
     }
     fn total_attempts(&self) -> f64 {
         self.attempts_per_sec * self.to.since(self.from).as_secs_f64()
@@ -237,11 +232,10 @@ impl ConntrackEntryBatch {
         let overlap =
             |delay: f64| (end.min(self.to.secs_f64() + delay) - begin.max(self.from.secs_f64() + delay)).max(0.0);
         if end <= begin {
-            0.0
-        } else {
-            self.port_reuse_delays_secs().map(overlap).sum::<f64>() * self.attempts_per_sec * self.port_cycle_secs
-                / (end - begin)
+            return 0.0;
         }
+        let overlap_secs: f64 = self.port_reuse_delays_secs().map(overlap).sum();
+        overlap_secs * self.attempts_per_sec * self.port_cycle_secs / (end - begin)
     }
     fn mean_live_entries(&self, from: Time, to: Time) -> f64 {
         let seconds = |at: Time, zero: Time| at.secs_f64() - zero.secs_f64();

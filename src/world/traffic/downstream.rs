@@ -55,9 +55,8 @@ pub(super) fn replica_set_metrics<'g>(
 ) -> Option<PodRequestMetrics> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
-        for share in
-            group.current_pod_request_fractions().iter().filter(|share| backends.pods[share.pod].replica_set == set)
-        {
+        let shares = group.current_pod_request_fractions();
+        for share in shares.iter().filter(|share| backends.pods[share.pod].replica_set == set) {
             let (pod_rate, profile) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_behaviour_of(share.pod));
             let warm = backends.pods[share.pod].is_warmed_up_and_not_cpu_starved();

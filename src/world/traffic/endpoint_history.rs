@@ -40,15 +40,13 @@ impl ClientEndpointHistory {
         ClientEndpointHistory { count: periods.len(), periods }
     }
     pub(super) fn periods_of(&self, pod: PodId) -> impl DoubleEndedIterator<Item = EndpointPeriod> + '_ {
-        self.periods
-            .range((pod, Time::ZERO)..=(pod, Time::NEVER))
-            .map(|((_, from), until)| EndpointPeriod { from: *from, until: *until })
+        let periods = self.periods.range((pod, Time::ZERO)..=(pod, Time::NEVER));
+        periods.map(|(&(_, from), &until)| EndpointPeriod { from, until })
     }
     /// Returns the pod of each period that `includes_period` accepts, in pod order.
     pub(super) fn pods_where(&self, includes_period: impl Fn(EndpointPeriod) -> bool) -> impl Iterator<Item = PodId> {
-        self.periods
-            .iter()
-            .filter_map(move |(&(pod, from), &until)| includes_period(EndpointPeriod { from, until }).then_some(pod))
+        let periods = self.periods.iter();
+        periods.filter_map(move |(&(pod, from), &until)| includes_period(EndpointPeriod { from, until }).then_some(pod))
     }
     pub(super) fn contains(&self, pod: PodId) -> bool {
         self.periods_of(pod).next_back().is_some_and(EndpointPeriod::is_ongoing)

@@ -87,10 +87,8 @@ impl ClientGroup {
             && !backends.forces_per_pod_shares;
         if is_possible {
             let pods = |client: &Client| {
-                ClientEndpointHistory::from_pods(
-                    client.connect_outcomes.successes.iter().map(|(path, _)| path.pod),
-                    ctx.now,
-                )
+                let reached = client.connect_outcomes.successes.iter().map(|(path, _)| path.pod);
+                ClientEndpointHistory::from_pods(reached, ctx.now)
             };
             self.endpoint_sets = self.clients.iter().map(pods).collect();
             self.recompute_equal_pod_fractions();
@@ -99,9 +97,8 @@ impl ClientGroup {
 
     fn recompute_equal_pod_fractions(&mut self) {
         let clients = self.endpoint_sets.len() as f64;
-        self.shares = RequestDistribution::Even(
-            self.endpoint_sets.iter().map(|endpoint_set| 1.0 / endpoint_set.count as f64 / clients).collect(),
-        );
+        let fractions = self.endpoint_sets.iter().map(|endpoint_set| 1.0 / endpoint_set.count as f64 / clients);
+        self.shares = RequestDistribution::Even(fractions.collect());
     }
 
     /// Applies a node's kube-proxy sync without recomputing every pod's share of requests. This works only while
@@ -192,12 +189,11 @@ impl ClientGroup {
             RequestDistribution::PerPod(shares) => {
                 shares.iter().filter(|share| share.goes_to_or_via_pod(pod)).map(|share| share.fraction).sum::<f64>()
             }
-            RequestDistribution::Even(parts) => parts
-                .iter()
-                .zip(&self.endpoint_sets)
-                .filter(|(_, endpoint_set)| endpoint_set.contains(pod))
-                .map(|(part, _)| part)
-                .sum::<f64>(),
+            RequestDistribution::Even(parts) => {
+                let including_pod =
+                    parts.iter().zip(&self.endpoint_sets).filter(|(_, endpoints)| endpoints.contains(pod));
+                including_pod.map(|(part, _)| part).sum::<f64>()
+            }
         }
     }
 

@@ -232,22 +232,16 @@ impl ClientGroup {
         let time = ServiceTimeByCpuLoad::new(&ctx.spec.apps[self.backend_workload()], true, spec.timeout)
             .for_cpu_contention(backends.cpus_contended);
         let time = time.with_added_delay(self.proxy_pod_latency(ctx));
-        let busy = Arc::new(BusyConnectionCountDistribution::new(
-            spec.arrivals,
-            key.0,
-            key.1,
-            time,
-            ClientGroup::network_delay(ctx),
-        ));
+        let (rate, clients, delay) = (self.arrival_process.rate, self.clients.len(), Self::network_delay(ctx));
+        let busy = Arc::new(BusyConnectionCountDistribution::new(spec.arrivals, rate, clients, time, delay));
         self.clients.iter_mut().for_each(|client| client.pool.busy_distribution = Some(busy.clone()));
         self.cached_busy_distribution = Some((key, busy));
         true
     }
     /// Opens the initial connections of unbounded connection pools. Runs once, after all clients are known.
     pub(super) fn open_initial_connections(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if std::mem::replace(&mut self.initial_connections_opened, true)
-            || !self.update_busy_connection_dist(backends, ctx)
-        {
+        let were_opened = std::mem::replace(&mut self.initial_connections_opened, true);
+        if were_opened || !self.update_busy_connection_dist(backends, ctx) {
             return;
         }
         for client in &mut self.clients {
@@ -299,9 +293,8 @@ impl ClientGroup {
         for location in self.outcome_totals.clients_with_changing_loss_probability() {
             let Ok(index) = self.find_client(location) else { continue };
             let client = &self.clients[index];
-            if self.mode == RequestMode::PerRequest
-                || client.counted_conntrack_version != client.stale_conntrack.modification_count()
-            {
+            let has_conntrack_changed = client.counted_conntrack_version != client.stale_conntrack.modification_count();
+            if self.mode == RequestMode::PerRequest || has_conntrack_changed {
                 self.update_client_request_outcomes(index, backends, ctx);
             }
         }
@@ -339,9 +332,8 @@ impl ClientGroup {
         // Only clients that run directly on a node, not in a pod, appear and disappear with the node's power and its
         // kube-proxy rules.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
-        if backends.is_in_node_pool_and_powered_on(node, pool)
-            && self.subscribe_and_is_kube_proxy_synced(node, routing, ctx)
-        {
+        let is_powered = backends.is_in_node_pool_and_powered_on(node, pool);
+        if is_powered && self.subscribe_and_is_kube_proxy_synced(node, routing, ctx) {
             self.add_client(ClientLocation::Node(node), backends, ctx);
         } else {
             self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
@@ -378,11 +370,10 @@ impl ClientGroup {
     }
     fn client_locations(&self, backends: &Backends, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
-            ClientPlacement::Pool(pool) => backends
-                .powered_on_nodes(pool)
-                .filter(|node| self.subscribe_and_is_kube_proxy_synced(*node, routing, ctx))
-                .map(ClientLocation::Node)
-                .collect(),
+            ClientPlacement::Pool(pool) => {
+                let is_synced = |node: &NodeId| self.subscribe_and_is_kube_proxy_synced(*node, routing, ctx);
+                backends.powered_on_nodes(pool).filter(is_synced).map(ClientLocation::Node).collect()
+            }
             ClientPlacement::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
@@ -478,11 +469,8 @@ impl ClientGroup {
         }
         let indices: Vec<usize> = varying.into_iter().filter_map(|location| self.find_client(location).ok()).collect();
         let last = indices.iter().filter_map(|index| self.clients[*index].stale_conntrack.expire(now)).max();
-        let next = indices
-            .iter()
-            .filter_map(|index| self.clients[*index].stale_conntrack.next_misrouting_start_or_end(now))
-            .min();
-        next.or(last)
+        let conntracks = indices.iter().map(|index| &self.clients[*index].stale_conntrack);
+        conntracks.filter_map(|conntrack| conntrack.next_misrouting_start_or_end(now)).min().or(last)
     }
     pub(super) fn is_current_dns_or_conntrack_timer(&self, generation: Generation) -> bool {
         self.dns_or_conntrack_timer.is_current(generation)
@@ -503,10 +491,9 @@ impl ClientGroup {
     }
     pub(super) fn streams_to(&self, pod: PodId) -> u64 {
         if self.mode != RequestMode::Streams {
-            0
-        } else {
-            self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()
+            return 0;
         }
+        self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()
     }
     pub(super) fn network_delay(ctx: &Ctx<'_>) -> Span {
         ctx.spec.timings.network.median()

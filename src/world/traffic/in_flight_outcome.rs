@@ -65,7 +65,6 @@ pub(super) fn in_flight_outcome(
     }
 }
 
-/// Returns how long after an attempt the client notices that it failed.
 pub(super) fn failure_detection_delay(loss: LossCause, timeout: Span) -> Span {
     match loss {
         LossCause::BlackHole | LossCause::Overload => timeout,

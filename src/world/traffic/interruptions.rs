@@ -7,6 +7,9 @@ use super::backends::Backends;
 use super::batches::{InFlightRequestBatch, RequestBatch};
 use super::client::ClientLocation;
 use super::groups::ClientGroup;
+use super::in_flight_outcome::ConnectionInterruption::{
+    AnnounceClose, BlackHole, CloseAnnounced, CloseListener, ResetConnections,
+};
 use super::in_flight_outcome::{ConnectionInterruption, InFlightOutcome, RequestStage, in_flight_outcome};
 use super::ledger::{Latency, RequestTotals};
 use super::load_balancers::LbTargetRequestFilter;
@@ -52,8 +55,7 @@ impl ClientGroup {
         let periods = self.endpoint_periods_of(pod);
         let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
         let selection = AffectedInFlightRequests { affected_fraction: &fraction, delay_to_pod: delay, service_times };
-        let closes =
-            matches!(interruption, ConnectionInterruption::CloseListener | ConnectionInterruption::CloseAnnounced);
+        let closes = matches!(interruption, CloseListener | CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
             let spec = &ctx.spec.groups[self.id];
@@ -69,13 +71,11 @@ impl ClientGroup {
             self.apply_in_flight_outcome(Some(pod), outcome, stage, selection, ledger, ctx);
         }
         self.interrupt_individual_requests_to_pod(pod, interruption, ledger, ctx);
-        if matches!(interruption, ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole) {
+        if matches!(interruption, ResetConnections | BlackHole) {
             // Forget the pod's recent requests: none is in flight now, and a later failure must not count them.
             self.remove_pod_from_request_history(pod, ctx.now);
         }
-        if !is_behind_proxy
-            && !matches!(interruption, ConnectionInterruption::BlackHole | ConnectionInterruption::AnnounceClose)
-        {
+        if !is_behind_proxy && !matches!(interruption, BlackHole | AnnounceClose) {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
         }
     }
@@ -96,10 +96,10 @@ impl ClientGroup {
     ) -> (ServiceTimeByCpuLoad, Span) {
         let delay = ClientGroup::network_delay(ctx);
         match &self.proxy_tier {
-            Some(tier) if backends.workload_of(pod) == tier.backend_app => (
-                self.service_times(pod, backends, ctx).with_timeout_reduced_by(tier.added_latency(delay)),
-                tier.delay_to_backend,
-            ),
+            Some(tier) if backends.workload_of(pod) == tier.backend_app => {
+                let times = self.service_times(pod, backends, ctx);
+                (times.with_timeout_reduced_by(tier.added_latency(delay)), tier.delay_to_backend)
+            }
             Some(_) => {
                 let passes = self.shares.per_pod_request_shares().iter().find(|share| share.proxy_pod == Some(pod));
                 let behind = passes.map_or(pod, |share| share.pod);
@@ -124,15 +124,10 @@ impl ClientGroup {
             return;
         }
         let filter = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
-        let before = self
-            .in_flight_intervals
-            .iter()
-            .flat_map(|past| filter.pod_fractions_via_lb_target(&past.shares, past.requests.from));
-        let Some(pod) =
-            filter.pod_fractions_via_lb_target(&self.shares, ctx.now).chain(before).next().map(|share| share.pod)
-        else {
-            return;
-        };
+        let batches = self.in_flight_intervals.iter();
+        let before = batches.flat_map(|past| filter.pod_fractions_via_lb_target(&past.shares, past.requests.from));
+        let first = filter.pod_fractions_via_lb_target(&self.shares, ctx.now).chain(before).next();
+        let Some(pod) = first.map(|share| share.pod) else { return };
         let fraction = |past: &InFlightRequestBatch| filter.request_fraction_via_target(past);
         let selection = self.select_in_flight(pod, &fraction, backends, ctx);
         let spec = &ctx.spec.groups[self.id];
@@ -166,7 +161,6 @@ impl ClientGroup {
         self.fail_individual_requests_from_node(node, ledger, ctx);
     }
 
-    /// Counts a removed client's in-flight requests as abandoned.
     pub(super) fn abandon_requests_of(
         &mut self,
         location: ClientLocation,
@@ -191,10 +185,8 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &Ctx<'_>,
     ) {
-        let listed = self
-            .in_flight_intervals
-            .iter()
-            .flat_map(|past| past.shares.per_pod_request_shares().iter().map(|share| share.pod));
+        let shares = self.in_flight_intervals.iter().flat_map(|past| past.shares.per_pod_request_shares());
+        let listed = shares.map(|share| share.pod);
         let mut pods: Vec<PodId> = listed.chain(self.evenly_loaded_pods_with_open_requests()).collect();
         pods.sort_unstable();
         pods.dedup();
@@ -333,9 +325,9 @@ impl ClientGroup {
     ) {
         let streams = self.streams_to(pod);
         let lost = match interruption {
-            ConnectionInterruption::CloseListener => return,
-            ConnectionInterruption::ResetConnections | ConnectionInterruption::BlackHole => streams,
-            ConnectionInterruption::AnnounceClose | ConnectionInterruption::CloseAnnounced => 0,
+            CloseListener => return,
+            ResetConnections | BlackHole => streams,
+            AnnounceClose | CloseAnnounced => 0,
         };
         for client in &mut self.clients {
             client.pool.open.retain(|open| open.path.pod != pod);

@@ -70,7 +70,7 @@ impl ClientGroup {
         ledger.sent += fresh.count;
         ledger.attempts += fresh.count;
         self.count_batch_outcomes(fresh, &mut rngs, backends, ledger, ctx);
-        while let Some(retried) = self.take_due_retries(from, to, &mut rngs) {
+        while let Some(retried) = self.take_due_retries(from, to, &mut rngs.outcomes) {
             ledger.attempts += if retried.is_resend { 0 } else { retried.count };
             ledger.in_flight -= retried.count;
             self.count_batch_outcomes(retried, &mut rngs, backends, ledger, ctx);
@@ -78,12 +78,7 @@ impl ClientGroup {
     }
 
     /// Removes and returns the next batch of retries that is due before `to`, splitting a batch if necessary.
-    fn take_due_retries(
-        &mut self,
-        from: Time,
-        to: Time,
-        rngs: &mut RequestOutcomeRngsAndChangedNode,
-    ) -> Option<RequestBatch> {
+    fn take_due_retries(&mut self, from: Time, to: Time, draw: &mut Draw) -> Option<RequestBatch> {
         let index = self.retries.iter().position(|batch| batch.from < to)?;
         let whole = self.retries[index];
         if whole.to <= to {
@@ -91,7 +86,7 @@ impl ClientGroup {
             return Some(RequestBatch { from: whole.from.max(from), to: whole.to.max(from), ..whole });
         }
         let share = to.since(whole.from).as_secs_f64() / whole.to.since(whole.from).as_secs_f64();
-        let count = rngs.outcomes.binomial(whole.count, share);
+        let count = draw.binomial(whole.count, share);
         let mean = whole.expected_count * share;
         self.retries[index] =
             RequestBatch { from: to, count: whole.count - count, expected_count: whole.expected_count - mean, ..whole };
@@ -116,28 +111,17 @@ impl ClientGroup {
             Connections::Stream { .. } => Vec::new(),
         };
         let mut rest = RequestBatch { is_cpu_contended: backends.cpus_contended, ..batch };
-        for (risk, count, mean) in lost {
-            rest.count -= count;
-            rest.expected_count -= mean;
-            self.retry_or_count_requests_as_lost(
-                risk,
-                RequestBatch { count, expected_count: mean, ..batch },
-                ledger,
-                ctx,
-            );
-        }
-        for (risk, count, mean) in
-            self.sample_failures_of_connected_requests(rest.count, rest.expected_count, &mut rngs.outcomes)
-        {
-            rest.count -= count;
-            rest.expected_count -= mean;
-            self.retry_or_count_requests_as_lost(
-                risk,
-                RequestBatch { count, expected_count: mean, ..batch },
-                ledger,
-                ctx,
-            );
-        }
+        let mut fail = |group: &mut Self, rest: &mut RequestBatch, losses: Vec<(PodAndLossCause, u64, f64)>| {
+            for (risk, count, expected_count) in losses {
+                rest.count -= count;
+                rest.expected_count -= expected_count;
+                let failed = RequestBatch { count, expected_count, ..batch };
+                group.retry_or_count_requests_as_lost(risk, failed, ledger, ctx);
+            }
+        };
+        fail(self, &mut rest, lost);
+        let lost = self.sample_failures_of_connected_requests(rest.count, rest.expected_count, &mut rngs.outcomes);
+        fail(self, &mut rest, lost);
         let too_long = self.request_timeout_fraction(backends, ctx);
         if too_long > 0.0 {
             let given_up = rngs.outcomes.binomial(rest.count, too_long);
@@ -256,8 +240,8 @@ impl ClientGroup {
             };
             match self.retries.iter_mut().find(can_merge) {
                 Some(batch) => {
-                    (batch.count, batch.expected_count) =
-                        (batch.count + again.count, batch.expected_count + again.expected_count)
+                    batch.count += again.count;
+                    batch.expected_count += again.expected_count;
                 }
                 None => self.retries.push(again),
             }
@@ -311,15 +295,13 @@ impl ClientGroup {
     /// Returns the fraction of served requests that exceed the client's timeout.
     fn request_timeout_fraction(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
         let timed_out = self.timeout_fractions[usize::from(backends.cpus_contended)];
-        let timed_out_at_pod = |share: &PodRequestFraction| match backends
-            .serving_behaviour_of(share.pod)
-            .slowdown_factor
-        {
-            1 => share.fraction * timed_out[usize::from(backends.pods[share.pod].is_warmed_up_and_not_cpu_starved())],
-            _ => {
-                let times = self.end_to_end_latencies(share.pod, backends, ctx);
-                share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
+        let timed_out_at_pod = |share: &PodRequestFraction| {
+            if backends.serving_behaviour_of(share.pod).slowdown_factor == 1 {
+                let warm = backends.pods[share.pod].is_warmed_up_and_not_cpu_starved();
+                return share.fraction * timed_out[usize::from(warm)];
             }
+            let times = self.end_to_end_latencies(share.pod, backends, ctx);
+            share.fraction * times.for_cpu_contention(backends.cpus_contended).timeout_fraction()
         };
         match &self.shares {
             RequestDistribution::PerPod(shares) if shares.is_empty() => 0.0,

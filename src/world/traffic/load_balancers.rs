@@ -7,7 +7,7 @@ use super::backends::Backends;
 use super::batches::InFlightRequestBatch;
 use super::connect_outcomes::how_node_forwards_lb_connections;
 use super::groups::ClientGroup;
-use super::in_flight_outcome::ConnectionInterruption;
+use super::in_flight_outcome::ConnectionInterruption::ResetConnections;
 use super::ledger::RequestTotals;
 use super::mode::RequestMode;
 use super::request_shares::{PodRequestFraction, RequestDistribution};
@@ -153,13 +153,9 @@ impl ClientGroup {
         }
         match self.mode {
             RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
-            RequestMode::Aggregated | RequestMode::PerRequest => self.interrupt_lb_target_requests(
-                target,
-                ConnectionInterruption::ResetConnections,
-                backends,
-                ledger,
-                ctx,
-            ),
+            RequestMode::Aggregated | RequestMode::PerRequest => {
+                self.interrupt_lb_target_requests(target, ResetConnections, backends, ledger, ctx)
+            }
         }
     }
 }

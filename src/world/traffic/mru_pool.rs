@@ -99,9 +99,8 @@ impl ConnectionPool {
         let had_no_connection = open == 0;
         let mut left = self.open_connections_in_bulk(requests, stays_open, &mut open, busy, draw, &mut tries);
         while left > 0 && busy.new_connection_fraction(open) > 0.0 {
-            let (needs, fails) =
-                (busy.new_connection_fraction(open), busy.new_connection_fraction(open) * (1.0 - stays_open));
-            let succeeds = needs * stays_open;
+            let needs = busy.new_connection_fraction(open);
+            let (succeeds, fails) = (needs * stays_open, needs * (1.0 - stays_open));
             let before = failures_before_success(succeeds, left, || draw.open_unit());
             tries.not_added_to_pool +=
                 draw.binomial(before, if succeeds < 1.0 { fails / (1.0 - succeeds) } else { 0.0 });
@@ -231,9 +230,8 @@ impl ConnectionPool {
     }
     /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.
     pub(super) fn try_return_to_pool(&mut self, path: ConnectionPath, backends: &Backends) -> bool {
-        if backends.connect_response(path.via, path.pod) != ConnectResponse::Accept
-            || backends.is_announcing_shutdown(path.pod)
-        {
+        let accepts = backends.connect_response(path.via, path.pod) == ConnectResponse::Accept;
+        if !accepts || backends.is_announcing_shutdown(path.pod) {
             return false;
         }
         match self.open.first_mut() {

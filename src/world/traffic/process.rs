@@ -2,7 +2,9 @@
 
 use super::backends::{ProcessStage, ServingSpeed};
 use super::groups::ClientGroup;
-use super::in_flight_outcome::ConnectionInterruption;
+use super::in_flight_outcome::ConnectionInterruption::{
+    self, AnnounceClose, BlackHole, CloseListener, ResetConnections,
+};
 use super::numeric::bisect;
 use super::service_time::ServiceTimeByCpuLoad;
 use super::{Traffic, TrafficEvent};
@@ -37,7 +39,7 @@ impl Traffic {
             self.record_request_outcomes_until_now(&groups, ctx);
             groups.retain(|id| self.interrupt_connections_to_pod(*id, pod, interruption, ctx));
         }
-        if interruption == Some(ConnectionInterruption::ResetConnections) {
+        if interruption == Some(ResetConnections) {
             self.queues.remove(&pod);
         }
         self.backends.pods[pod].stage = stage;
@@ -74,6 +76,10 @@ impl Traffic {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
         needs_recompute
+    }
+
+    fn groups_targeting(&self, app: AppId) -> impl Iterator<Item = &ClientGroup> {
+        self.groups_by_target_app[app].iter().map(|id| &self.groups[*id])
     }
 
     /// Returns the client groups that a change to the pod can affect. If `hosts_clients` is set, this includes the
@@ -211,15 +217,15 @@ impl Traffic {
                 self.transition_pod_process(pod, ProcessStage::Running, Serving::Leaving, None, ctx)
             }
             OnSigterm::Ignore => {}
-            OnSigterm::Exit => self.exit_process(pod, Some(ConnectionInterruption::ResetConnections), ctx),
+            OnSigterm::Exit => self.exit_process(pod, Some(ResetConnections), ctx),
             OnSigterm::CloseIdle | OnSigterm::Drain if !listens => self.exit_process(pod, None, ctx),
-            OnSigterm::CloseIdle => self.close_listener(pod, ConnectionInterruption::CloseListener, ctx),
+            OnSigterm::CloseIdle => self.close_listener(pod, CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
                 let last_used =
                     self.sample_drain_time(pod, is_last_used, ctx).min(DRAIN_TIME_FOR_UNBOUNDED_CONNECTION_POOL);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
-                let announce = Some(ConnectionInterruption::AnnounceClose);
+                let announce = Some(AnnounceClose);
                 self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
                 ctx.after(wait, Event::Traffic(TrafficEvent::Closes { pod, process: process.generation() }));
             }
@@ -232,12 +238,7 @@ impl Traffic {
         let (process, profile) = (self.backends.pods[pod], self.backends.serving_behaviour_of(pod));
         let app = &ctx.spec.apps[profile.app];
         let (proxied, proxied_wait) = self.in_flight_proxied_requests(pod, ctx);
-        let of_app = || {
-            self.groups_by_target_app[profile.app]
-                .iter()
-                .map(|id| &self.groups[*id])
-                .filter(|it| !proxied.contains(&it.id))
-        };
+        let of_app = || self.groups_targeting(profile.app).filter(|it| !proxied.contains(&it.id));
         let rate = of_app().map(|group| group.request_rate_to(pod)).sum::<f64>();
         let streams = of_app().map(|group| group.streams_to(pod)).sum::<u64>();
         let timeout = of_app().map(|group| ctx.spec.groups[group.id].timeout).max().unwrap_or(Span::ZERO);
@@ -299,13 +300,7 @@ impl Traffic {
             return;
         }
         let serving = if process.serving == Serving::Silent { Serving::Silent } else { Serving::Refusing };
-        self.transition_pod_process(
-            pod,
-            ProcessStage::None,
-            serving,
-            Some(ConnectionInterruption::ResetConnections),
-            ctx,
-        );
+        self.transition_pod_process(pod, ProcessStage::None, serving, Some(ResetConnections), ctx);
     }
 
     /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
@@ -317,7 +312,7 @@ impl Traffic {
             (true, Serving::Silent) => self.transition_pod_process(pod, process.stage, Serving::Refusing, None, ctx),
             (true, Serving::Refusing | Serving::Open | Serving::Leaving | Serving::Closing) => {}
             (false, _) => {
-                let interruption = (process.stage != ProcessStage::None).then_some(ConnectionInterruption::BlackHole);
+                let interruption = (process.stage != ProcessStage::None).then_some(BlackHole);
                 self.transition_pod_process(pod, ProcessStage::None, Serving::Silent, interruption, ctx);
             }
         }
@@ -341,34 +336,20 @@ impl Traffic {
                 let is_called = hosted.contains(group.app) || hosted.contains(group.backend_workload());
                 for pod in pods.iter().copied().filter(|_| is_called) {
                     if group.sends_requests_to(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
-                        group.interrupt_pod_requests(
-                            pod,
-                            ConnectionInterruption::BlackHole,
-                            &self.backends,
-                            ledger,
-                            ctx,
-                        );
+                        group.interrupt_pod_requests(pod, BlackHole, &self.backends, ledger, ctx);
                     }
                 }
                 let target = LbTarget::Node(node);
-                group.interrupt_lb_target_requests(
-                    target,
-                    ConnectionInterruption::BlackHole,
-                    &self.backends,
-                    ledger,
-                    ctx,
-                );
+                group.interrupt_lb_target_requests(target, BlackHole, &self.backends, ledger, ctx);
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
             }
         }
-        let concerned: Vec<GroupId> = all
-            .into_iter()
-            .filter(|id| {
-                self.groups[*id].is_affected_by_node_power_or_link_change(node, &pods, &hosted, &self.backends, ctx)
-            })
-            .collect();
+        let is_affected = |id: &GroupId| {
+            self.groups[*id].is_affected_by_node_power_or_link_change(node, &pods, &hosted, &self.backends, ctx)
+        };
+        let concerned: Vec<GroupId> = all.into_iter().filter(is_affected).collect();
         self.backends.set_host_state(node, now);
         if before.powered && !now.powered {
             self.routing_tables.forget_kube_proxy_rules_of(node);
@@ -390,14 +371,9 @@ impl Traffic {
     /// shutdown. This is the maximum of one exponential wait per connection, computed from a single random sample.
     /// `includes_group` selects the client groups.
     fn sample_drain_time(&self, pod: PodId, includes_group: impl Fn(&ClientGroup) -> bool, ctx: &Ctx<'_>) -> Span {
-        let groups = self.groups_by_target_app[self.backends.workload_of(pod)]
-            .iter()
-            .map(|id| &self.groups[*id])
-            .filter(|it| includes_group(it));
-        let loads: Vec<(u64, f64)> = groups
-            .flat_map(|group| group.keep_alive_counts_and_request_rates_to(pod))
-            .filter(|(_, rate)| *rate > 0.0)
-            .collect();
+        let groups = self.groups_targeting(self.backends.workload_of(pod)).filter(|it| includes_group(it));
+        let loads = groups.flat_map(|group| group.keep_alive_counts_and_request_rates_to(pod));
+        let loads: Vec<(u64, f64)> = loads.filter(|(_, rate)| *rate > 0.0).collect();
         if loads.is_empty() {
             return Span::ZERO;
         }
@@ -413,12 +389,10 @@ impl Traffic {
         // rate. The two are usually equal, so the bisection below has little to do.
         let connections: u64 = loads.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(log_uniform / connections as f64));
-        let bounds = loads
-            .iter()
-            .map(|(_, rate)| ((requests / rate * 1e9) as u64).min(MAX_CONNECTION_DRAIN_TIME.as_nanos() - 1));
+        let max_nanos = MAX_CONNECTION_DRAIN_TIME.as_nanos();
+        let bounds = loads.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(max_nanos - 1));
         let low = bounds.clone().min().filter(|low| !all_announced(Span::nanos(*low))).map_or(0, |low| low + 1);
         let high = bounds.max().map(|high| high + 1).filter(|high| all_announced(Span::nanos(*high)));
-        let high = high.unwrap_or(MAX_CONNECTION_DRAIN_TIME.as_nanos());
-        Span::nanos(bisect(low, high, |nanos| !all_announced(Span::nanos(nanos))))
+        Span::nanos(bisect(low, high.unwrap_or(max_nanos), |nanos| !all_announced(Span::nanos(nanos))))
     }
 }

@@ -32,15 +32,10 @@ pub(super) struct ReverseProxyWorkload {
 }
 
 impl ReverseProxyWorkload {
-    pub(super) fn new(
-        proxy_workload: AppId,
-        backend_workload: AppId,
-        timeout: Span,
-        ctx: &Ctx<'_>,
-    ) -> ReverseProxyWorkload {
+    pub(super) fn new(proxy_workload: AppId, backend_workload: AppId, timeout: Span, ctx: &Ctx<'_>) -> Self {
         let app = &ctx.spec.apps[proxy_workload];
         let delay = ctx.spec.timings.network.median();
-        ReverseProxyWorkload {
+        Self {
             backend_app: backend_workload,
             delay_to_backend: delay * 2 + app.latency.median(),
             outcomes_by_proxy_pod: Vec::new(),
@@ -69,10 +64,8 @@ impl ReverseProxyWorkload {
         let mut proxy_pods: Vec<PodId> = selectable.chain(connected).collect();
         proxy_pods.sort_unstable();
         proxy_pods.dedup();
-        self.outcomes_by_proxy_pod = proxy_pods
-            .into_iter()
-            .map(|pod| (pod, self.compute_connect_outcomes(pod, group, backends, routing, ctx)))
-            .collect();
+        let with_outcomes = |pod| (pod, self.compute_connect_outcomes(pod, group, backends, routing, ctx));
+        self.outcomes_by_proxy_pod = proxy_pods.into_iter().map(with_outcomes).collect();
     }
 
     fn compute_connect_outcomes(
@@ -85,22 +78,15 @@ impl ReverseProxyWorkload {
     ) -> ConnectOutcomes {
         let always_fails = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
         let Some(node) = backends.pods[proxy_pod].node() else { return always_fails(LossCause::BlackHole) };
-        match &self.router {
-            None => {
-                routing.track_proxy_rules(node, self.backend_app, group, ctx);
-                ConnectOutcomes::for_client_on_node(node, self.backend_app, routing, backends)
-            }
-            Some(router) => {
-                routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
-                match routing
-                    .ingress_endpoint_view(proxy_pod, self.backend_app)
-                    .filter(|view| view.has_synced_endpoints())
-                {
-                    // An ingress controller that has not synced any endpoints yet answers with 503.
-                    None => always_fails(LossCause::NoEndpoint),
-                    Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
-                }
-            }
+        let Some(router) = &self.router else {
+            routing.track_proxy_rules(node, self.backend_app, group, ctx);
+            return ConnectOutcomes::for_client_on_node(node, self.backend_app, routing, backends);
+        };
+        routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
+        match routing.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.has_synced_endpoints()) {
+            // An ingress controller that has not synced any endpoints yet answers with 503.
+            None => always_fails(LossCause::NoEndpoint),
+            Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
         }
     }
 
@@ -191,9 +177,8 @@ fn ingress_connect_outcomes(
         let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
         outcomes.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
         let mut lose = |pods: &[PodId], loss, all| {
-            outcomes
-                .failures
-                .extend(pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods))));
+            let failures = pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods)));
+            outcomes.failures.extend(failures);
         };
         lose(&refusing, LossCause::Refused, refused);
         lose(&silent, LossCause::BlackHole, timed_out);

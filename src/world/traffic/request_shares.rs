@@ -72,12 +72,8 @@ impl PackedPodRequestFraction {
             node @ ..PACKED_LB_TARGET_IS_NODE_SET_BIT => LbNodesTraversed::Node(NodeId(node - 1)),
             class => LbNodesTraversed::Class(ClassId(class - PACKED_LB_TARGET_IS_NODE_SET_BIT)),
         };
-        PodRequestFraction {
-            via,
-            proxy_pod: None,
-            pod: PodId((self.0 >> 64) as u32),
-            fraction: f64::from_bits(self.0 as u64) * f64::from(count),
-        }
+        let (pod, share) = (PodId((self.0 >> 64) as u32), f64::from_bits(self.0 as u64));
+        PodRequestFraction { via, proxy_pod: None, pod, fraction: share * f64::from(count) }
     }
 }
 

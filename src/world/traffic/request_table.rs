@@ -1,6 +1,8 @@
 //! Storage for the unfinished requests of clients whose requests are simulated one by one. Events refer to a request by
 //! its index.
 
+use IndividualRequestState::{Connecting, Failed, Processing, Queued};
+
 use super::client::ClientLocation;
 use super::connect_outcomes::ConnectionPath;
 use crate::base::Time;
@@ -55,7 +57,7 @@ pub(super) enum IndividualRequestState {
 
 impl IndividualRequest {
     pub(super) fn goes_through_lb_target(&self, target: LbTarget) -> bool {
-        let (IndividualRequestState::Processing(pod) | IndividualRequestState::Queued(pod)) = self.state else {
+        let (Processing(pod) | Queued(pod)) = self.state else {
             return false;
         };
         ConnectionPath { via: self.routing_node, pod: self.proxy_pod.unwrap_or(pod) }.goes_through_lb_target(target)
@@ -97,26 +99,21 @@ impl PendingRequestTable {
     }
     pub(super) fn any_in_flight_at_pod(&self, pod: PodId) -> bool {
         let at = |request: &IndividualRequest| match request.state {
-            IndividualRequestState::Processing(on) | IndividualRequestState::Queued(on) => {
-                on == pod || request.proxy_pod == Some(pod)
-            }
-            IndividualRequestState::Connecting(on) => on == Some(pod) || request.proxy_pod == Some(pod),
-            IndividualRequestState::Failed => false,
+            Processing(on) | Queued(on) => on == pod || request.proxy_pod == Some(pod),
+            Connecting(on) => on == Some(pod) || request.proxy_pod == Some(pod),
+            Failed => false,
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(at))
     }
-    /// Whether any of the client's requests holds a pooled connection.
     pub(super) fn client_has_connection_checked_out(&self, client: ClientLocation) -> bool {
         let holds = |request: &IndividualRequest| {
-            request.location == client && request.path.is_some() && request.state != IndividualRequestState::Failed
+            request.location == client && request.path.is_some() && request.state != Failed
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(holds))
     }
     pub(super) fn take_oldest_awaiting_connection(&mut self, location: ClientLocation) -> Option<IndividualRequest> {
-        let opening = |slot: &RequestSlot| {
-            slot.request
-                .filter(|it| it.location == location && matches!(it.state, IndividualRequestState::Connecting(_)))
-        };
+        let opening =
+            |slot: &RequestSlot| slot.request.filter(|it| it.location == location && matches!(it.state, Connecting(_)));
         let found = self.slots.iter().enumerate().filter_map(|(index, slot)| Some((opening(slot)?, index as u32)));
         let (request, index) = found.min_by_key(|(request, _)| request.sequence_number)?;
         self.remove(index);

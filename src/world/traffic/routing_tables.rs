@@ -84,7 +84,6 @@ pub(super) struct EndpointView {
     /// The endpoints, sorted by pod.
     endpoints: Vec<(PodId, Endpoint)>,
     synced: bool,
-    /// Whether terminating endpoints are used when no endpoint is ready.
     falls_back_to_terminating: bool,
     /// Whether kube-proxy has removed the Service's reject rule but not yet added its forwarding rule
     /// ([`IPTABLES_FILTER_TO_NAT_COMMIT_DELAY`]).
@@ -102,8 +101,8 @@ pub(super) const IPTABLES_FILTER_TO_NAT_COMMIT_DELAY: Dist =
 
 impl EndpointView {
     /// Builds the workload's endpoints as an ingress controller sees them at revision `at`. It uses only ready ones.
-    fn for_ingress_controller(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
-        EndpointView {
+    fn for_ingress_controller(app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> Self {
+        Self {
             endpoints: pods.endpoints(app, at, ctx),
             synced: at != Revision(0),
             falls_back_to_terminating: false,
@@ -112,10 +111,10 @@ impl EndpointView {
         }
     }
     /// Builds the workload's endpoints as a node's kube-proxy rules have them at store revision `at`.
-    fn for_node(node: NodeId, app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> EndpointView {
-        EndpointView {
+    fn for_node(node: NodeId, app: AppId, at: Revision, pods: &mut PodsByApp, ctx: &Ctx<'_>) -> Self {
+        Self {
             falls_back_to_terminating: uses_terminating_endpoints(node, ctx),
-            ..EndpointView::for_ingress_controller(app, at, pods, ctx)
+            ..Self::for_ingress_controller(app, at, pods, ctx)
         }
     }
     pub(super) fn has_synced_endpoints(&self) -> bool {
@@ -135,10 +134,7 @@ impl EndpointView {
             }
             return;
         }
-        let of = |wanted: Endpoint| {
-            let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
-            kind.map(|(pod, _)| *pod).filter(|pod| pod_filter(*pod))
-        };
+        let of = |wanted| self.pods_in_state(wanted).filter(|pod| pod_filter(*pod));
         let falls_back = self.falls_back_to_terminating && of(Endpoint::Ready).next().is_none();
         let wanted = if falls_back { Endpoint::Terminating } else { Endpoint::Ready };
         let even = 1.0 / of(wanted).count() as f64;
@@ -173,12 +169,14 @@ impl EndpointView {
         [side(percent, inside), side(100 - percent, outside)].into_iter().flatten().collect()
     }
     fn eligible_pods(&self, pod_filter: impl Fn(PodId) -> bool) -> Vec<PodId> {
-        let of = |wanted: Endpoint| {
-            let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
-            kind.map(|(pod, _)| *pod).filter(|pod| pod_filter(*pod)).collect::<Vec<PodId>>()
-        };
+        let of = |wanted| self.pods_in_state(wanted).filter(|pod| pod_filter(*pod)).collect::<Vec<PodId>>();
         let ready = of(Endpoint::Ready);
         if ready.is_empty() && self.falls_back_to_terminating { of(Endpoint::Terminating) } else { ready }
+    }
+
+    #[inline]
+    fn pods_in_state(&self, wanted: Endpoint) -> impl Iterator<Item = PodId> {
+        self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted).map(|(pod, _)| *pod)
     }
     pub(super) fn spreads_connections_evenly(&self) -> bool {
         self.synced && !self.awaits_nat_commit && self.traffic_split.is_none()
@@ -189,11 +187,8 @@ impl EndpointView {
     }
     /// Returns the terminating endpoints that kube-proxy knows but does not choose, because there are ready ones.
     pub(super) fn terminating_pods_not_routed_to(&self) -> impl Iterator<Item = PodId> + '_ {
-        let are_unused =
-            self.falls_back_to_terminating && self.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
-        let unused =
-            self.endpoints.iter().filter(move |(_, endpoint)| are_unused && *endpoint == Endpoint::Terminating);
-        unused.map(|(pod, _)| *pod)
+        let are_unused = self.falls_back_to_terminating && self.pods_in_state(Endpoint::Ready).next().is_some();
+        self.pods_in_state(Endpoint::Terminating).filter(move |_| are_unused)
     }
     pub(super) fn has_ready_endpoint(&self, pod: PodId) -> bool {
         let index = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
@@ -214,9 +209,7 @@ impl EndpointView {
     }
     fn set_endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
         match (self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod), endpoint) {
-            (Ok(index), Endpoint::Absent) => {
-                self.endpoints.remove(index);
-            }
+            (Ok(index), Endpoint::Absent) => _ = self.endpoints.remove(index),
             (Ok(index), Endpoint::Ready | Endpoint::Terminating) => self.endpoints[index].1 = endpoint,
             (Err(_), Endpoint::Absent) => {}
             (Err(index), Endpoint::Ready | Endpoint::Terminating) => self.endpoints.insert(index, (pod, endpoint)),
@@ -262,9 +255,8 @@ impl RoutingTables {
             passing.insert(index, group);
         }
         let follows = self.ingress_revisions.get(&ingress_pod).copied().unwrap_or(Revision(0));
-        self.routes
-            .entry((ingress_pod, app))
-            .or_insert_with(|| EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx));
+        let new_view = || EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx);
+        self.routes.entry((ingress_pod, app)).or_insert_with(new_view);
     }
     pub(super) fn client_groups_using_ingress_pod(&self, ingress_pod: PodId) -> Vec<GroupId> {
         let all = self.groups_by_route.range((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX)));
@@ -341,18 +333,14 @@ impl RoutingTables {
         let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, uses_terminating_endpoints(node, ctx));
         let mut gains_first = false;
         for &app in &changes.apps {
-            let Some(KubeProxyRulesAndSubscribers { view, last_sync_kept_destinations: same_pods, .. }) =
-                self.rules[app].get_mut(&node)
-            else {
-                continue;
-            };
+            let Some(rules) = self.rules[app].get_mut(&node) else { continue };
+            let (view, same_pods) = (&mut rules.view, &mut rules.last_sync_kept_destinations);
             if from == Revision(0) {
                 (*view, *same_pods) = (EndpointView::for_node(node, app, to, &mut self.pods, ctx), false);
                 continue;
             }
             let was_rejecting = view.awaits_nat_commit || view.has_no_usable_endpoint();
-            *same_pods = view.spreads_connections_evenly()
-                && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
+            *same_pods = view.spreads_connections_evenly() && view.pods_in_state(Endpoint::Ready).next().is_some();
             (view.falls_back_to_terminating, view.traffic_split) = (falls_back, traffic_split(app, to, ctx));
             let own = &touched[touched.partition_point(|(other, _)| *other < app)..];
             for &(_, pod) in own.iter().take_while(|(other, _)| *other == app) {

@@ -97,9 +97,8 @@ impl LbNodeForwardingHistory {
     /// `sent_at`. `None` if the node was not a target then, or if the requests sent then have been interrupted already.
     pub(super) fn equivalent_node_set_at(&self, sent_at: Time) -> Option<ClassId> {
         let next_move = self.class_changes.iter().take_while(|change| change.at > sent_at).last();
-        next_move
-            .map_or(self.membership.class, |change| change.previous_class)
-            .filter(|_| sent_at >= self.membership.last_interrupted_at)
+        let class = next_move.map_or(self.membership.class, |change| change.previous_class);
+        class.filter(|_| sent_at >= self.membership.last_interrupted_at)
     }
 }
 
