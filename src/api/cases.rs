@@ -76,14 +76,8 @@ pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
 pub fn apps(name: &str) -> BoxedStrategy<App> {
     let app = App::new(name);
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
-    (
-        replicas,
-        any_has_readiness_probe(),
-        prestop_and_grace_period_strategy(),
-        sigterm_behaviors(),
-        any_pdb_and_pod_placement(),
-        traffic_and_latency_strategy(),
-    )
+    let (ending, budget) = (prestop_and_grace_period_strategy(), any_pdb_and_pod_placement());
+    (replicas, any_has_readiness_probe(), ending, sigterm_behaviors(), budget, traffic_and_latency_strategy())
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
             let app = app.clone().replicas(replicas).on_sigterm(on_sigterm).traffic(users);
             let app = if ready { app.readiness("2s", 2) } else { app };
@@ -192,13 +186,9 @@ pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
     let slower = apps().flat_map(|app| ["30s", "60s"].map(|time| format!("app.{}.start_up='{time}'", app.name)));
     let pods = apps().filter(|app| app.replicas > 0).map(|app| format!("{}-0", app.name));
     let base = scenario.to_builder();
-    let changes = (
-        optional_choice_strategy(larger.collect_vec()),
-        optional_choice_strategy(slower.collect_vec()),
-        optional_choice_strategy(pods.collect_vec()),
-        1..=15_u32,
-    );
-    changes
+    let [larger, slower, pod] =
+        [larger.collect_vec(), slower.collect_vec(), pods.collect_vec()].map(optional_choice_strategy);
+    (larger, slower, pod, 1..=15_u32)
         .prop_map(move |(larger, slower, pod, minutes)| {
             let builder = larger.iter().chain(&slower).fold(base.clone(), |builder, change| builder.set(change));
             let delete = |pod: String| Fault::new("pod-delete").target(&pod).at(&format!("{minutes}m"));
@@ -233,10 +223,7 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// # Ok::<(), rollproof::results::PropertyTestError>(())
 /// ```
 pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> BoxedStrategy<Case> {
-    let built = |(builder, seed): (ScenarioBuilder, u64)| {
-        let scenario = builder.build().ok()?;
-        Some(Case { scenario, seed })
-    };
+    let built = |(builder, seed): (ScenarioBuilder, u64)| Some(Case { scenario: builder.build().ok()?, seed });
     (builders, seeds()).prop_filter_map("the test case generator produced an invalid scenario", built).boxed()
 }
 

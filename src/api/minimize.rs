@@ -45,13 +45,21 @@ fn case_with_scenario_table(case: &Case, table: Table) -> Option<Case> {
 /// Removes the entry at index `remaining_index`, counting nested entries depth-first. If the table has too few,
 /// subtracts their number from `remaining_index` and returns `false`.
 fn remove_nth_toml_entry(table: &mut Table, remaining_index: &mut usize) -> bool {
-    for index in 0..table.entries.len() {
+    remove_nth_item_or_nested_entry(&mut table.entries, |(_, value)| value, remaining_index)
+}
+
+fn remove_nth_item_or_nested_entry<T>(
+    items: &mut Vec<T>,
+    value_of: fn(&mut T) -> &mut Value,
+    remaining_index: &mut usize,
+) -> bool {
+    for position in 0..items.len() {
         if *remaining_index == 0 {
-            table.entries.remove(index);
+            items.remove(position);
             return true;
         }
         *remaining_index -= 1;
-        if remove_nth_nested_entry(&mut table.entries[index].1, remaining_index) {
+        if remove_nth_nested_entry(value_of(&mut items[position]), remaining_index) {
             return true;
         }
     }
@@ -61,19 +69,7 @@ fn remove_nth_toml_entry(table: &mut Table, remaining_index: &mut usize) -> bool
 fn remove_nth_nested_entry(value: &mut Value, remaining_index: &mut usize) -> bool {
     match &mut value.kind {
         ValueKind::Table(table) => remove_nth_toml_entry(table, remaining_index),
-        ValueKind::Array(items) => {
-            for index in 0..items.len() {
-                if *remaining_index == 0 {
-                    items.remove(index);
-                    return true;
-                }
-                *remaining_index -= 1;
-                if remove_nth_nested_entry(&mut items[index], remaining_index) {
-                    return true;
-                }
-            }
-            false
-        }
+        ValueKind::Array(items) => remove_nth_item_or_nested_entry(items, |item| item, remaining_index),
         ValueKind::String(_)
         | ValueKind::Integer(_)
         | ValueKind::Float(_)

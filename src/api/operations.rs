@@ -115,13 +115,9 @@ impl Scenario {
     /// # Errors
     /// Fails if `options` is invalid, or if a run could not be completed.
     pub fn prove(&self, options: &ProveOptions) -> Result<Proof, SearchError> {
+        let screening = SampleFaultsBeforeFullSearch::Disabled;
         run_without_progress_or_cancel(|exec_options| {
-            self.prove_with_progress_and_cancel(
-                options,
-                SearchOptions::default(),
-                SampleFaultsBeforeFullSearch::Disabled,
-                exec_options,
-            )
+            self.prove_with_progress_and_cancel(options, SearchOptions::default(), screening, exec_options)
         })
     }
 
@@ -186,12 +182,6 @@ impl Scenario {
 
 /// Calls `operation` with default options: all CPU cores, and no progress reporting, cancellation or saved runs.
 pub(super) fn run_without_progress_or_cancel<T>(operation: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
-    let stop = AtomicBool::new(false);
-    operation(&mut ExecOptions {
-        jobs: 0,
-        progress: &|_, _, _| {},
-        stop: &stop,
-        over: &|| false,
-        journal: &mut NoJournal,
-    })
+    let stop = &AtomicBool::new(false);
+    operation(&mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
 }

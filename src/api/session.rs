@@ -185,13 +185,8 @@ impl Session {
         Runbook::parse(&self.runbook()).open_ssh_host
     }
 
-    fn simulate_runbook(
-        &self,
-        runbook_name: &str,
-        runbook: &str,
-        stop: &AtomicBool,
-    ) -> Result<SimulatedRunbook, SessionError> {
-        let scenario = self.cluster.with_runbook(runbook_name, runbook)?;
+    fn simulate_runbook(&self, file: &str, text: &str, stop: &AtomicBool) -> Result<SimulatedRunbook, SessionError> {
+        let scenario = self.cluster.with_runbook(file, text)?;
         let (upgrade, status) =
             simulate_runbook_commands(&scenario, self.seed, RunOptions { stop: Some(stop), ..RunOptions::default() })?;
         Ok(SimulatedRunbook { scenario, upgrade, status })

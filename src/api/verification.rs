@@ -107,11 +107,8 @@ impl CertificateFile {
         let is_over_budget = &|| certificate.was_over(budget_check_count.fetch_add(1, Ordering::Relaxed));
         let ExecOptions { jobs, progress, stop, .. } = *exec_options;
         let prove = |journal| {
-            certificate.prove_again(
-                scenario,
-                options,
-                &mut ExecOptions { jobs, progress, stop, over: is_over_budget, journal },
-            )
+            let mut exec_options = ExecOptions { jobs, progress, stop, over: is_over_budget, journal };
+            certificate.prove_again(scenario, options, &mut exec_options)
         };
         let (mut no_journal, mut verifier) =
             (NoJournal, Verifier::new(certificate, batch_stride).with_risks(&self.risks));

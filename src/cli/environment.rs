@@ -71,15 +71,11 @@ pub(crate) fn parse_cli_args() -> Result<ParsedCliArgs, UsageError> {
     };
     let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_args_with_clap_command(command, std::env::args_os().collect_vec()).map_err(failed)?;
-    if let (Some(scenario_args), Some(text)) =
-        (scenario_args_mut(&mut args.command), std::env::var_os(SCENARIO_OVERRIDES_ENV_VAR))
+    if let Some(scenario_args) = scenario_args_mut(&mut args.command)
+        && let Some(text) = std::env::var_os(SCENARIO_OVERRIDES_ENV_VAR)
     {
-        let invalid = || {
-            failed(clap::Error::raw(
-                ErrorKind::InvalidUtf8,
-                format!("{SCENARIO_OVERRIDES_ENV_VAR} is not valid UTF-8\n"),
-            ))
-        };
+        let message = format!("{SCENARIO_OVERRIDES_ENV_VAR} is not valid UTF-8\n");
+        let invalid = || failed(clap::Error::raw(ErrorKind::InvalidUtf8, message));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
         // If `--to` is given, drop the `ROLLPROOF_SET` overrides of the target version, so that the flag takes
         // precedence.
@@ -88,9 +84,7 @@ pub(crate) fn parse_cli_args() -> Result<ParsedCliArgs, UsageError> {
     }
     // If the user passed a scenario instead of Kubernetes manifests, ignore the manifest-only options that came from
     // environment variables.
-    if let Some(scenario_args) =
-        scenario_args_mut(&mut args.command).filter(|scenario_args| input_is_scenario(scenario_args))
-    {
+    if let Some(scenario_args) = scenario_args_mut(&mut args.command).filter(|input| input_is_scenario(input)) {
         scenario_args.sources.context.take_if(|_| !command_line_ids.contains("context"));
         scenario_args.sources.facts.take_if(|_| !command_line_ids.contains("facts"));
         scenario_args.sources.profiles.retain(|_| command_line_ids.contains("profiles"));

@@ -169,13 +169,9 @@ pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
             let fault = |keys: &Vec<(String, String)>| {
                 keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
             };
-            let faults_text = faults.iter().map(fault).collect_vec();
-            let faults_text = if faults_text.is_empty() {
-                String::new()
-            } else {
-                format!(" with [[fault]] {}", faults_text.join("; "))
-            };
-            Failure::Internal { message: format!("{why}{faults_text}"), seed: Some(seed) }
+            let faults_text = faults.iter().map(fault).collect_vec().join("; ");
+            let message = if faults.is_empty() { why } else { format!("{why} with [[fault]] {faults_text}") };
+            Failure::Internal { message, seed: Some(seed) }
         }
         SearchFailure::Limit { .. } => Failure::Inconclusive(failed.to_string()),
         SearchFailure::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),

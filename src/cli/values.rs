@@ -25,8 +25,8 @@ pub(super) fn parse_proof_format(name: &str) -> Result<&'static Format, String> 
 }
 
 pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonFormat, String> {
-    let names = compare_formats::CATALOG.iter().map(|format| format.name).collect_vec();
-    compare_formats::find(name).ok_or_else(|| format!("valid formats for this command: {}", names.join(", ")))
+    let names = compare_formats::CATALOG.iter().map(|format| format.name);
+    compare_formats::find(name).ok_or_else(|| valid_formats_message(names))
 }
 
 fn parse_supported_report_format(
@@ -34,10 +34,11 @@ fn parse_supported_report_format(
     is_supported: impl Fn(&Format) -> bool,
 ) -> Result<&'static Format, String> {
     let names = formats::CATALOG.iter().filter(|format| is_supported(format)).map(|format| format.name);
-    let names = names.collect_vec().join(", ");
-    formats::find(name)
-        .filter(|format| is_supported(format))
-        .ok_or_else(|| format!("valid formats for this command: {names}"))
+    formats::find(name).filter(|format| is_supported(format)).ok_or_else(|| valid_formats_message(names))
+}
+
+fn valid_formats_message(names: impl Iterator<Item = &'static str>) -> String {
+    format!("valid formats for this command: {}", names.collect_vec().join(", "))
 }
 
 /// Resolves an invariant's name or alias to its canonical name. An unknown name is returned unchanged, so that `prove`
@@ -53,19 +54,13 @@ pub(super) fn job_count_parser() -> RangedI64ValueParser<u32> {
 
 /// Parses a fraction greater than 0 and less than 1.
 pub(super) fn parse_fraction(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(share) if share > 0.0 && share < 1.0 => Ok(share),
-        Ok(_) | Err(_) => Err("expected a number greater than 0 and less than 1, such as 0.001".to_owned()),
-    }
+    let share = text.parse().ok().filter(|&share| share > 0.0 && share < 1.0);
+    share.ok_or_else(|| "expected a number greater than 0 and less than 1, such as 0.001".to_owned())
 }
 
 pub(super) fn parse_faults_per_hour(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(rate) if rate > 0.0 && rate <= RATE_MAX => Ok(rate),
-        Ok(_) | Err(_) => {
-            Err(format!("expected a number of faults per hour greater than 0 and at most {RATE_MAX}, such as 0.1"))
-        }
-    }
+    let help = || format!("expected a number of faults per hour greater than 0 and at most {RATE_MAX}, such as 0.1");
+    text.parse().ok().filter(|&rate| rate > 0.0 && rate <= RATE_MAX).ok_or_else(help)
 }
 
 /// Parses a mean time between failures of at least one second.
@@ -76,10 +71,8 @@ pub(super) fn parse_mtbf(text: &str) -> Result<Span, String> {
 
 /// Parses the `--load` multiplier. The lower limit keeps it from removing all traffic.
 pub(super) fn parse_load_factor(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(times) if (0.001..=1000.0).contains(&times) => Ok(times),
-        Ok(_) | Err(_) => Err("expected a load multiplier between 0.001 and 1000, such as 3".to_owned()),
-    }
+    let times = text.parse().ok().filter(|times| (0.001..=1000.0).contains(times));
+    times.ok_or_else(|| "expected a load multiplier between 0.001 and 1000, such as 3".to_owned())
 }
 
 /// Parses a shard such as `2/4`.

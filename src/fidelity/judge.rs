@@ -180,13 +180,8 @@ const CENTRAL_INTERVAL_PERCENTS_TO_TEST: [u32; 2] = [50, 90];
 fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     let mut found = Vec::new();
     for percent in CENTRAL_INTERVAL_PERCENTS_TO_TEST {
-        let share = Ratio::from_ppm(percent * 10_000);
-        found.extend(measure_prediction_interval_coverage(samples, None, percent, share));
-        found.extend(
-            MetricCategory::ALL
-                .into_iter()
-                .filter_map(|aspect| measure_prediction_interval_coverage(samples, Some(aspect), percent, share)),
-        );
+        let aspects = [None].into_iter().chain(MetricCategory::ALL.map(Some));
+        found.extend(aspects.filter_map(|aspect| measure_prediction_interval_coverage(samples, aspect, percent)));
     }
     let p_values = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect_vec();
     let adjusted = holm::adjusted(&p_values);
@@ -200,8 +195,8 @@ fn measure_prediction_interval_coverage(
     samples: &[MetricSamples],
     aspect: Option<MetricCategory>,
     percent: u32,
-    share: Ratio,
 ) -> Option<Coverage> {
+    let share = Ratio::from_ppm(percent * 10_000);
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
     // For each real-cluster run, two lists say whether each measured value is in the simulated interval: the first
     // exactly, the second within the measurement resolution.

@@ -84,11 +84,8 @@ impl std::error::Error for MeasurementErrors {}
 pub fn read(name: &str, text: &str) -> Result<Vec<Measurement>, MeasurementErrors> {
     if text.trim_start().starts_with('[') {
         let help = "put each JSON object on its own line, for example with `jq -c '.[]'`";
-        return Err(MeasurementErrors(vec![MeasurementError::new(
-            name,
-            "the file is one JSON array, but JSON Lines format is required",
-            help,
-        )]));
+        let what = "the file is one JSON array, but JSON Lines format is required";
+        return Err(MeasurementErrors(vec![MeasurementError::new(name, what, help)]));
     }
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (index, text) in text.lines().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
@@ -99,11 +96,8 @@ pub fn read(name: &str, text: &str) -> Result<Vec<Measurement>, MeasurementError
         }
     }
     if lines.is_empty() && problems.is_empty() {
-        problems.push(MeasurementError::new(
-            name,
-            "the measurement file is empty",
-            "pass a file with one JSON object per line",
-        ));
+        let help = "pass a file with one JSON object per line";
+        problems.push(MeasurementError::new(name, "the measurement file is empty", help));
     }
     if problems.is_empty() { Ok(lines) } else { Err(MeasurementErrors(problems)) }
 }
@@ -142,13 +136,9 @@ fn parse_measurement(place: &str, text: &str) -> Result<Measurement, Measurement
         None | Some(Value::Null) => None,
         Some(load) => Some(load.as_f64().ok_or_else(|| problem("`loadavg` must be a number".to_owned()))?),
     };
-    match object.remove("result") {
-        Some(Value::Object(result)) => {
-            Ok(Measurement { place: place.to_owned(), experiment, params, rep, load, result })
-        }
-        Some(_) => Err(problem("`result` must be a JSON object".to_owned())),
-        None => Err(problem("`result` is missing".to_owned())),
-    }
+    let result = object.remove("result").ok_or_else(|| problem("`result` is missing".to_owned()))?;
+    let Value::Object(result) = result else { return Err(problem("`result` must be a JSON object".to_owned())) };
+    Ok(Measurement { place: place.to_owned(), experiment, params, rep, load, result })
 }
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ use report::{
 use row::Metrics;
 pub use simulate::{FidelityError, FidelityError as Failed, FidelityOptions, FidelityOptions as Work, Progress};
 
+use self::UnusableMeasurement::{Invalid, UnknownExperimentOrParam};
 use crate::base::Collect;
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
@@ -79,11 +80,7 @@ pub struct ExperimentConfig {
 /// Returns an error for every line whose experiment, parameters or result is invalid or unknown.
 pub fn cases(lines: Vec<Measurement>) -> Result<Vec<ExperimentConfig>, MeasurementErrors> {
     let (cases, refused) = group_by_experiment_setup(lines);
-    if refused.is_empty() {
-        Ok(cases)
-    } else {
-        Err(MeasurementErrors(refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()))
-    }
+    if refused.is_empty() { Ok(cases) } else { Err(MeasurementErrors(problems_of(refused))) }
 }
 
 /// Groups measurements by experiment configuration, like `cases`. Skips and reports lines with an unknown experiment or
@@ -95,11 +92,7 @@ pub fn known_cases(
     lines: Vec<Measurement>,
 ) -> Result<(Vec<ExperimentConfig>, Vec<MeasurementError>), MeasurementErrors> {
     let (cases, refused) = group_by_experiment_setup(lines);
-    let (wrong, unknown): (Vec<_>, Vec<_>) =
-        refused.into_iter().partition(|why| matches!(why, UnusableMeasurement::Invalid(_)));
-    let problems_of = |refused: Vec<UnusableMeasurement>| {
-        refused.into_iter().flat_map(UnusableMeasurement::into_problems).collect_vec()
-    };
+    let (wrong, unknown): (Vec<_>, Vec<_>) = refused.into_iter().partition(|why| matches!(why, Invalid(_)));
     if wrong.is_empty() { Ok((cases, problems_of(unknown))) } else { Err(MeasurementErrors(problems_of(wrong))) }
 }
 
@@ -139,14 +132,8 @@ enum UnusableMeasurement {
     Invalid(Vec<MeasurementError>),
 }
 
-impl UnusableMeasurement {
-    fn into_problems(self) -> Vec<MeasurementError> {
-        match self {
-            UnusableMeasurement::UnknownExperimentOrParam(problems) | UnusableMeasurement::Invalid(problems) => {
-                problems
-            }
-        }
-    }
+fn problems_of(refused: Vec<UnusableMeasurement>) -> Vec<MeasurementError> {
+    refused.into_iter().flat_map(|(UnknownExperimentOrParam(problems) | Invalid(problems))| problems).collect_vec()
 }
 
 fn resolve_experiment_for_measurement(
@@ -159,11 +146,8 @@ fn resolve_experiment_for_measurement(
         // A name close to a known experiment is probably a typo. Report it as invalid, because unknown ones may be
         // skipped.
         return Err(match nearest(&measurement.experiment, names.iter().copied()) {
-            Some(meant) => UnusableMeasurement::Invalid(problem(format!("did you mean \"{meant}\"?"))),
-            None => UnusableMeasurement::UnknownExperimentOrParam(problem(format!(
-                "the available experiments are {}",
-                names.join(", ")
-            ))),
+            Some(meant) => Invalid(problem(format!("did you mean \"{meant}\"?"))),
+            None => UnknownExperimentOrParam(problem(format!("the available experiments are {}", names.join(", ")))),
         });
     };
     let experiment = CATALOG[place];
@@ -176,14 +160,12 @@ fn resolve_experiment_for_measurement(
         rows
     });
     if let Some(problem) = experiments::check_result_keys(experiment, measurement) {
-        return Err(UnusableMeasurement::Invalid(vec![problem]));
+        return Err(Invalid(vec![problem]));
     }
     match (params.finish(), rows) {
         (Ok(()), Ok(rows)) => Ok((place, experiment, plan, rows)),
-        (Err(problems), Ok(_)) if problems == unknown => Err(UnusableMeasurement::UnknownExperimentOrParam(problems)),
-        (finished, rows) => {
-            Err(UnusableMeasurement::Invalid(finished.err().into_iter().flatten().chain(rows.err()).collect_vec()))
-        }
+        (Err(problems), Ok(_)) if problems == unknown => Err(UnknownExperimentOrParam(problems)),
+        (finished, rows) => Err(Invalid(finished.err().into_iter().flatten().chain(rows.err()).collect_vec())),
     }
 }
 
@@ -211,13 +193,9 @@ fn pair_measured_and_simulated(
     simulated: &[Metrics],
     first_repetition: usize,
 ) -> Vec<MetricSamples> {
-    let mut names: Vec<&row::Metric> = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
-    for row in simulated.iter().take(1).chain(&case.measured_metrics).flat_map(|rows| &rows.0) {
-        if seen.insert(row.name.as_str()) {
-            names.push(row);
-        }
-    }
+    let all_rows = simulated.iter().take(1).chain(&case.measured_metrics).flat_map(|rows| &rows.0);
+    let distinct_rows = all_rows.filter(|row| seen.insert(row.name.as_str()));
     let act = longest_measured_experiment_step_secs(case);
     let names_version = case.measurements.iter().any(|line| line.params.contains_key("version"));
     let own = if names_version { case.experiment.fitted_on_1_36 } else { &[] };
@@ -245,7 +223,7 @@ fn pair_measured_and_simulated(
             simulated: simulated.iter().map(of).collect_vec(),
         }
     };
-    names.into_iter().map(sample).filter(|sample| !sample.measured.is_empty()).collect_vec()
+    distinct_rows.map(sample).filter(|sample| !sample.measured.is_empty()).collect_vec()
 }
 
 /// Returns the longest measured duration of the experiment's action (such as a drain) or of any of its steps. Ignores
@@ -272,17 +250,13 @@ fn build_fidelity_report(
             totals.add(row.verdict);
             worst = keep_worst_sim_vs_measured_mismatch(worst, case, row);
         }
-        let experiment = case.experiment;
-        if families.last().is_none_or(|family| family.name != experiment.name) {
-            families.push(ExperimentResult { name: experiment.name, about: experiment.about, settings: Vec::new() });
-        }
+        let Experiment { name, about, .. } = *case.experiment;
         let repetitions = case.measurements.iter().map(repetition_from_measurement).collect_vec();
         let setting = ConfigResult { params: case.params.clone(), repetitions, rows };
-        families
-            .last_mut()
-            .expect("the experiment is missing from the list of results that was just built")
-            .settings
-            .push(setting);
+        match families.last_mut() {
+            Some(family) if family.name == name => family.settings.push(setting),
+            Some(_) | None => families.push(ExperimentResult { name, about, settings: vec![setting] }),
+        }
     }
     let uncovered = judgement.coverage.iter().find(|test| !test.fits).map(|test| {
         let of = test.aspect.map_or("all", row::MetricCategory::name);
@@ -294,13 +268,12 @@ fn build_fidelity_report(
             test.of
         )
     });
-    let failed_public_case = public_cases.iter().find(|case| !case.fits);
-    let failed_public_case = failed_public_case.map(|case| {
-        format!(
-            "the simulation does not reproduce the publicly reported case {}; simulated result: {}",
-            case.name, case.simulated
-        )
-    });
+    let failed_public_case =
+        public_cases.iter().find(|case| !case.fits).map(|PublishedResult { name, simulated, .. }| {
+            format!(
+                "the simulation does not reproduce the publicly reported case {name}; simulated result: {simulated}"
+            )
+        });
     // If no metric could be tested, say why, because the simulator then does not count as matching the measurements.
     let unjudged = (totals.judged == 0).then(|| {
         let reason = if totals.not_judged > 0 {
@@ -326,12 +299,8 @@ fn build_fidelity_report(
 }
 
 fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
-    Repetition {
-        rep: measurement.rep,
-        place: measurement.place.clone(),
-        load: measurement.load,
-        judged: measurement.is_judged(),
-    }
+    let Measurement { rep, load, .. } = *measurement;
+    Repetition { rep, place: measurement.place.clone(), load, judged: measurement.is_judged() }
 }
 
 /// Returns the rank and description of whichever metric matches the real cluster worse: `worst` (so far) or `row`. A

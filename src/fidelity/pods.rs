@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::row::{MetricCategory, Metrics, least, most};
+use super::row::MetricCategory::Pods;
+use super::row::{Metrics, least, most};
 use crate::base::{Collect, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::PodId;
@@ -28,6 +29,8 @@ pub(super) struct PodLifecycleEventSecs {
     /// When the Pod object was removed from the API.
     pub(super) gone: Option<f64>,
 }
+
+type EventTimeGetter = fn(&PodLifecycleEventSecs) -> Option<f64>;
 
 /// Returns the lifecycle times of every pod that has an event at or after `action_time` in the trace.
 pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLifecycleEventSecs> {
@@ -68,39 +71,31 @@ impl PodLifecycleEventSecs {
 /// Appends the pod lifecycle metrics. `surge_pods` is the number of new pods created before the first old one is
 /// deleted: a rollout's surge, or zero for a drain.
 pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleEventSecs], surge_pods: usize, rows: &mut Metrics) {
-    let times = |of: fn(&PodLifecycleEventSecs) -> Option<f64>| pods.iter().filter_map(of);
+    let times = |of: EventTimeGetter| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
-    rows.seconds(MetricCategory::Pods, "first deletion", least(deletions()));
+    rows.seconds(Pods, "first deletion", least(deletions()));
     // With only one pod deletion, the metric "last deletion" would repeat "first deletion".
     if deletions().count() > 1 {
-        rows.seconds(MetricCategory::Pods, "last deletion", most(deletions()));
+        rows.seconds(Pods, "last deletion", most(deletions()));
     }
     if surge_pods > 0 {
-        rows.seconds(MetricCategory::Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
+        rows.seconds(Pods, "first pod scheduled", least(times(|pod| pod.scheduled)));
     }
-    let between = |from: fn(&PodLifecycleEventSecs) -> Option<f64>,
-                   to: fn(&PodLifecycleEventSecs) -> Option<f64>|
-     -> Vec<f64> { pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec() };
-    rows.middle_and_most(
-        MetricCategory::Pods,
-        "deleted to scheduled",
-        &pod_deletion_to_replacement_secs(pods, surge_pods),
-    );
-    rows.middle_and_most(MetricCategory::Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
-    rows.middle_and_most(MetricCategory::Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
-    rows.middle_and_most(MetricCategory::Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
-    rows.middle_and_most(
-        MetricCategory::Pods,
-        "deleted to endpoint off",
-        &between(|pod| pod.deleting, |pod| pod.ep_removed),
-    );
-    rows.middle_and_most(MetricCategory::Pods, "deleted to gone", &between(|pod| pod.deleting, |pod| pod.gone));
+    let between = |from: EventTimeGetter, to: EventTimeGetter| {
+        pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec()
+    };
+    rows.middle_and_most(Pods, "deleted to scheduled", &pod_deletion_to_replacement_secs(pods, surge_pods));
+    rows.middle_and_most(Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
+    rows.middle_and_most(Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
+    rows.middle_and_most(Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
+    rows.middle_and_most(Pods, "deleted to endpoint off", &between(|pod| pod.deleting, |pod| pod.ep_removed));
+    rows.middle_and_most(Pods, "deleted to gone", &between(|pod| pod.deleting, |pod| pod.gone));
 }
 
 /// Returns the seconds from each pod's deletion until its replacement is bound to a node. Deletions and new pods are
 /// paired in time order, after skipping the first `surge_pods` new pods.
 fn pod_deletion_to_replacement_secs(pods: &[PodLifecycleEventSecs], surge_pods: usize) -> Vec<f64> {
-    let sorted = |of: fn(&PodLifecycleEventSecs) -> Option<f64>| {
+    let sorted = |of: EventTimeGetter| {
         let mut times = pods.iter().filter_map(of).collect_vec();
         times.sort_by(f64::total_cmp);
         times

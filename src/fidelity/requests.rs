@@ -31,8 +31,7 @@ enum FailureKind {
 }
 
 impl FailureKind {
-    const ALL: [FailureKind; 4] =
-        [FailureKind::Refused, FailureKind::Reset, FailureKind::BlackHole, FailureKind::Other];
+    const ALL: [Self; 4] = [Self::Refused, Self::Reset, Self::BlackHole, Self::Other];
 
     const fn name(self) -> &'static str {
         match self {
@@ -68,14 +67,11 @@ impl FailureKind {
 
 /// The client's request statistics: the `load` field of a measured result.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub(super) struct ClientRequestStats {
-    #[serde(default)]
     counts: BTreeMap<String, u64>,
-    #[serde(default)]
     first: BTreeMap<String, f64>,
-    #[serde(default)]
     last: BTreeMap<String, f64>,
-    #[serde(default)]
     pub(super) sent: u64,
 }
 
@@ -89,13 +85,9 @@ pub(super) struct LostRequests {
 
 impl LostRequests {
     fn add_losses(&mut self, count: u64, first: Option<f64>, last: Option<f64>) {
-        let pick = |held: Option<f64>, new: Option<f64>, of: fn(f64, f64) -> f64| match (held, new) {
-            (Some(held), Some(new)) => Some(of(held, new)),
-            (held, new) => held.or(new),
-        };
         self.count += count;
-        (self.first_sent_at, self.last_sent_at) =
-            (pick(self.first_sent_at, first, f64::min), pick(self.last_sent_at, last, f64::max));
+        self.first_sent_at = self.first_sent_at.into_iter().chain(first).reduce(f64::min);
+        self.last_sent_at = self.last_sent_at.into_iter().chain(last).reduce(f64::max);
     }
 }
 
@@ -118,9 +110,8 @@ pub(super) fn drop_metrics_skewed_by_stale_conntrack(measurement: &Measurement, 
     let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {
-        metrics
-            .0
-            .retain(|row| row.name != SUCCESSFUL_REQUESTS_METRIC && !row.name.ends_with(FailureKind::BlackHole.name()));
+        let black_hole = FailureKind::BlackHole.name();
+        metrics.0.retain(|row| row.name != SUCCESSFUL_REQUESTS_METRIC && !row.name.ends_with(black_hole));
     }
 }
 

@@ -34,13 +34,7 @@ pub enum MetricCategory {
 
 impl MetricCategory {
     /// All metric categories, in report order.
-    pub const ALL: [MetricCategory; 5] = [
-        MetricCategory::Requests,
-        MetricCategory::Losses,
-        MetricCategory::Pods,
-        MetricCategory::Course,
-        MetricCategory::Writes,
-    ];
+    pub const ALL: [MetricCategory; 5] = [Self::Requests, Self::Losses, Self::Pods, Self::Course, Self::Writes];
 
     /// Returns the metric category's name as shown in reports.
     pub const fn name(self) -> &'static str {

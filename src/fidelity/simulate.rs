@@ -118,16 +118,14 @@ fn simulate_experiment_with_seed(
     seed: u64,
     stop: Option<&AtomicBool>,
 ) -> Result<Metrics, FidelityError> {
-    match sim::run(scenario, seed, RunOptions { trace: true, stop, ..RunOptions::default() }) {
-        Ok(finished) => Ok((case.experiment.simulated_metrics)(&finished, &case.plan)),
-        Err(error @ sim::RunError::NeverHealthy(_)) => {
-            Err(FidelityError::NoScenario { place: first_measurement_file_and_line(case), why: error.to_string() })
-        }
-        Err(error @ sim::RunError::Broken { .. }) => {
-            Err(FidelityError::Broken { place: first_measurement_file_and_line(case), why: error.to_string(), seed })
-        }
-        Err(sim::RunError::Stopped { .. }) => Err(FidelityError::Stopped),
-    }
+    let place = || first_measurement_file_and_line(case);
+    let options = RunOptions { trace: true, stop, ..RunOptions::default() };
+    let finished = sim::run(scenario, seed, options).map_err(|error| match error {
+        sim::RunError::NeverHealthy(_) => FidelityError::NoScenario { place: place(), why: error.to_string() },
+        sim::RunError::Broken { .. } => FidelityError::Broken { place: place(), why: error.to_string(), seed },
+        sim::RunError::Stopped { .. } => FidelityError::Stopped,
+    })?;
+    Ok((case.experiment.simulated_metrics)(&finished, &case.plan))
 }
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
@@ -138,38 +136,28 @@ pub(super) fn simulate_all_published_test_cases(
     let pool = thread_pool(options.jobs)?;
     let runs = |case: &PublishedCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));
-    PUBLIC
-        .iter()
-        .map(|case| {
-            simulate_published_report(case, &pool, options, &|| done.fetch_add(1, Ordering::Relaxed) + 1, total)
-        })
-        .collect()
+    let on_run_finished = || (options.progress)(done.fetch_add(1, Ordering::Relaxed) + 1, total);
+    PUBLIC.iter().map(|case| simulate_published_report(case, &pool, options.stop, &on_run_finished)).collect()
 }
 
 fn simulate_published_report(
     case: &PublishedCase,
     pool: &rayon::ThreadPool,
-    work: FidelityOptions<'_>,
-    count_finished_run: &(dyn Fn() -> u64 + Sync),
-    total: u64,
+    stop: Option<&AtomicBool>,
+    on_run_finished: &(dyn Fn() + Sync),
 ) -> Result<PublishedResult, FidelityError> {
-    let broken = |seed| {
-        move |error: PublishedCaseError| match error {
-            PublishedCaseError::Refused(why) => {
-                FidelityError::NoScenario { place: case.name.to_owned(), why: why.to_string() }
-            }
-            PublishedCaseError::Internal(sim::RunError::Stopped { .. }) => FidelityError::Stopped,
-            PublishedCaseError::Internal(error) => {
-                FidelityError::Broken { place: case.name.to_owned(), why: error.to_string(), seed }
-            }
-        }
+    let place = || case.name.to_owned();
+    let broken = |error, seed| match error {
+        PublishedCaseError::Refused(why) => FidelityError::NoScenario { place: place(), why: why.to_string() },
+        PublishedCaseError::Internal(sim::RunError::Stopped { .. }) => FidelityError::Stopped,
+        PublishedCaseError::Internal(error) => FidelityError::Broken { place: place(), why: error.to_string(), seed },
     };
     let mut samples = Vec::new();
     for variant in case.variants {
-        let scenario = case.load(variant).map_err(broken(0))?;
+        let scenario = case.load(variant).map_err(|error| broken(error, 0))?;
         let one = |seed| {
-            let figures = case.simulate(&scenario, seed, work.stop).map_err(broken(seed));
-            (work.progress)(count_finished_run(), total);
+            let figures = case.simulate(&scenario, seed, stop).map_err(|error| broken(error, seed));
+            on_run_finished();
             figures
         };
         let runs: Vec<_> = pool.install(|| (1..=case.seeds).into_par_iter().map(one).collect());

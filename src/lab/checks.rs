@@ -35,14 +35,14 @@ pub(super) fn first_missing_required_event_message(lab: &LabDefinition, run: &Fi
         occurrences.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
     };
     let is_met = |condition: &LabCheckCondition| {
-        let LabCheckCondition::EventOccurs { event, min_count: times, nodes, before_event: before } = condition else {
+        let LabCheckCondition::EventOccurs { event, min_count, nodes, before_event } = condition else {
             return true;
         };
         let holds_on = |node: Option<&String>| {
             let event_times = times_of(event, node);
             let precedes =
                 |other: &String| event_times.first().zip(times_of(other, node).first()).is_some_and(|(a, b)| a <= b);
-            event_times.len() >= *times as usize && before.as_ref().is_none_or(precedes)
+            event_times.len() >= *min_count as usize && before_event.as_ref().is_none_or(precedes)
         };
         if nodes.is_empty() { holds_on(None) } else { nodes.iter().all(|node| holds_on(Some(node))) }
     };
@@ -81,12 +81,9 @@ fn cluster_events_and_successful_commands(run: &FinishedRun) -> Vec<ClusterEvent
 }
 
 fn eviction_snapshot_and_upgrade_events(trace: &Trace) -> impl Iterator<Item = ClusterEventOrRunbookCommand<'_>> {
-    let upgrade = |node: NodeId| {
-        if trace.names.master_of[node].is_some() {
-            CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME
-        } else {
-            WORKER_UPGRADE_STARTED_EVENT_NAME
-        }
+    let upgrade = |node: NodeId| match trace.names.master_of[node] {
+        Some(_) => CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME,
+        None => WORKER_UPGRADE_STARTED_EVENT_NAME,
     };
     trace.records.iter().filter_map(move |record| {
         let (name, node) = if let Fact::Evicted { pod } = record.fact {

@@ -97,16 +97,11 @@ impl FileValuesByKeyPath {
             };
             fields.values.get(path).into_iter().flatten().filter(is_compared).map(toml_value_hash).collect_vec()
         };
-        let revalued = self
-            .values
-            .keys()
-            .chain(edited.values.keys())
-            .filter(|it| value_hashes(self, it) != value_hashes(edited, it));
+        let paths = self.values.keys().chain(edited.values.keys());
+        let revalued = paths.filter(|path| value_hashes(self, path) != value_hashes(edited, path));
         let reordered = self.table_name_order.iter().filter(|(path, names)| {
-            edited
-                .table_name_order
-                .get(*path)
-                .is_some_and(|other| other != *names && sorted_names(other) == sorted_names(names))
+            let edited_names = edited.table_name_order.get(*path);
+            edited_names.is_some_and(|other| other != *names && sorted_names(other) == sorted_names(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
         changed.map(|path| path.join(".")).collect_set().into_iter().collect_vec()

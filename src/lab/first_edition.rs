@@ -53,6 +53,7 @@ impl Lab {
         let current = builtin::find_lab_by_name(self.slug).cloned().unwrap_or_default();
         let scenario = |text: &str| FileSet::from([(LAB_SCENARIO_FILE_NAME.to_owned(), text.to_owned())]);
         let open = StudentEditableKeys::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
+        let editable = (!self.open.is_empty()).then(|| (LAB_SCENARIO_FILE_NAME.to_owned(), open));
         let with_synonyms = |question: &Question| {
             let mut converted = question.to_lab_definition_question();
             let same = current.questions.iter().filter(|other| other.key == question.key);
@@ -75,10 +76,7 @@ impl Lab {
             violated_invariant: self.law.map(str::to_owned),
             starting_files: scenario(self.start),
             solution_files: scenario(self.solution),
-            editable: (!self.open.is_empty())
-                .then(|| (LAB_SCENARIO_FILE_NAME.to_owned(), open))
-                .into_iter()
-                .collect_map(),
+            editable: editable.into_iter().collect_map(),
             checks: self.solution_checks(),
             hints: self.hints.iter().map(|text| LabHint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
             questions: self.questions.iter().map(with_synonyms).collect_vec(),
@@ -127,11 +125,9 @@ impl From<&LabCheck> for LabGrade {
             LabCheck::Unanswered(questions) => {
                 LabGrade::Unanswered(questions.iter().map(|one| one.to_lab_definition_question()).collect_vec())
             }
-            LabCheck::Fails(why, found) => LabGrade::GoalMissed(MissedLabGoal {
-                reason: why.clone(),
-                counterexample: found.clone(),
-                ..MissedLabGoal::default()
-            }),
+            LabCheck::Fails(why, found) => {
+                LabGrade::GoalMissed(MissedLabGoal { counterexample: found.clone(), ..why.clone().into() })
+            }
         }
     }
 }
@@ -147,10 +143,8 @@ pub fn check(
     stop: &AtomicBool,
 ) -> Result<LabCheck, SearchFailure> {
     let definition = lab.to_definition();
-    let work = LabSubmission {
-        files: FileSet::from([(LAB_SCENARIO_FILE_NAME.to_owned(), text.to_owned())]),
-        ..Default::default()
-    };
+    let files = FileSet::from([(LAB_SCENARIO_FILE_NAME.to_owned(), text.to_owned())]);
+    let work = LabSubmission { files, ..Default::default() };
     match work.forbidden_changes(&definition) {
         Ok(changed) if changed.is_empty() => {}
         Ok(changed) => return Ok(LabCheck::Changed(changed)),

@@ -49,9 +49,9 @@ pub(crate) fn parse_lab_folder(folder: &str, files: &FileSet) -> Result<LabDefin
         problems.report(problem.help("add an `[editable]` table or a `[[question]]`"));
     }
     let whole = InputLocation::Whole(sources.add(folder, ""));
-    lab_file_layout_errors(&lab)
-        .into_iter()
-        .for_each(|message| problems.report(Diagnostic::error(code::VALUE, message, whole)));
+    for message in lab_file_layout_errors(&lab) {
+        problems.report(Diagnostic::error(code::VALUE, message, whole));
+    }
     if problems.has_errors() { Err(render_wrapped(&sources, &problems)) } else { Ok(lab) }
 }
 
@@ -68,28 +68,22 @@ fn lab_file_layout_errors(lab: &LabDefinition) -> Vec<String> {
     if lab.instructions.trim().is_empty() {
         errors.push(format!("`{LAB_TASK_FILE}` is missing or empty; write the instructions in it"));
     }
+    let (start, scenario) = (LAB_STARTER_FILES_FOLDER, LAB_SCENARIO_FILE_NAME);
     let has_manifests = lab.starting_files.keys().any(|name| is_yaml_file_name(name));
-    match (lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME), has_manifests) {
-        (true, true) => errors
-            .push(format!("`{LAB_STARTER_FILES_FOLDER}` has both `{LAB_SCENARIO_FILE_NAME}` and manifests; keep one")),
-        (false, false) => errors
-            .push(format!("`{LAB_STARTER_FILES_FOLDER}` needs either `{LAB_SCENARIO_FILE_NAME}` or `.yaml` manifests")),
+    match (lab.starting_files.contains_key(scenario), has_manifests) {
+        (true, true) => errors.push(format!("`{start}` has both `{scenario}` and manifests; keep one")),
+        (false, false) => errors.push(format!("`{start}` needs either `{scenario}` or `.yaml` manifests")),
         (true, false) if lab.target_version.is_some() => {
-            errors.push(format!("`to` applies only to manifests; set the version in `{LAB_SCENARIO_FILE_NAME}`"));
+            errors.push(format!("`to` applies only to manifests; set the version in `{scenario}`"));
         }
         (true, false) | (false, true) => {}
     }
-    for name in
-        [README_FILE, LAB_ANSWERS_FILE, LAB_ID_FILE].into_iter().filter(|name| lab.starting_files.contains_key(*name))
-    {
-        errors.push(format!(
-            "`{LAB_STARTER_FILES_FOLDER}/{name}` is a file that `rollproof lab start` writes; remove it"
-        ));
+    let generated_files = [README_FILE, LAB_ANSWERS_FILE, LAB_ID_FILE];
+    for name in generated_files.into_iter().filter(|name| lab.starting_files.contains_key(*name)) {
+        errors.push(format!("`{start}/{name}` is a file that `rollproof lab start` writes; remove it"));
     }
     for name in lab.solution_files.keys().filter(|name| !lab.starting_files.contains_key(*name)) {
-        errors.push(format!(
-            "`{LAB_SOLUTION_FOLDER}/{name}` replaces no file in `{LAB_STARTER_FILES_FOLDER}`; rename or remove it"
-        ));
+        errors.push(format!("`{LAB_SOLUTION_FOLDER}/{name}` replaces no file in `{start}`; rename or remove it"));
     }
     errors
 }
@@ -128,11 +122,10 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
 /// `item`, the `lab.toml` value that names it.
 fn find_starting_file_or_record_error<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
     if !start.contains_key(name) {
-        let suggestion = nearest(name, start.keys().map(String::as_str));
-        let help = suggestion.map_or_else(
-            || "write a file name in quotes, as in \"plan.toml\"".to_owned(),
-            |suggestion| format!("did you mean \"{suggestion}\"?"),
-        );
+        let help = match nearest(name, start.keys().map(String::as_str)) {
+            Some(suggestion) => format!("did you mean \"{suggestion}\"?"),
+            None => "write a file name in quotes, as in \"plan.toml\"".to_owned(),
+        };
         item.error(code::VALUE, format!("`{name}` is not a file in `{LAB_STARTER_FILES_FOLDER}`; {help}"));
     }
     start.get(name)
@@ -206,9 +199,8 @@ fn read_lab_hint(mut table: Reader<'_>, start: &FileSet) -> LabHint {
 fn read_hint_file_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
     let (file, replace) = (table.required("file"), table.optional("replace"));
     let (name, old) = (file.string(), replace.string().map(unix_newlines));
-    if let (Some(contents), Some(old)) =
-        (name.and_then(|name| find_starting_file_or_record_error(name, &file, start)), &old)
-    {
+    let contents = name.and_then(|name| find_starting_file_or_record_error(name, &file, start));
+    if let (Some(contents), Some(old)) = (contents, &old) {
         let count = contents.matches(old.as_str()).count();
         if count != 1 {
             replace.error(code::VALUE, format!("this text must occur once in the file, but occurs {count} times"));

@@ -177,10 +177,7 @@ fn missed_lab_goal_from_verification(proof: Proof) -> MissedLabGoal {
     MissedLabGoal {
         // Use the failing run's own message if there is one. The proof's summary would leave out the faults that the
         // lab's scenario schedules.
-        reason: proof
-            .counterexample
-            .as_ref()
-            .map_or(proof.finding, |counterexample| counterexample.plans_own.message.clone()),
+        reason: proof.counterexample.as_ref().map_or(proof.finding, |found| found.plans_own.message.clone()),
         runbook_command: proof.findings.iter().find_map(blamed),
         counterexample: proof.counterexample.map(Box::new),
         warnings: Vec::new(),
@@ -206,8 +203,6 @@ fn with_lab_grading_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptio
         statics: false,
         faults_per_hour: None,
     };
-    prove(
-        &options,
-        &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal },
-    )
+    let journal = &mut NoJournal;
+    prove(&options, &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal })
 }

@@ -78,13 +78,9 @@ fn check_nodes_upgraded(scenario: &Scenario, trace: &Trace) -> Option<String> {
         let pool = label.rsplit_once('-').map(|(pool, _)| pool);
         scenario.spec.pools.iter().any(|asked| !asked.upgrade && pool == Some(asked.name.as_str()))
     };
-    let old = trace
-        .versions
-        .entries()
-        .filter(|(node, version)| **version != to && !gone.contains(node))
-        .map(|(node, _)| trace.names.nodes[node].as_str())
-        .filter(|label| !left_alone(label))
-        .collect_vec();
+    let outdated = trace.versions.entries().filter(|(node, version)| **version != to && !gone.contains(node));
+    let labels = outdated.map(|(node, _)| trace.names.nodes[node].as_str());
+    let old = labels.filter(|label| !left_alone(label)).collect_vec();
     (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
 }
 

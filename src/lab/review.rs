@@ -33,9 +33,8 @@ impl LabWithDefects {
 /// Returns the errors that keep the lab's starting files from being simulated, formatted for a terminal. `folder` is
 /// the lab's folder in messages.
 pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option<String> {
-    LabSubmission { dir: folder.join(super::LAB_STARTER_FILES_FOLDER), ..LabSubmission::from_starting_files(lab) }
-        .load_scenario(lab)
-        .err()
+    let dir = folder.join(super::LAB_STARTER_FILES_FOLDER);
+    LabSubmission { dir, ..LabSubmission::from_starting_files(lab) }.load_scenario(lab).err()
 }
 
 /// Describes each defect of the lab. Setting `stop` interrupts the tests.
@@ -57,12 +56,10 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
     }
     let mut solved = answered.clone();
     solved.files.extend(lab.solution_files.clone());
-    defects.extend(
-        why_submission_fails(grade(&solved)?).map(|why| format!("the reference solution does not pass: {why}")),
-    );
-    for limit in
-        solved.load_scenario(lab).iter().flat_map(|loaded| limits::inapplicable_limits(&lab.limits, &loaded.scenario))
-    {
+    let failure = why_submission_fails(grade(&solved)?);
+    defects.extend(failure.map(|why| format!("the reference solution does not pass: {why}")));
+    let solution = solved.load_scenario(lab);
+    for limit in solution.iter().flat_map(|loaded| limits::inapplicable_limits(&lab.limits, &loaded.scenario)) {
         defects.push(format!(
             "the limit on `{}` has no effect: `rollproof check --resolved` shows no such key with a value of this type",
             limit.key
@@ -71,9 +68,8 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
     for (hint, number) in lab.hints.iter().zip(1..).filter(|(hint, _)| !hint.edits.is_empty()) {
         let mut hinted = answered.clone();
         hint.edits.iter().for_each(|edit| apply_edit(edit, &mut hinted));
-        defects.extend(
-            why_submission_fails(grade(&hinted)?).map(|why| format!("following hint {number} does not pass: {why}")),
-        );
+        let failure = why_submission_fails(grade(&hinted)?);
+        defects.extend(failure.map(|why| format!("following hint {number} does not pass: {why}")));
     }
     Ok(defects)
 }

@@ -58,9 +58,8 @@ impl LabSubmission {
                 changed.push(name.clone());
                 continue;
             }
-            match FileValuesByKeyPath::parse(name, start)
-                .and_then(|start| Ok(start.changed_locked_keys(&self.parse_file_fields(name)?, editable)))
-            {
+            let start = FileValuesByKeyPath::parse(name, start);
+            match start.and_then(|start| Ok(start.changed_locked_keys(&self.parse_file_fields(name)?, editable))) {
                 Ok(keys) => changed.extend(keys.iter().map(|key| key_with_file_prefix(name, key))),
                 Err(error) => errors.push(error),
             }
@@ -74,12 +73,8 @@ impl LabSubmission {
     /// Returns the formatted errors of the scenario, manifests or runbook.
     pub(super) fn load_scenario(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
         let mut loaded = if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
-            let scenario = scenario::parse(
-                &self.file_path(LAB_SCENARIO_FILE_NAME),
-                self.file_text(LAB_SCENARIO_FILE_NAME),
-                &[],
-                None,
-            );
+            let (path, text) = (self.file_path(LAB_SCENARIO_FILE_NAME), self.file_text(LAB_SCENARIO_FILE_NAME));
+            let scenario = scenario::parse(&path, text, &[], None);
             ScenarioWithWarnings { scenario: scenario.map_err(|refused| format!("{refused:#}"))?, warnings: Vec::new() }
         } else {
             self.scenario_from_manifests(lab)?

@@ -36,8 +36,8 @@ pub(crate) struct ListEntry {
 
 impl ListEntry {
     fn from_catalog_entry(entry: &'static CatalogEntry, columns: usize) -> ListEntry {
-        let manual = manual_within(entry, columns);
-        ListEntry { name: entry.name.to_owned(), summary: entry.about.to_owned(), manual_text: manual }
+        let manual_text = manual_within(entry, columns);
+        ListEntry { name: entry.name.to_owned(), summary: entry.about.to_owned(), manual_text }
     }
 }
 
@@ -170,10 +170,8 @@ pub(crate) fn print_guide_page(page: Option<&str>, terminal: &mut Terminal) -> R
             guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
         }
         Some(name) => {
-            let by_alias = || {
-                aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Guide, name, &names).and_then(guide::find)
-            };
-            let Some(page) = guide::find(name).or_else(by_alias) else {
+            let resolved_alias = aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Guide, name, &names);
+            let Some(page) = guide::find(name).or_else(|| guide::find(resolved_alias?)) else {
                 let suggestion = nearest(name, names).map(|meant| format!("did you mean `{meant}`?"));
                 let help = suggestion.as_deref().unwrap_or("run `rollproof guide` to list the pages");
                 return Err(Failure::unknown_name("guide page", name, help));

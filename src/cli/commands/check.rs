@@ -50,10 +50,9 @@ fn warning_count_summary(warning_count: usize, finding_count: usize) -> String {
     let nonzero = counts.into_iter().filter(|(count, _)| *count > 0);
     let phrases = nonzero.map(|(count, noun)| counted(count as u64, noun)).collect_vec();
     if phrases.is_empty() {
-        "no problems found".to_owned()
-    } else {
-        format!("valid scenario, with {}", listed(&phrases))
+        return "no problems found".to_owned();
     }
+    format!("valid scenario, with {}", listed(&phrases))
 }
 
 #[cfg(test)]

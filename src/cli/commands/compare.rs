@@ -59,21 +59,13 @@ pub(crate) fn run_compare_command(
         let simulate = |exec_options: &mut ExecOptions<'_>| run_shard(&variants, flags.seeds, part, exec_options);
         let runs = with_progress_bar(terminal, flags.jobs, &mut journal, simulate).map_err(search_error_to_failure)?;
         let scenarios = std::iter::once(&base).chain(variants.iter().map(|variant| &variant.plan)).collect_vec();
-        let metadata = ShardMetadata {
-            grid: Some(grid),
-            ..ShardMetadata::new(part, command_line_to_rerun_comparison(flags), &scenarios)
-        };
+        let words = command_line_to_rerun_comparison(flags);
+        let metadata = ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, words, &scenarios) };
         return shard::finish_shard(&folder?, &metadata, &format!("{runs} runs"), terminal);
     }
     let mut comparison = with_progress_bar(terminal, flags.jobs, &mut journal, |exec_options| {
-        base.compare_with_progress_and_cancel(
-            &variants,
-            &grid,
-            flags.seeds,
-            flags.confidence,
-            risk.as_ref(),
-            exec_options,
-        )
+        let CompareArgs { seeds, confidence, .. } = *flags;
+        base.compare_with_progress_and_cancel(&variants, &grid, seeds, confidence, risk.as_ref(), exec_options)
     })?;
     comparison.settings.clone_from(&flags.input.overrides);
     comparison.command = command_line_to_rerun_comparison(flags);
@@ -84,9 +76,7 @@ pub(crate) fn run_compare_command(
         flags.write.iter().for_each(|format| terminal.print_written_path(&folder.path().join(format.file)));
         Ok(())
     });
-    let page = |terminal: &Terminal| {
-        compare_text::within(&comparison, terminal.color_and_width().columns, terminal.uses_color())
-    };
+    let page = |on: &Terminal| compare_text::within(&comparison, on.color_and_width().columns, on.uses_color());
     result::print_result(args, terminal, &comparison, page, written)?;
     Ok(comparison.verdict().into())
 }
@@ -165,11 +155,9 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
     // Treat each `--runbook` file as one of the alternatives to compare. Exception: with `--vary`, no `--strategies`
     // and a single runbook, every compared scenario uses that runbook.
     if !flags.strategies.is_empty() || base_args.runbook.len() > 1 || flags.vary.is_empty() {
-        request.runbooks = base_args
-            .runbook
-            .drain(..)
-            .map(|path| runbook::read_runbook_from_file_or_builtin(&path))
-            .collect::<Result<_, _>>()?;
+        for path in base_args.runbook.drain(..) {
+            request.runbooks.push(runbook::read_runbook_from_file_or_builtin(&path)?);
+        }
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
     let base = source.scenario(&base_args).or_else(|failure| {
@@ -177,12 +165,10 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
         // that are being compared.
         (request.strategy_settings, base_args.overrides) =
             base_args.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
-        match request.strategy_settings.is_empty() {
-            true => Err(failure),
-            false => {
-                source.scenario(&base_args).map_err(|other| if flags.strategies.is_empty() { failure } else { other })
-            }
+        if request.strategy_settings.is_empty() {
+            return Err(failure);
         }
+        source.scenario(&base_args).map_err(|other| if flags.strategies.is_empty() { failure } else { other })
     })?;
     if request.strategies.is_empty() && request.runbooks.len() == 1 {
         request.strategies.push(base.strategy.name().to_owned());
@@ -216,11 +202,8 @@ fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<Scen
     let name = |index: usize| saved_request["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants =
         scenarios.iter().enumerate().map(|(index, scenario)| Variant { name: name(index), plan: scenario.clone() });
-    Ok(ScenarioVariantsToCompare {
-        base,
-        varied_settings: shards.grid.clone().unwrap_or_default(),
-        variants: variants.collect_vec(),
-    })
+    let varied_settings = shards.grid.clone().unwrap_or_default();
+    Ok(ScenarioVariantsToCompare { base, varied_settings, variants: variants.collect_vec() })
 }
 
 /// Writes the comparison's result files. `result.json` comes last, so that it exists only if all other files do.

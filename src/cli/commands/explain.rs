@@ -1,6 +1,6 @@
 //! `rollproof explain`: prints the chain of events that led to a failure found by `run` or `prove`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::base::Collect;
 use rollproof::prove::explain::{CausalStep, steps};
@@ -21,10 +21,11 @@ pub(crate) fn run_explain_command(
     options: &ExplainArgs,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let folder = if options.result.is_dir() { options.result.clone() } else { parent_dir(&options.result) };
+    let result = options.result.as_path();
+    let folder = if result.is_dir() { result } else { result.parent().unwrap_or(Path::new("")) };
     let result_file = folder.join("result.json");
     let text = read_text(&result_file).map_err(|why| unusable_result_path_error(&result_file, &why))?;
-    let invalid = |why: &str| unusable_result_path_error(&folder, why);
+    let invalid = |why: &str| unusable_result_path_error(folder, why);
     let saved_result: Json = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
     let (file, at) = match saved_result.get("counterexample") {
         Some(Json::Object(_)) => ("counterexample.toml", &saved_result["counterexample"]),
@@ -70,10 +71,6 @@ pub(crate) fn run_explain_command(
     };
     terminal.print(&page)?;
     Ok(Exit::Success)
-}
-
-fn parent_dir(path: &Path) -> PathBuf {
-    path.parent().map_or_else(PathBuf::new, Path::to_owned)
 }
 
 fn unusable_result_path_error(path: &Path, why: &str) -> Failure {

@@ -47,15 +47,11 @@ fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported,
     let paths = flags.paths.iter().chain(&flags.filename).cloned().collect_vec();
     let bytes =
         if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read_stdin(terminal)? } else { Vec::new() };
-    let wanted = ObjectFilter {
-        namespaces: flags.namespace.clone(),
-        selector: flags.selector.clone(),
-        exclude: flags.exclude.clone(),
-    };
+    let (namespaces, selector) = (flags.namespace.clone(), flags.selector.clone());
+    let wanted = ObjectFilter { namespaces, selector, exclude: flags.exclude.clone() };
     let options = Options { to: flags.to.clone(), strategy: flags.strategy.clone(), wanted };
-    let unusable = |unusable: import::UnusableInput| Failure::Input(unusable.to_string());
     let mut input = manifests::manifest_import_input_from_args(paths, &flags.sources);
     input.exclude.clone_from(&flags.exclude);
     let files = manifests::read_manifest_files(&input, &bytes, terminal)?;
-    import::import(&files, &options).map_err(unusable)
+    import::import(&files, &options).map_err(|error| Failure::Input(error.to_string()))
 }

@@ -39,13 +39,11 @@ pub(crate) fn check_not_exists(file: &Path) -> Result<(), Failure> {
     if !path_is_taken(file) {
         return Ok(());
     }
-    let (what, help) = match file.is_dir() {
-        true => {
-            ("already exists and is a directory", "choose a path for the new scenario file that does not exist yet")
-        }
-        false => ("already exists", "choose another name for the new scenario file, or delete the existing file"),
+    let (detail, help) = match file.is_dir() {
+        true => (" and is a directory", "choose a path for the new scenario file that does not exist yet"),
+        false => ("", "choose another name for the new scenario file, or delete the existing file"),
     };
-    Err(Failure::with_help(&format!("`{}` {what}", escaped_path(file)), help))
+    Err(Failure::with_help(&format!("`{}` already exists{detail}", escaped_path(file)), help))
 }
 
 /// Creates a file and its parent directories. Never replaces an existing file.

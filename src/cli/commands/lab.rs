@@ -41,23 +41,18 @@ struct LabExerciseToGrade {
 
 /// Selects the lab exercise that `--lab` names, or else the one that the files in the student's directory identify.
 fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabExerciseToGrade, Failure> {
+    let without_conflict = |lab| LabExerciseToGrade { lab, different_lab_in_student_dir: None };
     let Some(lab_argument) = lab_argument else {
-        return Ok(LabExerciseToGrade {
-            lab: student_dir::load_lab_identified_by_student_dir(dir)?,
-            different_lab_in_student_dir: None,
-        });
+        return student_dir::load_lab_identified_by_student_dir(dir).map(without_conflict);
     };
     let lab = lab_folder::load_single_lab_from_cli_argument(lab_argument)?;
     // Ignore errors from reading which lab the student's directory holds, because `--lab` already names the lab.
-    Ok(match LabIdInStudentDir::read(dir).ok().flatten() {
-        None => LabExerciseToGrade { lab, different_lab_in_student_dir: None },
-        Some(claim) => match claim.lab_definition_if_name_matches(&lab) {
-            Some(lab) => LabExerciseToGrade { lab, different_lab_in_student_dir: None },
-            None => LabExerciseToGrade {
-                lab,
-                different_lab_in_student_dir: Some(claim.builtin_lab_number_or_custom_name()),
-            },
-        },
+    let Ok(Some(claim)) = LabIdInStudentDir::read(dir) else { return Ok(without_conflict(lab)) };
+    Ok(match claim.lab_definition_if_name_matches(&lab) {
+        Some(lab) => without_conflict(lab),
+        None => {
+            LabExerciseToGrade { lab, different_lab_in_student_dir: Some(claim.builtin_lab_number_or_custom_name()) }
+        }
     })
 }
 
@@ -67,9 +62,8 @@ fn grade_student_dir(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let LabExerciseToGrade { lab, different_lab_in_student_dir: conflicting_lab_id } =
-        select_lab_to_grade(dir, lab_argument)?;
-    let grade = match conflicting_lab_id {
+    let LabExerciseToGrade { lab, different_lab_in_student_dir } = select_lab_to_grade(dir, lab_argument)?;
+    let grade = match different_lab_in_student_dir {
         Some(other) => LabGrade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
@@ -109,21 +103,19 @@ fn show_hint(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let LabExerciseToGrade { lab, different_lab_in_student_dir: conflicting_lab_id } =
-        select_lab_to_grade(dir, lab_argument)?;
-    if let Some(other) = conflicting_lab_id {
+    let LabExerciseToGrade { lab, different_lab_in_student_dir } = select_lab_to_grade(dir, lab_argument)?;
+    if let Some(other) = different_lab_in_student_dir {
         return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
     }
     // Choose the lab's next hint, or its last hint again if the student has seen them all.
     let hint_count = lab.hints.len();
     let number = (student_dir::hints_used(dir, &lab) + 1).min(hint_count);
     let hint = number.checked_sub(1).map(|index| lab_text::format_lab_hint(&lab.hints[index]));
+    let position = (number, hint_count);
     terminal.print(&match (format, &hint) {
-        (OutputFormat::Text, Some(text)) => lab_text::hint((number, hint_count), text, terminal.color_and_width()),
+        (OutputFormat::Text, Some(text)) => lab_text::hint(position, text, terminal.color_and_width()),
         (OutputFormat::Text, None) => "This lab has no hints.\n".to_owned(),
-        (OutputFormat::Json, _) => {
-            json::render(&lab_json::hint((number, hint_count), hint.as_deref().unwrap_or_default()))
-        }
+        (OutputFormat::Json, _) => json::render(&lab_json::hint(position, hint.as_deref().unwrap_or_default())),
     })?;
     OutputDir::from_path_unchecked(dir).write(HINTS_USED_COUNT_FILE_NAME, format!("{number}\n").as_bytes())
 }

@@ -9,6 +9,7 @@ use rollproof::lab::{
 };
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
+use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_readme, lab_text};
 
 use crate::cli::args::{LabStartSubcommandArgs, OutputFormat};
@@ -40,9 +41,8 @@ pub(super) fn set_up_student_dirs(
         1 => dir.clone(),
         _ => dir.join(format!("lab-{}", lab.id())),
     };
-    let planned = all_or_errors(
-        dirs.iter().flat_map(|dir| labs.iter().map(|lab| plan_student_dir_setup(own_dir(dir, lab), lab))),
-    )?;
+    let setups = dirs.iter().flat_map(|dir| labs.iter().map(|lab| plan_student_dir_setup(own_dir(dir, lab), lab)));
+    let planned = all_or_errors(setups)?;
     planned.iter().try_for_each(|one| write_files(&one.dir, &one.missing_files))?;
     let to_json = |one: &StudentDirSetup| {
         let file = one.dir.join(one.lab.files_to_edit().first().copied().unwrap_or(README_FILE));
@@ -73,21 +73,19 @@ pub(super) fn set_up_student_dirs(
 fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDirSetup, Failure> {
     let claim = LabIdInStudentDir::read(&dir)?;
     if let Some(other) = claim.as_ref().filter(|claim| claim.lab != lab.name) {
-        let message = format!(
-            "already exists and holds lab {}",
-            rollproof::report::safe::escaped(&other.builtin_lab_number_or_custom_name())
-        );
+        let message = format!("already exists and holds lab {}", escaped(&other.builtin_lab_number_or_custom_name()));
         return Err(path_error(&dir, &message, "choose another directory"));
     }
     let resumed = claim.and_then(|claim| claim.lab_definition_if_name_matches(lab));
     let (is_resumed, lab) = (resumed.is_some(), resumed.unwrap_or_else(|| lab.clone()));
     let mut missing = lab.starting_files.clone();
     missing.insert(README_FILE.to_owned(), lab_readme::render_lab_readme(&lab));
-    missing
-        .extend((!lab.questions.is_empty()).then(|| (LAB_ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions))));
-    missing.extend(
-        (!lab.is_first_edition).then(|| (LAB_ID_FILE.to_owned(), LabIdInStudentDir::id_file_contents_for_lab(&lab))),
-    );
+    if !lab.questions.is_empty() {
+        missing.insert(LAB_ANSWERS_FILE.to_owned(), blank_answers_file(&lab.questions));
+    }
+    if !lab.is_first_edition {
+        missing.insert(LAB_ID_FILE.to_owned(), LabIdInStudentDir::id_file_contents_for_lab(&lab));
+    }
     let has_same_readme =
         || lab_folder::read_lab_exercise_file(&dir.join(README_FILE), "").ok().as_ref() == missing.get(README_FILE);
     // If the student has already started this lab here, write only the files that are missing. An identical README
@@ -108,9 +106,8 @@ fn ensure_files_do_not_exist(dir: &Path, files: &FileSet) -> Result<(), Failure>
 /// Creates files, whose names may include a subfolder. Writes `lab.id` first, so that an interrupted `rollproof lab
 /// start` can resume.
 fn write_files(dir: &Path, files: &FileSet) -> Result<(), Failure> {
-    for (name, text) in
-        files.get_key_value(LAB_ID_FILE).into_iter().chain(files.iter().filter(|(name, _)| *name != LAB_ID_FILE))
-    {
+    let others = files.iter().filter(|(name, _)| *name != LAB_ID_FILE);
+    for (name, text) in files.get_key_value(LAB_ID_FILE).into_iter().chain(others) {
         let (subfolder, name) = name.rsplit_once('/').unwrap_or(("", name));
         let folder = dir.join(subfolder);
         fs::create_dir_all(&folder).map_err(|error| Failure::from_output_write_error(&folder, &error))?;

@@ -14,6 +14,7 @@ use rollproof::lab::{
 use rollproof::prove::SearchFailure;
 use rollproof::report::{class_csv, class_text, json};
 
+use self::SubmissionSearchResult::{LabDir, Ungradable};
 use crate::cli::args::OutputFormat;
 use crate::cli::exit::Failure;
 use crate::cli::input::lab_folder::{self, file_name, sorted_non_hidden_dir_entries};
@@ -43,9 +44,8 @@ pub(super) fn print_class_progress(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let labs =
-        lab_folder::all_or_errors(arguments.iter().map(|argument| lab_folder::load_labs_from_cli_argument(argument)))?
-            .concat();
+    let loaded = arguments.iter().map(|argument| lab_folder::load_labs_from_cli_argument(argument));
+    let labs = lab_folder::all_or_errors(loaded)?.concat();
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
     let bar = TaskCountProgressBar::new("checking lab directories", terminal.shows_progress());
@@ -53,10 +53,10 @@ pub(super) fn print_class_progress(
     let mut rows = Vec::new();
     for one in &submissions {
         rows.push(match one {
-            SubmissionSearchResult::LabDir(folder) => {
+            LabDir(folder) => {
                 grade_student_and_update_progress_row(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?
             }
-            SubmissionSearchResult::Ungradable(path, problem) => {
+            Ungradable(path, problem) => {
                 StudentProgressRow { problem: Some(problem.clone()), ..ungraded_status_row(dir, path) }
             }
         });
@@ -75,21 +75,19 @@ pub(super) fn print_class_progress(
 /// it is hidden or holds results or a teacher's lab.
 fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResult>, Failure> {
     if LabIdInStudentDir::read(class_dir).is_ok_and(|claim| claim.is_some()) {
-        return Ok(vec![SubmissionSearchResult::LabDir(class_dir.to_owned())]);
+        return Ok(vec![LabDir(class_dir.to_owned())]);
     }
     let mut submissions = Vec::new();
-    for path in sorted_non_hidden_dir_entries(class_dir)?
-        .into_iter()
-        .filter(|path| !should_skip_when_finding_student_dirs(path))
-    {
+    let entries = sorted_non_hidden_dir_entries(class_dir)?;
+    for path in entries.into_iter().filter(|path| !should_skip_when_finding_student_dirs(path)) {
         let before = submissions.len();
         collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut submissions);
         if submissions.len() == before && path.is_dir() {
-            submissions.push(SubmissionSearchResult::Ungradable(path, "no lab found".to_owned()));
+            submissions.push(Ungradable(path, "no lab found".to_owned()));
         }
     }
     if contains_lab_exercise_files(class_dir) {
-        submissions.push(SubmissionSearchResult::LabDir(class_dir.to_owned()));
+        submissions.push(LabDir(class_dir.to_owned()));
     }
     Ok(submissions)
 }
@@ -104,7 +102,7 @@ fn collect_submissions_under(
     if !path.is_dir() {
         let is_archive = |extension: &&str| path.extension().is_some_and(|it| it.eq_ignore_ascii_case(extension));
         if ARCHIVE_EXTENSIONS.iter().any(is_archive) {
-            submissions.push(SubmissionSearchResult::Ungradable(path.to_owned(), "extract this archive".to_owned()));
+            submissions.push(Ungradable(path.to_owned(), "extract this archive".to_owned()));
         }
         return;
     }
@@ -112,18 +110,15 @@ fn collect_submissions_under(
         return;
     }
     if contains_lab_exercise_files(path) {
-        submissions.push(SubmissionSearchResult::LabDir(path.to_owned()));
+        submissions.push(LabDir(path.to_owned()));
     }
     let Ok(inside) = sorted_non_hidden_dir_entries(path) else {
-        return submissions
-            .push(SubmissionSearchResult::Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
+        return submissions.push(Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
     };
     for inner in inside.iter().filter(|inner| !should_skip_when_finding_student_dirs(inner)) {
         match depth_left.checked_sub(1) {
             Some(depth_left) => collect_submissions_under(inner, depth_left, visited, submissions),
-            None if inner.is_dir() => {
-                submissions.push(SubmissionSearchResult::Ungradable(inner.clone(), "nested too deeply".to_owned()))
-            }
+            None if inner.is_dir() => submissions.push(Ungradable(inner.clone(), "nested too deeply".to_owned())),
             None => {}
         }
     }

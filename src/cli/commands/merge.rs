@@ -25,9 +25,9 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
         let help = "pass the --out directories of `rollproof prove --shard K/N` or `rollproof compare --shard K/N`";
         return Err(Failure::with_help("no completed shard found in the given directories", help));
     };
-    if let Some(other) =
-        parts.iter().find(|part| part.request_key != first.request_key || part.metadata.of != first.metadata.of)
-    {
+    let differs =
+        |part: &&CompletedShard| part.request_key != first.request_key || part.metadata.of != first.metadata.of;
+    if let Some(other) = parts.iter().find(differs) {
         return Err(Failure::Input(shard_mismatch_message(first, other)));
     }
     if let Some(missing) = missing_shards_error(&parts) {
@@ -38,9 +38,7 @@ pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut
     words.extend(options.jobs.map(|jobs| format!("--jobs={jobs}")));
     match parse_args_ignoring_env(words).map(|stored| stored.command) {
         Ok(Command::Prove(prove)) => run_prove_command(args, &prove, Some(MergedShards::merge(&parts)?), terminal),
-        Ok(Command::Compare(compare)) => {
-            run_compare_command(args, &compare, Some(MergedShards::merge(&parts)?), terminal)
-        }
+        Ok(Command::Compare(flags)) => run_compare_command(args, &flags, Some(MergedShards::merge(&parts)?), terminal),
         Ok(_) | Err(_) => Err(shard::damaged_shard_error(&first.folder.join(SHARD_METADATA_FILE))),
     }
 }

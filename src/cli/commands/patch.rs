@@ -59,11 +59,8 @@ pub(crate) fn simulate_patched_manifests(
     // Set the `--accept` ids aside while the patched manifests are loaded. Each id names an unsimulated part of the
     // manifests, and loading would reject it if the patch removed that part.
     let accepted_ids = std::mem::take(&mut scenario_args.accept);
-    let source = ScenarioSource::Manifests(Box::new(ImportedManifests {
-        imported,
-        files: Default::default(),
-        options: manifests.options.clone(),
-    }));
+    let reimported = ImportedManifests { imported, files: Default::default(), options: manifests.options.clone() };
+    let source = ScenarioSource::Manifests(Box::new(reimported));
     let patched = source.scenario(&scenario_args).map_err(|it| patched_manifest_import_error(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
     let accepted_ids = accepted_ids.into_iter().filter(still_open).collect_vec();
@@ -111,33 +108,28 @@ pub(crate) fn instructions_to_apply_patch(
     if commands.len() > MAX_PRINTED_KUBECTL_COMMANDS {
         commands = vec![argv_from_command_and_paths("sh", [&folder.join(Patch::SCRIPT)])];
     }
-    let context = scenario_args.sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
+    let ScenarioArgs { scenario, more, sources, .. } = scenario_args;
+    let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     commands.iter_mut().for_each(|command| command.extend(context.clone()));
     if patch.sources().is_empty() {
         return vec![PatchProcedure::new("Apply the patch to the cluster, and copy it into your manifests:", commands)];
     }
-    let directory =
-        scenario_args.scenario.as_deref().filter(|_| scenario_args.more.is_empty()).map(kustomization_or_chart_dir);
-    if let Some(procedure) =
-        directory.and_then(|it| steps_to_patch_kustomization(it, folder, scenario_args.sources.render))
-    {
+    let directory = scenario.as_deref().filter(|_| more.is_empty()).map(kustomization_or_chart_dir);
+    if let Some(procedure) = directory.and_then(|it| steps_to_patch_kustomization(it, folder, sources.render)) {
         return vec![procedure];
     }
-    if scenario_args.sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
+    if sources.render && directory.is_some_and(|it| it.join("Chart.yaml").is_file()) {
         // Give manual instructions for a Helm chart. It was rendered with a placeholder release name, so the object
         // names in the generated patch would not match the real release.
         let instruction = "Copy the changes into the chart's values or templates, and run `helm upgrade`.";
         return vec![PatchProcedure::new(instruction, Vec::new())];
     }
-    match steps_to_create_kustomization(patch.sources(), folder) {
-        Some(procedure) => {
-            vec![procedure, PatchProcedure::new("Or patch the objects that are in the cluster:", commands)]
-        }
-        None => vec![PatchProcedure::new(
-            "Add the folder to `components` in your kustomization.yaml, or patch the objects that are in the cluster:",
-            commands,
-        )],
+    if let Some(procedure) = steps_to_create_kustomization(patch.sources(), folder) {
+        return vec![procedure, PatchProcedure::new("Or patch the objects that are in the cluster:", commands)];
     }
+    let purpose =
+        "Add the folder to `components` in your kustomization.yaml, or patch the objects that are in the cluster:";
+    vec![PatchProcedure::new(purpose, commands)]
 }
 
 /// Returns the parent directory if `path` is a kustomization file or `Chart.yaml`, and `path` itself in all other
@@ -157,12 +149,7 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
         KUSTOMIZE_FIELDS_RUN_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
     };
     let (base, patch_dir) = (directory.canonicalize().ok()?, patch_dir.canonicalize().ok()?);
-    let add = |from: &Path| {
-        [
-            argv_from_command_and_paths("kustomize edit add component", [&relative_path(&patch_dir, from)]),
-            argv_from_command_and_paths("kubectl apply -k .", []),
-        ]
-    };
+    let add = |from: &Path| commands_to_add_component_and_apply(&patch_dir, from);
     if !(is_rendered && text.lines().any(overrides)) {
         let enter = (directory != Path::new(".")).then(|| argv_from_command_and_paths("cd", [directory]));
         let commands = enter.into_iter().chain(add(&base)).collect_vec();
@@ -192,21 +179,20 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
         // of glob patterns.
         (!path.contains([',', '*', '?', '['])).then_some(path)
     };
-    if sources.len() > MAX_FILES_IN_PRINTED_COMMAND
-        || KUSTOMIZATION_FILE_NAMES.iter().any(|name| Path::new(name).exists())
-    {
+    let has_kustomization = || KUSTOMIZATION_FILE_NAMES.iter().any(|name| Path::new(name).exists());
+    if sources.len() > MAX_FILES_IN_PRINTED_COMMAND || has_kustomization() {
         return None;
     }
     let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
-    let commands = vec![
-        argv_from_command_and_paths("kustomize create --resources", [Path::new(&resources)]),
-        argv_from_command_and_paths(
-            "kustomize edit add component",
-            [&relative_path(&patch_dir.canonicalize().ok()?, &current_dir)],
-        ),
-        argv_from_command_and_paths("kubectl apply -k .", []),
-    ];
+    let mut commands = vec![argv_from_command_and_paths("kustomize create --resources", [Path::new(&resources)])];
+    commands.extend(commands_to_add_component_and_apply(&patch_dir.canonicalize().ok()?, &current_dir));
     Some(PatchProcedure::new("Apply your manifests with the patch:", commands))
+}
+
+fn commands_to_add_component_and_apply(patch_dir: &Path, kustomization_dir: &Path) -> [Vec<String>; 2] {
+    let add =
+        argv_from_command_and_paths("kustomize edit add component", [&relative_path(patch_dir, kustomization_dir)]);
+    [add, argv_from_command_and_paths("kubectl apply -k .", [])]
 }
 
 /// The path from the directory `from` to `path`. Both are absolute. kustomize accepts no absolute directories.

@@ -268,9 +268,7 @@ fn prove_command_line(scenario_args: &[String], options: &ProveArgs) -> Vec<Stri
         (options.no_static, "--no-static"),
         (options.full_search, "--full-search"),
     ];
-    for (given, flag) in flags {
-        words.extend(given.then(|| flag.to_owned()));
-    }
+    words.extend(flags.into_iter().filter(|(given, _)| *given).map(|(_, flag)| flag.to_owned()));
     words
 }
 

@@ -29,12 +29,8 @@ pub(crate) fn simulate_and_report_one_seed(
     let scenario = load_scenario(&run.input, terminal)?;
     terminal.print_warnings(&scenario);
     if args.verbose {
-        terminal.print_note(&format!(
-            "scenario {} {}, seed {}",
-            escaped(&scenario.name),
-            escaped(&scenario.hash),
-            run.seed
-        ));
+        let (name, hash) = (escaped(&scenario.name), escaped(&scenario.hash));
+        terminal.print_note(&format!("scenario {name} {hash}, seed {}", run.seed));
         let jobs = run.jobs.unwrap_or(1);
         terminal.print_note(&format!("threads: 1 ({jobs} requested; a single run always uses one thread)"));
     }
@@ -62,11 +58,10 @@ pub(crate) fn simulate_and_report_one_seed(
     drop(progress);
     let written =
         (!run.no_out).then(|| save_run_and_get_rerun_command(run, &scenario, &finished, terminal)).transpose();
-    let command = written
-        .clone()
-        .ok()
-        .flatten()
-        .unwrap_or_else(|| argv_to_repeat_run(&source::input_and_override_args(&run.input), run.seed));
+    let command = match &written {
+        Ok(Some(command)) => command.clone(),
+        Ok(None) | Err(_) => argv_to_repeat_run(&source::input_and_override_args(&run.input), run.seed),
+    };
     if args.verbose {
         let outcome = &finished.outcome;
         terminal.print_note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
@@ -88,12 +83,8 @@ fn save_run_and_get_rerun_command(
     let command = argv_to_repeat_run(&words, run.seed);
     let origin =
         ResultOrigin { path: &source::scenario_path_for_reports(&run.input, &folder), command: &reproduce(&command) };
-    write_requested_report_formats(
-        &folder,
-        &run.write,
-        RenderedResult::Run(&finished.outcome, finished.trace.as_ref()),
-        origin,
-    )?;
+    let rendered = RenderedResult::Run(&finished.outcome, finished.trace.as_ref());
+    write_requested_report_formats(&folder, &run.write, rendered, origin)?;
     write_run_reports(&folder, finished, &scenario::document(scenario))?;
     index::update_results_index(&run.out)?;
     terminal.print_written_path(folder.path());
@@ -106,9 +97,8 @@ fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: 
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
     // In `report.txt`, refer to the saved scenario by a relative path, so that the command to reproduce the run still
     // works if the result directory is moved.
-    let rerun_command = argv_to_repeat_run(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
-    let page =
-        text::render_for(outcome, trace, &Style { color: false, command: rerun_command }, ReportDestination::File);
+    let command = argv_to_repeat_run(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
+    let page = text::render_for(outcome, trace, &Style { color: false, command }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
     if let Some(trace) = trace {
         let defect =

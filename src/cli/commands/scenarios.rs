@@ -24,12 +24,10 @@ pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
     let mut entries = folders.remove("").unwrap_or_default();
     entries.extend(folders.iter().filter(|(_, inside)| !inside.is_empty()).map(|(folder, inside)| {
         let name = format!("{}/", escaped(folder));
-        let about = format!("{} more scenarios: `rollproof show {name}` lists them", inside.len());
-        let manual = format!(
-            "{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{}",
-            format_entries(inside, columns)
-        );
-        ListEntry { name, summary: about, manual_text: manual }
+        let summary = format!("{} more scenarios: `rollproof show {name}` lists them", inside.len());
+        let list = format_entries(inside, columns);
+        let manual_text = format!("{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{list}");
+        ListEntry { name, summary, manual_text }
     }));
     entries
 }
@@ -38,10 +36,8 @@ fn scenario_names() -> BTreeSet<String> {
     let mut names = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
     for entry in file_names(Path::new("scenarios")) {
         names.extend(scenario_name_from_file_name(&entry));
-        names.extend(file_names(Path::new(&format!("scenarios/{entry}"))).iter().filter_map(|inside| {
-            let name = scenario_name_from_file_name(inside)?;
-            Some(format!("{entry}/{name}"))
-        }));
+        let inside = file_names(Path::new(&format!("scenarios/{entry}")));
+        names.extend(inside.iter().filter_map(|file| scenario_name_from_file_name(&format!("{entry}/{file}"))));
     }
     names
 }
@@ -97,9 +93,8 @@ fn wrap_leading_comment(text: &str, columns: usize) -> String {
     for part in parts {
         let point = part.starts_with("- ");
         for (index, line) in wrapped(&part, columns - 2).iter().enumerate() {
-            page.push_str(if point && index > 0 { "  " } else { "" });
-            page.push_str(line);
-            page.push('\n');
+            let indent = if point && index > 0 { "  " } else { "" };
+            page.push_str(&format!("{indent}{line}\n"));
         }
     }
     page

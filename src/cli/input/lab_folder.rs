@@ -79,15 +79,13 @@ pub(crate) fn is_lab_folder(path: &Path) -> bool {
 pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
     let mut names = vec![LAB_SETTINGS_FILE.to_owned()];
     names.extend(folder.join(LAB_TASK_FILE).exists().then(|| LAB_TASK_FILE.to_owned()));
-    for subfolder in
-        [LAB_STARTER_FILES_FOLDER, LAB_SOLUTION_FOLDER].into_iter().filter(|name| folder.join(name).exists())
-    {
+    let subfolders = [LAB_STARTER_FILES_FOLDER, LAB_SOLUTION_FOLDER];
+    for subfolder in subfolders.into_iter().filter(|name| folder.join(name).exists()) {
         // List the subfolder's files except `output`, a directory that `rollproof run` creates if someone runs it
         // there.
-        let files = sorted_non_hidden_dir_entries(&folder.join(subfolder))?
-            .into_iter()
-            .filter(|path| !path.ends_with("output"));
-        names.extend(files.map(|path| format!("{subfolder}/{}", file_name(&path))));
+        let entries = sorted_non_hidden_dir_entries(&folder.join(subfolder))?;
+        let files = entries.iter().filter(|path| !path.ends_with("output"));
+        names.extend(files.map(|path| format!("{subfolder}/{}", file_name(path))));
     }
     let texts =
         all_or_errors(names.iter().map(|name| read_lab_exercise_file(&folder.join(name), LAB_FOLDER_FORMAT_HELP)))?;
@@ -103,16 +101,16 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
 
 /// Reads a small, regular text file, and normalises its line endings.
 pub(crate) fn read_lab_exercise_file(path: &Path, help_on_error: &str) -> Result<String, Failure> {
-    let metadata = fs::metadata(path).map_err(|error| cannot_read_failure(path, &error.to_string(), help_on_error))?;
+    let cannot_read = |why: &str| cannot_read_failure(path, why, help_on_error);
+    let metadata = fs::metadata(path).map_err(|error| cannot_read(&error.to_string()))?;
     // Reject anything but a regular file before opening it, because opening a named pipe (FIFO) would block.
     if !metadata.is_file() {
-        return Err(cannot_read_failure(path, "not a regular file", help_on_error));
+        return Err(cannot_read("not a regular file"));
     }
     if metadata.len() > MAX_LAB_FILE_BYTES {
-        let why = format!("a lab's files may have up to {} KiB", MAX_LAB_FILE_BYTES >> 10);
-        return Err(cannot_read_failure(path, &why, help_on_error));
+        return Err(cannot_read(&format!("a lab's files may have up to {} KiB", MAX_LAB_FILE_BYTES >> 10)));
     }
-    read_text(path).map(|text| lab::unix_newlines(&text)).map_err(|why| cannot_read_failure(path, &why, help_on_error))
+    read_text(path).map(|text| lab::unix_newlines(&text)).map_err(|why| cannot_read(&why))
 }
 
 fn cannot_read_failure(path: &Path, why: &str, help: &str) -> Failure {

@@ -26,14 +26,12 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
     if let Some(context) = &input.context {
         terminal.print_note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
     }
-    let files = input
-        .read(&mut stdin, terminal.ctrl_c_flag().flag())
-        .map_err(|error| manifest_read_failure(&error, terminal))?;
+    let stop = terminal.ctrl_c_flag().flag();
+    let files = input.read(&mut stdin, stop).map_err(|error| manifest_read_failure(&error, terminal))?;
     if let Some(role) = files.cluster_role() {
-        let role = role.lines().map(escaped).collect_vec();
+        let role = role.lines().map(escaped).collect_vec().join("\n");
         terminal.print_note(&format!(
-            "note: RBAC denied some kinds; an administrator can grant them with `kubectl apply`:\n---\n{}\n...",
-            role.join("\n")
+            "note: RBAC denied some kinds; an administrator can grant them with `kubectl apply`:\n---\n{role}\n..."
         ));
     }
     Ok(files)

@@ -15,23 +15,19 @@ pub(crate) fn read_runbook_from_file_or_builtin(path: &Path) -> Result<RunbookFi
         return Ok(RunbookFile { name, text: runbook.text.to_owned() });
     }
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    match sources.read(path, &problems) {
-        Some(id) => Ok(RunbookFile { name: path.to_string_lossy().into_owned(), text: sources.text(id).to_owned() }),
-        None => Err(Failure::InvalidScenario {
-            text: render_wrapped(&sources, &problems),
-            problems: records(&sources, &problems),
-        }),
-    }
+    let Some(id) = sources.read(path, &problems) else {
+        let text = render_wrapped(&sources, &problems);
+        return Err(Failure::InvalidScenario { text, problems: records(&sources, &problems) });
+    };
+    Ok(RunbookFile { name: path.to_string_lossy().into_owned(), text: sources.text(id).to_owned() })
 }
 
 /// Reads the runbook that `--runbook` names, if any. Fails if the option was given more than once.
 pub(crate) fn read_at_most_one_runbook(paths: &[std::path::PathBuf]) -> Result<Option<RunbookFile>, Failure> {
+    let help = "only `rollproof compare` takes several runbooks";
     match paths {
         [] => Ok(None),
         [path] => read_runbook_from_file_or_builtin(path).map(Some),
-        [..] => Err(Failure::with_help(
-            "--runbook is given more than once",
-            "only `rollproof compare` takes several runbooks",
-        )),
+        [..] => Err(Failure::with_help("--runbook is given more than once", help)),
     }
 }

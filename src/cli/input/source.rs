@@ -99,21 +99,15 @@ impl ScenarioSource {
     }
 
     /// Imports the manifests as a scenario, and prints warnings and a summary on stderr.
-    fn import_manifests(
-        scenario_args: &ScenarioArgs,
-        stdin: &[u8],
-        terminal: &Terminal,
-    ) -> Result<ScenarioSource, Failure> {
+    fn import_manifests(scenario_args: &ScenarioArgs, stdin: &[u8], terminal: &Terminal) -> Result<Self, Failure> {
         let options = Options { to: scenario_args.to.clone(), ..Options::default() };
         let builtin_file = scenario_args.scenario.as_deref().and_then(builtin_scenario_path_for_name);
         let with_hint = |failure: Failure| match (failure, &builtin_file) {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
-        let input = manifests::manifest_import_input_from_args(
-            input_paths(scenario_args).cloned().collect_vec(),
-            &scenario_args.sources,
-        );
+        let paths = input_paths(scenario_args).cloned().collect_vec();
+        let input = manifests::manifest_import_input_from_args(paths, &scenario_args.sources);
         let files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
@@ -140,10 +134,9 @@ impl ScenarioSource {
         let stays_in_folder = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
         let local_path = PathBuf::from(format!("scenarios/{name}.toml"));
         if stays_in_folder && local_path.is_file() {
-            Some(ScenarioSource::File(local_path))
-        } else {
-            shipped.map(ScenarioSource::BuiltIn)
+            return Some(ScenarioSource::File(local_path));
         }
+        shipped.map(ScenarioSource::BuiltIn)
     }
 
     pub(crate) fn as_manifests(&self) -> Option<&ImportedManifests> {
@@ -168,18 +161,14 @@ impl ScenarioSource {
         overrides.extend(scenario_args.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
             let read = match self {
-                ScenarioSource::Manifests(it) => Scenario::from_import(&it.imported, overrides, strategy),
-                ScenarioSource::File(path) => scenario::load(path, overrides, strategy),
-                ScenarioSource::BuiltIn(one) => {
-                    scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy)
-                }
-                ScenarioSource::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
+                Self::Manifests(it) => Scenario::from_import(&it.imported, overrides, strategy),
+                Self::File(path) => scenario::load(path, overrides, strategy),
+                Self::BuiltIn(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
+                Self::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
             read.and_then(|scenario| scenario.accepting(&scenario_args.accept)).map_err(|refused| {
-                Failure::InvalidScenario {
-                    text: format!("{refused:#}{}", self.missing_file_help()),
-                    problems: refused.records(),
-                }
+                let text = format!("{refused:#}{}", self.missing_file_help());
+                Failure::InvalidScenario { text, problems: refused.records() }
             })
         };
         let scenario = read(&overrides)?;
@@ -263,10 +252,8 @@ pub(crate) fn scenario_path_for_reports(scenario_args: &ScenarioArgs, folder: &O
 
 /// Returns the command-line arguments that select the scenario file, manifests or live cluster to read.
 fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
-    input_paths(scenario_args)
-        .map(|path| path.to_string_lossy().into_owned())
-        .chain(manifests::manifest_input_flags_as_argv(&scenario_args.sources))
-        .collect_vec()
+    let paths = input_paths(scenario_args).map(|path| path.to_string_lossy().into_owned());
+    paths.chain(manifests::manifest_input_flags_as_argv(&scenario_args.sources)).collect_vec()
 }
 
 /// Reconstructs the command-line arguments that select the scenario or manifests and override their settings.

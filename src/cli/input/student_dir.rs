@@ -46,7 +46,7 @@ impl LabIdInStudentDir {
         }
         let scenario = read_lab_exercise_file(&dir.join(LAB_SCENARIO_FILE_NAME), RECREATE_MISSING_LAB_FILES_HELP)
             .unwrap_or_default();
-        Ok(lab::of_text(&scenario).map(|(_, lab)| LabIdInStudentDir {
+        Ok(lab::of_text(&scenario).map(|(_, lab)| Self {
             lab: lab.slug.to_owned(),
             folder: None,
             is_first_edition: true,
@@ -66,12 +66,11 @@ impl LabIdInStudentDir {
     pub(crate) fn builtin_lab_definition(&self) -> Option<LabDefinition> {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
+        let current_start = current.starting_files.get(LAB_SCENARIO_FILE_NAME);
         match lab::find(number).filter(|_| self.is_first_edition) {
             // The student started this lab with rollproof 0.2 or earlier, and its starting scenario has changed since.
             // Use the old definition, which matches the student's files.
-            Some(old_lab)
-                if current.starting_files.get(LAB_SCENARIO_FILE_NAME).is_none_or(|start| start != old_lab.start) =>
-            {
+            Some(old_lab) if current_start.is_none_or(|start| start != old_lab.start) => {
                 Some(old_lab.to_numbered_definition(number))
             }
             Some(_) | None => Some(current.clone()),
@@ -99,9 +98,8 @@ pub(crate) fn load_lab_identified_by_student_dir(dir: &Path) -> Result<LabDefini
     let Some(claim) = LabIdInStudentDir::read(dir)? else { return Err(unidentified_lab_failure(dir)) };
     let Some(folder) = &claim.folder else {
         let help = "restore that file, or name the lab with --lab";
-        return claim
-            .builtin_lab_definition()
-            .ok_or_else(|| path_error(&dir.join(LAB_ID_FILE), "does not match any lab", help));
+        let unknown_lab = || path_error(&dir.join(LAB_ID_FILE), "does not match any lab", help);
+        return claim.builtin_lab_definition().ok_or_else(unknown_lab);
     };
     let help = "pass the teacher's lab folder with --lab";
     if !lab_folder::is_lab_folder(folder) {
@@ -125,11 +123,10 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
             }
         },
         Err(failure) if path.exists() || find_misnamed_file(dir, LAB_SCENARIO_FILE_NAME).is_some() => failure,
-        Err(_) => path_error(
-            dir,
-            &format!("is not a lab directory: it has no {LAB_ID_FILE}"),
-            RECREATE_MISSING_LAB_FILES_HELP,
-        ),
+        Err(_) => {
+            let message = format!("is not a lab directory: it has no {LAB_ID_FILE}");
+            path_error(dir, &message, RECREATE_MISSING_LAB_FILES_HELP)
+        }
     }
 }
 
@@ -170,8 +167,6 @@ pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Ve
 }
 
 pub(crate) fn hints_used(dir: &Path, lab: &LabDefinition) -> usize {
-    let count = read_lab_exercise_file(&dir.join(HINTS_USED_COUNT_FILE_NAME), "")
-        .ok()
-        .and_then(|count| count.trim().parse().ok());
-    count.unwrap_or(0).min(lab.hints.len())
+    let text = read_lab_exercise_file(&dir.join(HINTS_USED_COUNT_FILE_NAME), "").unwrap_or_default();
+    text.trim().parse::<usize>().unwrap_or(0).min(lab.hints.len())
 }

@@ -34,9 +34,9 @@ impl EtaEstimator {
     /// Estimates the time until `total` units of work are done. `None` if there is too little data or no work remains.
     pub(crate) fn time_left(&self, total: u64) -> Option<Duration> {
         let (since, before) = self.samples.front()?;
-        let (time, items_done) =
-            (self.latest_sample.0.checked_sub(*since)?, self.latest_sample.1.checked_sub(*before)?);
-        let items_left = total.checked_sub(self.latest_sample.1)?;
+        let (elapsed, done) = self.latest_sample;
+        let (time, items_done) = (elapsed.checked_sub(*since)?, done.checked_sub(*before)?);
+        let items_left = total.checked_sub(done)?;
         let has_enough_data = time >= MIN_TIME_FOR_ETA && items_done >= MIN_DONE_COUNT_FOR_ETA && items_left > 0;
         has_enough_data
             .then(|| Duration::from_secs_f64((time.as_secs_f64() * items_left as f64 / items_done as f64).min(1e9)))

@@ -94,12 +94,8 @@ fn counterexample_notice(witness: &RefutingRun) -> String {
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
     };
     let kinds = witness.faults.iter().filter_map(kind).collect_vec();
-    let faults_text = if kinds.is_empty() {
-        "with no fault injected".to_owned()
-    } else {
-        format!("with fault {}", kinds.join(" + "))
-    };
-    format!("already refuted: invariant {} is violated {faults_text}", escaped(&witness.law))
+    let faults = if kinds.is_empty() { "no fault injected".to_owned() } else { format!("fault {}", kinds.join(" + ")) };
+    format!("already refuted: invariant {} is violated with {faults}", escaped(&witness.law))
 }
 
 #[cfg(test)]

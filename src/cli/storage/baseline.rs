@@ -36,10 +36,8 @@ pub(crate) fn check_baseline_usable(
     if options.update_baseline {
         let folder = parent_dir(file);
         if !folder.is_dir() {
-            return Err(Failure::from_output_write_error(
-                file,
-                &format!("directory `{}` does not exist", folder.display()),
-            ));
+            let reason = format!("directory `{}` does not exist", folder.display());
+            return Err(Failure::from_output_write_error(file, &reason));
         }
         return if file.exists() { read_baseline(file).map(|_| ()) } else { Ok(()) };
     }
@@ -112,9 +110,8 @@ fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {
             let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
                         baseline with --update-baseline";
             let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
-            return Failure::Input(
-                lines.flat_map(|line| wrap_verbatim(&line, ERROR_WRAP_COLUMNS)).collect_vec().join("\n"),
-            );
+            let wrapped = lines.flat_map(|line| wrap_verbatim(&line, ERROR_WRAP_COLUMNS));
+            return Failure::Input(wrapped.collect_vec().join("\n"));
         }
     };
     Failure::unusable_path(file, &error.to_string(), help)

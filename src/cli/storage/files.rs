@@ -171,9 +171,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, String> {
     let text = match (utf16(&bytes), binary_file_error(&bytes)) {
         (Some(text), _) => text,
         (None, Some((what, help))) => return Err(format!("{what}; {help}")),
-        (None, None) => {
-            String::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8; save it as UTF-8".to_owned())?
-        }
+        (None, None) => String::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8; save it as UTF-8")?,
     };
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }

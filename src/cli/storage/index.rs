@@ -23,17 +23,15 @@ const RESULTS_INDEX_HEADING: &str = "# Results of rollproof\n";
 /// # Errors
 /// If the index cannot be written.
 pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
-    if fs::read(output_dir.join(RESULTS_INDEX_FILE))
-        .is_ok_and(|bytes| !bytes.starts_with(RESULTS_INDEX_HEADING.as_bytes()))
-    {
+    let existing = fs::read(output_dir.join(RESULTS_INDEX_FILE));
+    if existing.is_ok_and(|bytes| !bytes.starts_with(RESULTS_INDEX_HEADING.as_bytes())) {
         return Ok(());
     }
     let mut text = format!("{RESULTS_INDEX_HEADING}\n| result | summary |\n|---|---|\n");
     for scenario in subdirectories(output_dir) {
-        for result in subdirectories(&scenario).into_iter().filter(|folder| dir_name_starts_with_scenario_hash(folder))
-        {
+        for result in subdirectories(&scenario).iter().filter(|folder| dir_name_starts_with_scenario_hash(folder)) {
             let Some(found) = first_line(&result.join(TEXT_REPORT_FILE_NAME)) else { continue };
-            let relative_path = result.strip_prefix(output_dir).unwrap_or(&result).to_string_lossy().replace('\\', "/");
+            let relative_path = result.strip_prefix(output_dir).unwrap_or(result).to_string_lossy().replace('\\', "/");
             text.push_str(&format!("| [{relative_path}]({relative_path}/) | {} |\n", escape_markdown_cell(&found)));
         }
     }

@@ -39,7 +39,7 @@ impl<T: DeserializeOwned + Serialize> RunCheckpointFile<T> {
         folder: Result<&Path, &Failure>,
         request_key: &str,
         must_be_writable: bool,
-    ) -> Result<RunCheckpointFile<T>, Failure> {
+    ) -> Result<Self, Failure> {
         let mut known = BTreeMap::new();
         let file = folder.map_err(Failure::clone).and_then(|folder| {
             let path = folder.join(JOURNAL_FILE);
@@ -52,9 +52,7 @@ impl<T: DeserializeOwned + Serialize> RunCheckpointFile<T> {
         });
         match file {
             Err(failure) if must_be_writable => Err(failure),
-            file => {
-                Ok(RunCheckpointFile { completed_runs: known, shard_results: BTreeMap::new(), file, must_be_writable })
-            }
+            file => Ok(Self { completed_runs: known, shard_results: BTreeMap::new(), file, must_be_writable }),
         }
     }
 
@@ -192,10 +190,7 @@ impl Journal for RunCheckpointFile<RunMetrics> {
     }
 
     fn keep_run(&mut self, run: &str, drawn: &RunMetrics) -> Result<(), String> {
-        match self.completed_runs.contains_key(run) {
-            true => Ok(()),
-            false => self.add_entry(run, drawn),
-        }
+        if self.completed_runs.contains_key(run) { Ok(()) } else { self.add_entry(run, drawn) }
     }
 }
 

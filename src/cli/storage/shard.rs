@@ -61,11 +61,8 @@ pub(crate) struct SerializedScenario {
 
 impl SerializedScenario {
     fn from_scenario(scenario: &Scenario) -> SerializedScenario {
-        SerializedScenario {
-            name: scenario.name.clone(),
-            toml: printed::document(&scenario.table),
-            locations: scenario.locations(),
-        }
+        let toml = printed::document(&scenario.table);
+        SerializedScenario { name: scenario.name.clone(), toml, locations: scenario.locations() }
     }
 
     pub(crate) fn parse(&self) -> Result<Scenario, ScenarioError> {
@@ -103,14 +100,7 @@ impl ResumableProveOrCompareCommand<'_> {
         merged_shards: Option<MergedShards<T>>,
         terminal: &Terminal,
     ) -> Result<(Result<OutputDir, Failure>, RunCheckpointFile<T>), Failure> {
-        let ResumableProveOrCompareCommand {
-            command,
-            cache_key_json: request_key,
-            scenario,
-            out,
-            shard,
-            message_on_resume: resume_note,
-        } = *self;
+        let Self { command, cache_key_json: request_key, scenario, out, shard, message_on_resume } = *self;
         let shard_results = merged_shards.map(|shards| shards.into_results(request_key, terminal)).transpose()?;
         let mut name = format!("{command}-{}", &blake3::hash(request_key.as_bytes()).to_hex()[..8]);
         name.extend(shard.map(|shard| format!("-part-{}-of-{}", shard.number, shard.of)));
@@ -122,7 +112,7 @@ impl ResumableProveOrCompareCommand<'_> {
         }
         journal.set_shard_results(shard_results.unwrap_or_default());
         if let restored @ 1.. = journal.restored_entry_count() {
-            terminal.print_note(&format!("{resume_note}: {restored}"));
+            terminal.print_note(&format!("{message_on_resume}: {restored}"));
         }
         Ok((folder, journal))
     }
@@ -164,11 +154,9 @@ pub(crate) fn damaged_shard_error(file: &Path) -> Failure {
 }
 
 fn collect_shard_metadata(folder: &Path, depth_left: usize, found_shards: &mut Vec<(PathBuf, ShardMetadata)>) {
-    let note = std::fs::read_to_string(folder.join(SHARD_METADATA_FILE))
-        .ok()
-        .and_then(|text| serde_json::from_str(&text).ok());
-    if let Some(note) = note {
-        return found_shards.push((folder.to_owned(), note));
+    let text = std::fs::read_to_string(folder.join(SHARD_METADATA_FILE)).unwrap_or_default();
+    if let Ok(metadata) = serde_json::from_str(&text) {
+        return found_shards.push((folder.to_owned(), metadata));
     }
     let Some(depth_left) = depth_left.checked_sub(1) else { return };
     let Ok(entries) = std::fs::read_dir(folder) else { return };
@@ -232,7 +220,7 @@ impl<T> MergedShards<T> {
         Err(Failure::Input(format!(
             "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
              that version, or run them again with this version",
-            escaped(&self.folder.to_string_lossy()),
+            escaped_path(&self.folder),
             describe_shard_options_difference(&self.request_key, request_key)
         )))
     }

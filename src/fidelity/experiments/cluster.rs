@@ -116,12 +116,9 @@ pub(super) fn pdb_toml(params: &ParamReader<'_>) -> String {
     };
     let number = amount.strip_suffix('%').unwrap_or(amount);
     if key.is_empty() || number.parse::<u16>().is_err() {
-        params.reject_text(
-            "pdb",
-            text,
-            "write the PodDisruptionBudget as \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number or a \
-             percentage",
-        );
+        let help = "write the PodDisruptionBudget as \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number \
+                    or a percentage";
+        params.reject_text("pdb", text, help);
         return no_pdb;
     }
     let quote = if number == amount { "" } else { "\"" };

@@ -11,7 +11,8 @@ use crate::base::{Collect, Span, Time};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::requests::CLIENT_WARM_UP_DURATION;
-use crate::fidelity::row::{MetricCategory, Metrics, least, most};
+use crate::fidelity::row::MetricCategory::{Course, Writes};
+use crate::fidelity::row::{Metrics, least, most};
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::ids::MasterId;
@@ -47,10 +48,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     // etcd.
     let total_restart_time = (down.max(exit_wait * (1 + u64::from(staged))) + pause)
         * u64::from(cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT);
-    let (from, until) = (
-        cluster::time_until_experiment_disruption().saturating_sub(CLIENT_WARM_UP_DURATION),
-        cluster::time_until_experiment_disruption() + total_restart_time,
-    );
+    let from = cluster::time_until_experiment_disruption().saturating_sub(CLIENT_WARM_UP_DURATION);
+    let until = cluster::time_until_experiment_disruption() + total_restart_time;
     overrides.extend([
         cluster::duration_override("strategy.master_down", down),
         cluster::duration_override("strategy.master_pause", pause),
@@ -66,12 +65,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
         cluster::override_ending_run_after_disruption((total_restart_time + Span::secs(10)).max(client_stop)),
         "limits.tail=\"10m\"".to_owned(),
     ]);
-    ExperimentScenario {
-        name: "masters",
-        text: include_str!("../../../scenarios/measured/masters.toml"),
-        overrides,
-        step,
-    }
+    let text = include_str!("../../../scenarios/measured/masters.toml");
+    ExperimentScenario { name: "masters", text, overrides, step }
 }
 
 /// A failed API write: when it was sent and how long it took to fail, both in seconds.
@@ -102,36 +97,30 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
         ("api_slow", API_WRITES_SLOW_METRIC),
     ] {
         if let Some(count) = deserialize_measured_result_field(measurement, key)? {
-            rows.count(MetricCategory::Writes, name, count);
+            rows.count(Writes, name, count);
         }
     }
-    if let Some(failed) =
-        deserialize_measured_result_field::<Vec<(f64, f64, serde_json::Value)>>(measurement, "api_bad")?
-    {
+    let failed: Option<Vec<(f64, f64, serde_json::Value)>> = deserialize_measured_result_field(measurement, "api_bad")?;
+    if let Some(failed) = failed {
         let failed = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect_vec();
         let exits = deserialize_measured_result_field::<Vec<MeasuredControlPlaneRestartSecs>>(measurement, "exits")?;
-        let begins = exits.as_ref().map(|exits| exits.iter().map(|restart| restart.at).collect_vec());
-        append_failed_write_metrics(
-            &failed,
-            &begins.unwrap_or_else(|| evenly_spaced_restart_times(node_restart_interval_secs(measurement))),
-            &mut rows,
-        );
+        let begins = match &exits {
+            Some(exits) => exits.iter().map(|restart| restart.at).collect_vec(),
+            None => evenly_spaced_restart_times(node_restart_interval_secs(measurement)),
+        };
+        append_failed_write_metrics(&failed, &begins, &mut rows);
         // API server exit times are comparable only if etcd was stopped last, which the `staged` parameter says.
         // Otherwise a third of the API servers exit quickly, a third after 20 s and a third never.
         if measurement.params.contains_key("staged") {
             for (restart_index, exits) in exits.iter().flatten().enumerate() {
-                rows.seconds(
-                    MetricCategory::Course,
-                    api_server_exit_metric_name(restart_index),
-                    Some(exits.api_server_exit_secs()),
-                );
+                rows.seconds(Course, api_server_exit_metric_name(restart_index), Some(exits.api_server_exit_secs()));
             }
         }
     }
     if let Some(leaders) = deserialize_measured_result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
         let own =
             leaders.iter().enumerate().filter(|(restart_index, leader)| **leader == format!("m{}", restart_index + 1));
-        rows.count(MetricCategory::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
+        rows.count(Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
     }
     Ok(rows)
 }
@@ -167,22 +156,15 @@ fn append_failed_write_metrics(
 ) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
         // A restart's failed writes end where those of the next restart begin. The last restart has no such bound.
-        let end = restart_starts
-            .get(restart_index + 1)
-            .map_or(f64::INFINITY, |next| next - SECS_BEFORE_RESTART_TO_COUNT_FAILURES);
-        let sent = || {
-            let within = failed
-                .iter()
-                .map(|(sent, _)| *sent)
-                .filter(|sent| (begin - SECS_BEFORE_RESTART_TO_COUNT_FAILURES..end).contains(sent));
-            within.map(|sent| sent - begin)
-        };
+        let next_start = restart_starts.get(restart_index + 1).unwrap_or(&f64::INFINITY);
+        let window = begin - SECS_BEFORE_RESTART_TO_COUNT_FAILURES..next_start - SECS_BEFORE_RESTART_TO_COUNT_FAILURES;
+        let sent = || failed.iter().filter(|(sent, _)| window.contains(sent)).map(|(sent, _)| sent - begin);
         let of = format!("m{}: ", restart_index + 1);
-        rows.count(MetricCategory::Writes, format!("{of}failed writes"), sent().count() as u64);
-        rows.seconds(MetricCategory::Writes, format!("{of}first failed write"), least(sent()));
-        rows.seconds(MetricCategory::Writes, format!("{of}last failed write"), most(sent()));
+        rows.count(Writes, format!("{of}failed writes"), sent().count() as u64);
+        rows.seconds(Writes, format!("{of}first failed write"), least(sent()));
+        rows.seconds(Writes, format!("{of}last failed write"), most(sent()));
     }
-    rows.seconds(MetricCategory::Writes, "failed after", most(failed.iter().map(|(_, took)| *took)));
+    rows.seconds(Writes, "failed after", most(failed.iter().map(|(_, took)| *took)));
 }
 
 fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metrics {
@@ -199,26 +181,23 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
             }
         }
     }
-    rows.count(MetricCategory::Writes, API_WRITES_SENT_METRIC, sent);
-    rows.count(MetricCategory::Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
-    rows.count(MetricCategory::Writes, API_WRITES_SLOW_METRIC, slow);
+    rows.count(Writes, API_WRITES_SENT_METRIC, sent);
+    rows.count(Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
+    rows.count(Writes, API_WRITES_SLOW_METRIC, slow);
     let begins = match plan.step.is_zero() {
         true => control_plane_restart_start_secs(finished),
         false => evenly_spaced_restart_times(plan.step.as_secs_f64()),
     };
     append_failed_write_metrics(&failed, &begins, &mut rows);
     for (restart_index, begin) in begins.iter().enumerate() {
-        rows.seconds(
-            MetricCategory::Course,
-            api_server_exit_metric_name(restart_index),
-            api_server_exit_delay(trace, MasterId(restart_index as u32), *begin),
-        );
+        let delay = api_server_exit_delay(trace, MasterId(restart_index as u32), *begin);
+        rows.seconds(Course, api_server_exit_metric_name(restart_index), delay);
     }
     let own = begins.iter().enumerate().filter(|(restart_index, begin)| {
         etcd_leader_at(trace, EXPERIMENT_DISRUPTION_START_TIME + Span::nanos((**begin * 1e9) as u64))
             == Some(MasterId(*restart_index as u32))
     });
-    rows.count(MetricCategory::Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
+    rows.count(Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
     rows
 }
 

@@ -87,11 +87,8 @@ fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
     for group in DNS_CLIENT_GROUP_NAMES {
         if let Some(LostDnsQueries { lost, first_loss, last_loss }) = deserialize_measured_result_field(line, group)? {
-            append_lost_query_metrics(
-                group,
-                LostRequests { count: lost, first_sent_at: first_loss, last_sent_at: last_loss },
-                &mut rows,
-            );
+            let lost = LostRequests { count: lost, first_sent_at: first_loss, last_sent_at: last_loss };
+            append_lost_query_metrics(group, lost, &mut rows);
         }
     }
     if let Some(exited) = deserialize_measured_result_field(line, "exited")? {

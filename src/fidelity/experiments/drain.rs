@@ -50,16 +50,13 @@ pub(super) fn simulated_drains(finished: &FinishedRun, trace: &Trace) -> Vec<Sim
         let count = |wanted: fn(&Fact) -> bool| {
             trace.records.iter().filter(|record| within(record.at) && wanted(&record.fact)).count() as u64
         };
-        let drain = NodeDrainStats {
+        let stats = NodeDrainStats {
             secs: step.end_s.map(|end| end - step.start_s),
             pods: Some(count(|fact| matches!(fact, Fact::Evicted { .. }))),
             retries429: Some(count(|fact| matches!(fact, Fact::EvictionRefused { .. }))),
         };
-        SimulatedDrain {
-            node_name: step.unit.clone(),
-            start_secs: step.start_s - EXPERIMENT_DISRUPTION_START_TIME.secs_f64(),
-            stats: drain,
-        }
+        let start_secs = step.start_s - EXPERIMENT_DISRUPTION_START_TIME.secs_f64();
+        SimulatedDrain { node_name: step.unit.clone(), start_secs, stats }
     };
     steps.map(one).collect_vec()
 }

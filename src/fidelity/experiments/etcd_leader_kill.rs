@@ -10,7 +10,8 @@ use super::{
 use crate::base::Collect;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
-use crate::fidelity::row::{MetricCategory, Metrics, least, most};
+use crate::fidelity::row::MetricCategory::Writes;
+use crate::fidelity::row::{Metrics, least, most};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::ProbeFigures;
 use crate::world::messages::Fact;
@@ -99,15 +100,11 @@ fn etcd_member_write_metrics(members: &[MeasuredEtcdClientWriteStats]) -> Metric
     };
     let sent = || members.iter().filter_map(|member| member.failed_sent);
     let failing = members.iter().filter(|member| member.failed > 0);
-    rows.seconds(
-        MetricCategory::Writes,
-        "longest gap",
-        most(members.iter().filter_map(|m| m.longest_ok_gap).map(|gap| gap.0)),
-    );
-    rows.mean_count(MetricCategory::Writes, "puts failed", mean(|member| member.failed));
-    rows.seconds(MetricCategory::Writes, "first failed put", least(sent().map(|(first, _)| first)));
-    rows.seconds(MetricCategory::Writes, "last failed put", most(sent().map(|(_, last)| last)));
-    rows.seconds(MetricCategory::Writes, "failed after", most(failing.filter_map(|member| member.fail_after)));
-    rows.mean_count(MetricCategory::Writes, "puts slow", mean(|member| member.slow));
+    rows.seconds(Writes, "longest gap", most(members.iter().filter_map(|m| m.longest_ok_gap).map(|gap| gap.0)));
+    rows.mean_count(Writes, "puts failed", mean(|member| member.failed));
+    rows.seconds(Writes, "first failed put", least(sent().map(|(first, _)| first)));
+    rows.seconds(Writes, "last failed put", most(sent().map(|(_, last)| last)));
+    rows.seconds(Writes, "failed after", most(failing.filter_map(|member| member.fail_after)));
+    rows.mean_count(Writes, "puts slow", mean(|member| member.slow));
     rows
 }

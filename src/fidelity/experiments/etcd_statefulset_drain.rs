@@ -5,7 +5,8 @@ use super::{Experiment, ExperimentScenario, cluster, deserialize_measured_result
 use crate::base::{Collect, Span};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
-use crate::fidelity::row::{MetricCategory, Metrics, least, most};
+use crate::fidelity::row::MetricCategory::{Course, Writes};
+use crate::fidelity::row::{Metrics, least, most};
 use crate::sim::FinishedRun;
 use crate::world::messages::Fact;
 
@@ -64,9 +65,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 
 fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
-    if let (Some(gap), Some(failed)) =
-        (deserialize_measured_result_field(line, "gap_secs")?, deserialize_measured_result_field(line, "failed")?)
-    {
+    let gap = deserialize_measured_result_field(line, "gap_secs")?;
+    if let (Some(gap), Some(failed)) = (gap, deserialize_measured_result_field(line, "failed")?) {
         append_etcd_write_metrics(gap, failed, &mut rows);
     }
     if let Some(drains) = deserialize_measured_result_field::<Vec<NodeDrainStats>>(line, "steps")? {
@@ -87,17 +87,13 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
 }
 
 fn append_etcd_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Metrics) {
-    rows.seconds(
-        MetricCategory::Writes,
-        "outage",
-        Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE),
-    );
-    rows.count(MetricCategory::Writes, "writes failed", failed);
+    rows.seconds(Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE));
+    rows.count(Writes, "writes failed", failed);
 }
 
 fn append_drain_metrics(drains: &[NodeDrainStats], refused: u64, rows: &mut Metrics) {
     let lengths = || drains.iter().filter_map(|drain| drain.secs);
-    rows.seconds(MetricCategory::Course, "shorter drain", least(lengths()));
-    rows.seconds(MetricCategory::Course, "longer drain", most(lengths()));
-    rows.count(MetricCategory::Course, "refused evictions", refused);
+    rows.seconds(Course, "shorter drain", least(lengths()));
+    rows.seconds(Course, "longer drain", most(lengths()));
+    rows.count(Course, "refused evictions", refused);
 }

@@ -7,7 +7,8 @@ use super::{
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
-use crate::fidelity::row::{MetricCategory, Metrics};
+use crate::fidelity::row::MetricCategory::Course;
+use crate::fidelity::row::Metrics;
 use crate::observe::trace::Record;
 use crate::sim::FinishedRun;
 use crate::world::messages::Fact;
@@ -44,11 +45,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
     if measurement.result.contains_key("failover_secs") {
-        rows.seconds(
-            MetricCategory::Course,
-            "fail-over",
-            deserialize_measured_result_field(measurement, "failover_secs")?,
-        );
+        rows.seconds(Course, "fail-over", deserialize_measured_result_field(measurement, "failover_secs")?);
     }
     Ok(rows)
 }
@@ -62,6 +59,6 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     };
     let takeover = trace.records.iter().find(is_takeover);
     let after = |record: &Record| record.at.since(EXPERIMENT_DISRUPTION_START_TIME).as_secs_f64();
-    rows.seconds(MetricCategory::Course, "fail-over", takeover.map(after));
+    rows.seconds(Course, "fail-over", takeover.map(after));
     rows
 }

@@ -99,13 +99,8 @@ pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Measureme
         }
     }
     let what = format!("`result` contains none of the keys that experiment {} compares", experiment.name);
-    given.is_empty().then(|| {
-        MeasurementError::new(
-            &measurement.place,
-            what,
-            format!("include at least one of these keys: {}", known.join(", ")),
-        )
-    })
+    let help = format!("include at least one of these keys: {}", known.join(", "));
+    given.is_empty().then(|| MeasurementError::new(&measurement.place, what, help))
 }
 
 /// Deserializes one field of a measured result. Returns `None` if it is absent or null.

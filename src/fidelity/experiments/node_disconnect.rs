@@ -4,10 +4,11 @@ use super::{
     EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
     web_workload,
 };
-use crate::base::{Span, Time};
+use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
-use crate::fidelity::row::{MetricCategory, Metrics};
+use crate::fidelity::row::MetricCategory::{Course, Pods};
+use crate::fidelity::row::Metrics;
 use crate::observe::trace::Trace;
 use crate::sim::FinishedRun;
 use crate::world::messages::Fact;
@@ -40,35 +41,24 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
     if measurement.result.contains_key("notready") {
-        rows.seconds(
-            MetricCategory::Course,
-            "node not ready",
-            deserialize_measured_result_field(measurement, "notready")?,
-        );
+        rows.seconds(Course, "node not ready", deserialize_measured_result_field(measurement, "notready")?);
     }
     // Use the full list of endpoint changes if the measurement has one, and otherwise `endpoints_first_change`.
     let changes: Option<Vec<(f64, serde_json::Value)>> = deserialize_measured_result_field(measurement, "endpoints")?;
     match changes {
         Some(changes) => {
             for (place, name) in ENDPOINT_CHANGE_METRICS.into_iter().enumerate() {
-                rows.seconds(MetricCategory::Pods, name, changes.get(place).map(|(at, _)| *at));
+                rows.seconds(Pods, name, changes.get(place).map(|(at, _)| *at));
             }
         }
         None if measurement.result.contains_key("endpoints_first_change") => {
-            rows.seconds(
-                MetricCategory::Pods,
-                ENDPOINT_CHANGE_METRICS[0],
-                deserialize_measured_result_field(measurement, "endpoints_first_change")?,
-            );
+            let first_change = deserialize_measured_result_field(measurement, "endpoints_first_change")?;
+            rows.seconds(Pods, ENDPOINT_CHANGE_METRICS[0], first_change);
         }
         None => {}
     }
     if measurement.result.contains_key("first_eviction") {
-        rows.seconds(
-            MetricCategory::Pods,
-            "first eviction",
-            deserialize_measured_result_field(measurement, "first_eviction")?,
-        );
+        rows.seconds(Pods, "first eviction", deserialize_measured_result_field(measurement, "first_eviction")?);
     }
     Ok(rows)
 }
@@ -77,14 +67,14 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let unknown = |fact: &Fact| matches!(fact, Fact::NodeReadyIs { ready: NodeReady::Unknown, .. });
-    rows.seconds(MetricCategory::Course, "node not ready", event_secs_since_node_disconnect(trace, unknown).next());
+    rows.seconds(Course, "node not ready", event_secs_since_node_disconnect(trace, unknown).next());
     let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { endpoint: Endpoint::Absent, .. });
     let mut changes = event_secs_since_node_disconnect(trace, left);
     for name in ENDPOINT_CHANGE_METRICS {
-        rows.seconds(MetricCategory::Pods, name, changes.next());
+        rows.seconds(Pods, name, changes.next());
     }
     let deleting = |fact: &Fact| matches!(fact, Fact::PodDeleting { .. });
-    rows.seconds(MetricCategory::Pods, "first eviction", event_secs_since_node_disconnect(trace, deleting).next());
+    rows.seconds(Pods, "first eviction", event_secs_since_node_disconnect(trace, deleting).next());
     rows
 }
 
@@ -93,10 +83,7 @@ fn event_secs_since_node_disconnect<'t>(
     trace: &'t Trace,
     wanted: impl Fn(&Fact) -> bool + 't,
 ) -> impl Iterator<Item = f64> + 't {
-    let after = |at: Time| at.since(EXPERIMENT_DISRUPTION_START_TIME).as_secs_f64();
-    trace
-        .records
-        .iter()
-        .filter(move |record| record.at >= EXPERIMENT_DISRUPTION_START_TIME && wanted(&record.fact))
-        .map(move |r| after(r.at))
+    let later = trace.records.iter().filter(|record| record.at >= EXPERIMENT_DISRUPTION_START_TIME);
+    let matching = later.filter(move |record| wanted(&record.fact));
+    matching.map(|record| record.at.since(EXPERIMENT_DISRUPTION_START_TIME).as_secs_f64())
 }

@@ -37,11 +37,8 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
         node => match node.strip_prefix('w').filter(|number| number.parse::<u8>().is_ok()) {
             Some(number) => format!("workers-{number}"),
             None => {
-                params.reject_text(
-                    "node",
-                    node,
-                    "set the node to drain to \"auto\" or a worker node name such as \"w1\"",
-                );
+                let help = "set the node to drain to \"auto\" or a worker node name such as \"w1\"";
+                params.reject_text("node", node, help);
                 "busiest".to_owned()
             }
         },
@@ -70,10 +67,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     if let Some(drained) = drain::simulated_drains(finished, trace).first() {
         drained.stats.append_metrics("", &mut rows);
     }
-    pods::append_pod_lifecycle_metrics(
-        &pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME),
-        0,
-        &mut rows,
-    );
+    let times = pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME);
+    pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
     rows
 }

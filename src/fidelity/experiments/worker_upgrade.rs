@@ -11,7 +11,8 @@ use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::pods;
-use crate::fidelity::row::{MetricCategory, Metrics};
+use crate::fidelity::row::MetricCategory::Course;
+use crate::fidelity::row::Metrics;
 use crate::sim::FinishedRun;
 
 pub(super) static EXPERIMENT: Experiment = Experiment {
@@ -55,18 +56,17 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
     if let Some(seconds) = deserialize_measured_result_field(measurement, "secs")? {
-        rows.seconds(MetricCategory::Course, "whole upgrade", Some(seconds));
+        rows.seconds(Course, "whole upgrade", Some(seconds));
     }
-    for step in deserialize_measured_result_field::<Vec<MeasuredWorkerNodeUpgradeTimes>>(measurement, "steps")?
-        .unwrap_or_default()
-    {
+    let steps: Option<Vec<MeasuredWorkerNodeUpgradeTimes>> = deserialize_measured_result_field(measurement, "steps")?;
+    for step in steps.unwrap_or_default() {
         let of = format!("{}: ", step.node);
         if let Some(start) = step.start {
-            rows.seconds(MetricCategory::Course, format!("{of}begins"), Some(start));
+            rows.seconds(Course, format!("{of}begins"), Some(start));
         }
         step.drain.unwrap_or_default().append_metrics(&of, &mut rows);
         if let Some(seconds) = step.ready_after {
-            rows.seconds(MetricCategory::Course, format!("{of}ready after start"), Some(seconds));
+            rows.seconds(Course, format!("{of}ready after start"), Some(seconds));
         }
     }
     web_workload::append_measured_pod_metrics(measurement, 0, &mut rows)?;
@@ -78,25 +78,18 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let steps = &finished.outcome.upgrade.steps;
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
-    rows.seconds(
-        MetricCategory::Course,
-        "whole upgrade",
-        end.map(|end| end - EXPERIMENT_DISRUPTION_START_TIME.secs_f64()),
-    );
+    rows.seconds(Course, "whole upgrade", end.map(|end| end - EXPERIMENT_DISRUPTION_START_TIME.secs_f64()));
     for drained in drain::simulated_drains(finished, trace) {
         let of = format!("{}: ", cluster::node_name_in_measurement_files(&drained.node_name));
-        rows.seconds(MetricCategory::Course, format!("{of}begins"), Some(drained.start_secs));
+        rows.seconds(Course, format!("{of}begins"), Some(drained.start_secs));
         drained.stats.append_metrics(&of, &mut rows);
         // A node's `joining` phase lasts from the start of its last restarted component until the node is seen to be
         // Ready.
         let joining = steps.iter().find(|step| step.unit == drained.node_name && step.phase == "joining");
         let lasted = joining.and_then(|step| Some(step.end_s? - step.start_s));
-        rows.seconds(MetricCategory::Course, format!("{of}ready after start"), lasted);
+        rows.seconds(Course, format!("{of}ready after start"), lasted);
     }
-    pods::append_pod_lifecycle_metrics(
-        &pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME),
-        0,
-        &mut rows,
-    );
+    let times = pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME);
+    pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
     rows
 }

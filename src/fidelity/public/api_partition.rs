@@ -92,12 +92,8 @@ fn unready_node_and_lease_loss_metrics(finished: &FinishedRun) -> Vec<f64> {
 
 fn describe_unready_nodes(sample: &RunFigures) -> String {
     let (least, most) = sample.min_and_max_over_runs(0);
-    format!(
-        "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
-        sample.variant,
-        sample.count_runs_with_metric_above(0, 0.0),
-        sample.runs.len()
-    )
+    let (variant, affected, runs) = (sample.variant, sample.count_runs_with_metric_above(0, 0.0), sample.runs.len());
+    format!("{variant}: {least:.0} to {most:.0} nodes become NotReady ({affected} of {runs} runs affected)")
 }
 
 fn judge_40s_vs_50s_node_monitor_grace(samples: &[RunFigures]) -> PublishedComparison {
@@ -130,16 +126,12 @@ fn check_kcm_exits_and_nodes_stay_ready(samples: &[RunFigures]) -> PublishedComp
 fn check_kcm_stays_leader_and_nodes_unready(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let stays = sample.sorted_values(1).is_empty();
+    let leader = match stays {
+        true => "kube-controller-manager remains the leader",
+        false => "the kube-controller-manager leader exits",
+    };
     PublishedComparison {
-        simulated: format!(
-            "{}; {}",
-            describe_unready_nodes(sample),
-            if stays {
-                "kube-controller-manager remains the leader"
-            } else {
-                "the kube-controller-manager leader exits"
-            }
-        ),
+        simulated: format!("{}; {leader}", describe_unready_nodes(sample)),
         fits: sample.count_runs_with_metric_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
         why: "in every run, kube-controller-manager remains the leader and some nodes become NotReady".to_owned(),
     }

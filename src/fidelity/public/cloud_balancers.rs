@@ -60,13 +60,8 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        check_median_within_2x_of_published(
-            &samples[0],
-            METRIC_VEC_INDEX_LONGEST_OUTAGE_SECS,
-            15.0,
-            20.0,
-            "of HTTP 502 responses",
-        )
+        let label = "of HTTP 502 responses";
+        check_median_within_2x_of_published(&samples[0], METRIC_VEC_INDEX_LONGEST_OUTAGE_SECS, 15.0, 20.0, label)
     },
 };
 
@@ -90,13 +85,8 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        check_median_within_2x_of_published(
-            &samples[0],
-            METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK,
-            17.0,
-            17.0,
-            "of connection failures",
-        )
+        let label = "of connection failures";
+        check_median_within_2x_of_published(&samples[0], METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK, 17.0, 17.0, label)
     },
 };
 
@@ -123,13 +113,8 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
     seeds: 10,
     figures: request_loss_and_outage_metrics,
     judge: |samples| {
-        check_median_within_2x_of_published(
-            &samples[0],
-            METRIC_VEC_INDEX_FAILURES_AT_1_RPS,
-            13.0,
-            13.0,
-            "of failed requests",
-        )
+        let label = "of failed requests";
+        check_median_within_2x_of_published(&samples[0], METRIC_VEC_INDEX_FAILURES_AT_1_RPS, 13.0, 13.0, label)
     },
 };
 

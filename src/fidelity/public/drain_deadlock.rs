@@ -31,16 +31,10 @@ pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublishedCase = PublishedCase {
 fn stalled_drain_metrics(finished: &FinishedRun) -> Vec<f64> {
     let upgrade = &finished.outcome.upgrade;
     let flag = |so: bool| f64::from(u8::from(so));
-    let cordons = trace_records(finished)
-        .iter()
-        .filter(|record| matches!(record.fact, Fact::NodeCordoned { unschedulable: true, .. }))
-        .count();
-    vec![
-        flag(upgrade.result == UpgradeResult::Stalled),
-        flag(upgrade.is_blocked_by_pdb()),
-        cordons as f64,
-        finished.outcome.sim_seconds / 60.0,
-    ]
+    let is_cordon = |fact: &Fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. });
+    let cordons = trace_records(finished).iter().filter(|record| is_cordon(&record.fact)).count();
+    let (stalled, blocked) = (flag(upgrade.result == UpgradeResult::Stalled), flag(upgrade.is_blocked_by_pdb()));
+    vec![stalled, blocked, cordons as f64, finished.outcome.sim_seconds / 60.0]
 }
 
 fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {

@@ -83,9 +83,8 @@ fn failed_requests_after_pod_deletion(finished: &FinishedRun) -> Vec<f64> {
 fn describe_failed_requests(sample: &RunFigures) -> String {
     let (least, most) = sample.min_and_max_over_runs(0);
     format!(
-        "{:.0} of {FAILURE_WINDOW_AFTER_POD_DELETE_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), between \
-         {:.1} and \
-         {:.1} s after the pod was deleted",
+        "{:.0} of {FAILURE_WINDOW_AFTER_POD_DELETE_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), \
+         between {:.1} and {:.1} s after the pod was deleted",
         sample.median(0),
         sample.min_and_max_over_runs(1).0,
         sample.min_and_max_over_runs(2).1

@@ -46,6 +46,8 @@ fn check_not_ready_nodes_match_report(samples: &[RunFigures]) -> PublishedCompar
     let sample = &samples[0];
     let share = sample.sum_over_runs(0) / sample.runs.len() as f64;
     let ((least, most), (soonest, latest)) = (sample.min_and_max_over_runs(0), sample.min_and_max_over_runs(1));
+    let (min_share, max_share) = EXPECTED_NOT_READY_NODE_FRACTION_RANGE;
+    let (min_minutes, max_minutes) = EXPECTED_NODE_RECOVERY_MINUTES_RANGE;
     PublishedComparison {
         simulated: format!(
             "{:.0}% of worker nodes become NotReady (mean; range {:.0} to {:.0}%) and recover after {soonest:.1} to \
@@ -54,15 +56,12 @@ fn check_not_ready_nodes_match_report(samples: &[RunFigures]) -> PublishedCompar
             least * 100.0,
             most * 100.0
         ),
-        fits: (EXPECTED_NOT_READY_NODE_FRACTION_RANGE.0..=EXPECTED_NOT_READY_NODE_FRACTION_RANGE.1).contains(&share)
-            && sample.all_within(1, EXPECTED_NODE_RECOVERY_MINUTES_RANGE.0, EXPECTED_NODE_RECOVERY_MINUTES_RANGE.1),
+        fits: (min_share..=max_share).contains(&share) && sample.all_within(1, min_minutes, max_minutes),
         why: format!(
-            "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
-             to {:.0} min",
-            EXPECTED_NOT_READY_NODE_FRACTION_RANGE.0 * 100.0,
-            EXPECTED_NOT_READY_NODE_FRACTION_RANGE.1 * 100.0,
-            EXPECTED_NODE_RECOVERY_MINUTES_RANGE.0,
-            EXPECTED_NODE_RECOVERY_MINUTES_RANGE.1
+            "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after \
+             {min_minutes:.0} to {max_minutes:.0} min",
+            min_share * 100.0,
+            max_share * 100.0
         ),
     }
 }

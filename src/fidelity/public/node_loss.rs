@@ -63,12 +63,9 @@ pub(super) const TAINT_EVICTION_K8S_1_32_TEST_CASE: PublishedCase = PublishedCas
 fn seconds_until_replacement_pod_ready(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
     let from = first_fault_time_secs(finished);
-    let back = first_event_time_secs(
-        finished,
-        from,
-        |fact| matches!(fact, Fact::PodReady { pod, ready: true } if belongs_to_workload(trace, *pod, "video")),
-    );
-    vec![back - from]
+    let is_ready =
+        |fact: &Fact| matches!(fact, Fact::PodReady { pod, ready: true } if belongs_to_workload(trace, *pod, "video"));
+    vec![first_event_time_secs(finished, from, is_ready) - from]
 }
 
 fn compare_with_published_outage(
@@ -76,10 +73,8 @@ fn compare_with_published_outage(
     min_outage_secs: f64,
     max_outage_secs: f64,
 ) -> PublishedComparison {
-    let (least, most) = (
-        min_outage_secs * (1.0 - OUTAGE_DURATION_RELATIVE_TOLERANCE),
-        max_outage_secs * (1.0 + OUTAGE_DURATION_RELATIVE_TOLERANCE),
-    );
+    let least = min_outage_secs * (1.0 - OUTAGE_DURATION_RELATIVE_TOLERANCE);
+    let most = max_outage_secs * (1.0 + OUTAGE_DURATION_RELATIVE_TOLERANCE);
     let sample = &samples[0];
     let (median, (shortest, longest)) = (sample.median(0), sample.min_and_max_over_runs(0));
     PublishedComparison {

@@ -113,26 +113,25 @@ impl TabCompleter {
     fn completions_for_word(&self, previous_words: &[&str], word: &str) -> Vec<String> {
         let words = |list: &str| list.split(' ').map(str::to_owned).collect_vec();
         let next = |last: &str| {
-            TAB_COMPLETIONS_BY_PREVIOUS_WORD.iter().find(|(of, _)| *of == last).map(|(_, list)| words(list))
+            let row = TAB_COMPLETIONS_BY_PREVIOUS_WORD.iter().find(|(of, _)| *of == last);
+            row.map(|(_, list)| words(list)).unwrap_or_default()
         };
         let all = match previous_words {
-            _ if word.starts_with('-') => FLAG_COMPLETIONS_BY_COMMAND
-                .iter()
-                .find(|(of, _)| previous_words.contains(of))
-                .map(|(_, list)| words(list))
-                .unwrap_or_default(),
-            _ if word.starts_with("deployment/") => self
-                .object_names_of_resource("deployments")
-                .iter()
-                .map(|name| format!("deployment/{name}"))
-                .collect_vec(),
-            [] | [.., "sudo" | "&&"] | [.., "ssh", _] => next("").unwrap_or_default(),
+            _ if word.starts_with('-') => {
+                let row = FLAG_COMPLETIONS_BY_COMMAND.iter().find(|(of, _)| previous_words.contains(of));
+                row.map(|(_, list)| words(list)).unwrap_or_default()
+            }
+            _ if word.starts_with("deployment/") => {
+                let names = self.object_names_of_resource("deployments");
+                names.iter().map(|name| format!("deployment/{name}")).collect_vec()
+            }
+            [] | [.., "sudo" | "&&"] | [.., "ssh", _] => next(""),
             [.., "ssh" | "cordon" | "uncordon" | "drain" | "node" | "nodes"] | ["fault", _] => {
                 self.object_names_of_resource("nodes")
             }
             [.., "pod" | "pods"] => self.object_names_of_resource("pods"),
             ["fault"] => rollproof::fault::CATALOG.iter().map(|kind| kind.entry.name.to_owned()).collect_vec(),
-            [.., last] => next(last).unwrap_or_default(),
+            [.., last] => next(last),
         };
         all.into_iter().filter(|candidate| candidate.starts_with(word)).collect_vec()
     }
