@@ -40,7 +40,6 @@ impl UpgradeToolSequence {
         wait
     }
 
-    /// Replaces the current upgrade tool, which has completed, with the next.
     pub(super) fn switch_to_next_upgrade_tool(&mut self, actor: Box<dyn Actor>, orders: &mut Orders) {
         orders.ended = None;
         (self.current_tool, self.command_id_offset) = (actor, self.next_command_id);

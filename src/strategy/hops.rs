@@ -86,13 +86,9 @@ impl Actor for MultiVersionUpgrade {
             if !done {
                 return wait;
             }
-            orders.remarks.push(format!(
-                "upgrade step {} of {} finished at version {}",
-                self.goal_index + 1,
-                self.goals.len(),
-                seen.goal.plane
-            ));
             self.goal_index += 1;
+            let (step, steps) = (self.goal_index, self.goals.len());
+            orders.remarks.push(format!("upgrade step {step} of {steps} finished at version {}", seen.goal.plane));
             self.current_strategy.switch_to_next_upgrade_tool(self.initial_strategy.clone(), orders);
         }
     }

@@ -14,6 +14,8 @@ use super::self_hosted::{cluster_api, kubeadm, kubeone, openshift_mco};
 use super::{Actor, StrategyEntry};
 use crate::config::SettingValues;
 use crate::world::ids::PoolId;
+use UpgradeToolCompatibilityGroup::*;
+use UpgradeToolImplementation::*;
 
 /// An upgrade strategy whose settings can differ between node pools.
 #[derive(Debug)]
@@ -67,14 +69,10 @@ const fn per_pool_strategy_from_plan_builder(
     strategy: &'static StrategyEntry,
     family: UpgradeToolCompatibilityGroup,
     build_executor: fn(&SettingValues) -> PlanExecutor,
-    overridable_setting_keys: &'static [&'static str],
+    per_pool_setting_keys: &'static [&'static str],
 ) -> StrategyWithNodePoolOverrides {
-    StrategyWithNodePoolOverrides {
-        strategy,
-        per_pool_setting_keys: overridable_setting_keys,
-        family,
-        implementation: UpgradeToolImplementation::StagedPlan(build_executor),
-    }
+    let implementation = StagedPlan(build_executor);
+    StrategyWithNodePoolOverrides { strategy, per_pool_setting_keys, family, implementation }
 }
 
 const fn per_pool_strategy_for_kops_release(
@@ -84,8 +82,8 @@ const fn per_pool_strategy_for_kops_release(
     StrategyWithNodePoolOverrides {
         strategy,
         per_pool_setting_keys: KOPS_PER_POOL_SETTING_KEYS,
-        family: UpgradeToolCompatibilityGroup::Standalone,
-        implementation: UpgradeToolImplementation::Kops(release),
+        family: Standalone,
+        implementation: Kops(release),
     }
 }
 
@@ -97,103 +95,103 @@ pub(crate) static PER_POOL_UPGRADE_TOOLS: &[StrategyWithNodePoolOverrides] = &[
     per_pool_strategy_for_kops_release(&kops::KOPS_2018, KopsReleaseBehavior::KOPS_1_9_TO_1_12),
     per_pool_strategy_from_plan_builder(
         &eks_managed::EKS_MANAGED,
-        UpgradeToolCompatibilityGroup::Eks,
+        Eks,
         |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, true)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
     per_pool_strategy_from_plan_builder(
         &eks_managed::EKS_MANAGED_MINIMAL,
-        UpgradeToolCompatibilityGroup::Eks,
+        Eks,
         |it| PlanExecutor::new(eks_managed::eks_managed_upgrade_plan(it, false)),
         EKS_PER_POOL_SETTING_KEYS,
     ),
     per_pool_strategy_from_plan_builder(
         &eks_auto::EKS_AUTO,
-        UpgradeToolCompatibilityGroup::Eks,
+        Eks,
         eks_auto::eks_auto_mode_upgrade_tool,
         &["budget", "termination_grace_period", "command_timeout"],
     ),
     per_pool_strategy_from_plan_builder(
         &eksctl::EKSCTL,
-        UpgradeToolCompatibilityGroup::Eks,
+        Eks,
         eksctl::eksctl_upgrade_tool,
         &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     ),
     per_pool_strategy_from_plan_builder(
         &gke_surge::GKE_SURGE,
-        UpgradeToolCompatibilityGroup::Gke,
+        Gke,
         |it| PlanExecutor::new(gke_surge::gke_surge_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
     ),
     per_pool_strategy_from_plan_builder(
         &gke_blue_green::GKE_BLUE_GREEN,
-        UpgradeToolCompatibilityGroup::Gke,
+        Gke,
         |it| PlanExecutor::new(gke_blue_green::gke_blue_green_plan(it)),
         &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
     ),
     per_pool_strategy_from_plan_builder(
         &gke_autopilot::GKE_AUTOPILOT,
-        UpgradeToolCompatibilityGroup::Gke,
+        Gke,
         gke_autopilot::gke_autopilot_upgrade_tool,
         &["nodes_at_once", "spot", "drain_limit"],
     ),
     per_pool_strategy_from_plan_builder(
         &aks::AKS_ROLLING,
-        UpgradeToolCompatibilityGroup::Aks,
+        Aks,
         |it| PlanExecutor::new(aks::aks_rolling_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
     per_pool_strategy_from_plan_builder(
         &aks::AKS_BLUE_GREEN,
-        UpgradeToolCompatibilityGroup::Aks,
+        Aks,
         |it| PlanExecutor::new(aks::aks_blue_green_plan(it)),
         &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     ),
     per_pool_strategy_from_plan_builder(
         &aks_auto_upgrade::AKS_AUTO_UPGRADE,
-        UpgradeToolCompatibilityGroup::Standalone,
+        Standalone,
         |it| PlanExecutor::new(aks_auto_upgrade::aks_auto_upgrade_plan(it)),
         AKS_PER_POOL_SETTING_KEYS,
     ),
     per_pool_strategy_from_plan_builder(
         &karpenter_drift::KARPENTER_DRIFT,
-        UpgradeToolCompatibilityGroup::Karpenter,
+        Karpenter,
         karpenter_drift::karpenter_drift_tool,
         &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     ),
     per_pool_strategy_from_plan_builder(
         &karpenter_expiration::KARPENTER_EXPIRATION,
-        UpgradeToolCompatibilityGroup::Karpenter,
+        Karpenter,
         karpenter_expiration::karpenter_expiration_tool,
         &["of_one_age", "termination_grace_period"],
     ),
     per_pool_strategy_from_plan_builder(
         &cluster_api::CLUSTER_API,
-        UpgradeToolCompatibilityGroup::Standalone,
+        Standalone,
         |it| PlanExecutor::new(cluster_api::cluster_api_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
     ),
     per_pool_strategy_from_plan_builder(
         &gardener_mcm::GARDENER_MCM,
-        UpgradeToolCompatibilityGroup::Standalone,
+        Standalone,
         |it| PlanExecutor::new(gardener_mcm::gardener_upgrade_plan(it)),
         &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
     ),
     per_pool_strategy_from_plan_builder(
         &kubeadm::KUBEADM,
-        UpgradeToolCompatibilityGroup::Standalone,
+        Standalone,
         |it| PlanExecutor::new(kubeadm::kubeadm_upgrade_plan(it)),
         &["workers_at_once", "drain_timeout"],
     ),
     per_pool_strategy_from_plan_builder(
         &kubeone::KUBEONE,
-        UpgradeToolCompatibilityGroup::Standalone,
+        Standalone,
         |it| PlanExecutor::new(kubeone::kubeone_upgrade_plan(it)),
         &["max_surge", "max_unavailable"],
     ),
     per_pool_strategy_from_plan_builder(
         &openshift_mco::OPENSHIFT_MCO,
-        UpgradeToolCompatibilityGroup::Standalone,
+        Standalone,
         |it| PlanExecutor::new(openshift_mco::openshift_upgrade_plan(it)),
         &["max_unavailable"],
     ),
@@ -218,27 +216,22 @@ impl StrategyWithNodePoolOverrides {
 
     /// Whether a cluster that this tool upgrades may have a node pool that the tool `other` upgrades.
     pub(crate) fn can_combine_with(&self, other: &StrategyWithNodePoolOverrides) -> bool {
-        let is_related = other.family == UpgradeToolCompatibilityGroup::Karpenter
-            || other.family == self.family && self.family != UpgradeToolCompatibilityGroup::Standalone;
-        self.strategy_name() == other.strategy_name()
-            || is_related && matches!(self.implementation, UpgradeToolImplementation::StagedPlan(_))
+        let is_related = other.family == Karpenter || other.family == self.family && self.family != Standalone;
+        self.strategy_name() == other.strategy_name() || is_related && matches!(self.implementation, StagedPlan(_))
     }
 
     /// Builds the upgrade tool of a cluster in which `pools` have their own settings or tool. The tool of each pool
     /// must be [compatible](Self::can_combine_with) with this one.
     pub(crate) fn build_actor(&self, values: &SettingValues, pools: &[NodePoolUpgradeConfig]) -> Box<dyn Actor> {
         match self.implementation {
-            UpgradeToolImplementation::Kops(release) => kops::build_kops_with_pool_overrides(
-                values,
-                release,
-                pools.iter().map(|own| (own.pool, &own.setting_values)),
-            ),
-            UpgradeToolImplementation::StagedPlan(build) => {
+            Kops(release) => {
+                let overrides = pools.iter().map(|own| (own.pool, &own.setting_values));
+                kops::build_kops_with_pool_overrides(values, release, overrides)
+            }
+            StagedPlan(build) => {
                 let add = |run: PlanExecutor, own: &NodePoolUpgradeConfig| match own.upgrade_tool.implementation {
-                    UpgradeToolImplementation::StagedPlan(build) => {
-                        run.with_executor_for_node_pool(own.pool, &build(&own.setting_values))
-                    }
-                    UpgradeToolImplementation::Kops(_) => run,
+                    StagedPlan(build) => run.with_executor_for_node_pool(own.pool, &build(&own.setting_values)),
+                    Kops(_) => run,
                 };
                 Box::new(pools.iter().fold(build(values), add))
             }

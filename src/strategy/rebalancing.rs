@@ -57,10 +57,8 @@ impl ZoneRebalancer {
         if !limit.is_zero() {
             turn.give(Command::ExcludeFromBalancers(node));
         }
-        self.removals.insert(
-            node,
-            NodeRemoval { deadline: turn.now() + limit, state: NodeRemovalState::DrainScheduled(turn.now()) },
-        );
+        let state = NodeRemovalState::DrainScheduled(turn.now());
+        self.removals.insert(node, NodeRemoval { deadline: turn.now() + limit, state });
     }
 }
 

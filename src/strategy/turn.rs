@@ -78,11 +78,10 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     /// If exactly one API response has just arrived and it is a 429 (an eviction blocked by a PodDisruptionBudget),
     /// returns the ID of its request.
     pub(super) fn request_id_if_only_response_is_429(&self) -> Option<u32> {
-        if let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results {
-            Some(*order)
-        } else {
-            None
-        }
+        let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results else {
+            return None;
+        };
+        Some(*order)
     }
     /// Calls the closure `says` and returns the timers, polls and reasons for waiting that it registers, so that the
     /// caller can cache them for one task, such as a node drain. They are not added to `self`, whose own stay
@@ -100,13 +99,7 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         action: impl FnOnce(&mut ActorTurn<'_, '_>) -> R,
     ) -> R {
         let (seen, wait) = (&ReportedState { goal, ..*self.seen }, std::mem::take(&mut self.wait));
-        let mut turn = ActorTurn {
-            seen,
-            orders: self.orders,
-            wait,
-            command_results: self.command_results,
-            command_ids: self.command_ids,
-        };
+        let mut turn = ActorTurn { wait, ..ActorTurn::new(seen, self.command_results, self.orders, self.command_ids) };
         let result = action(&mut turn);
         self.wait = turn.wait;
         result

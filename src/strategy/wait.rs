@@ -246,12 +246,8 @@ impl SubtaskWakeups {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
         }
-        let others = self
-            .0
-            .cluster_state_polls
-            .iter()
-            .filter(|(_, sight)| changes.concern(*sight))
-            .map(|(poll, _)| poll.from(from));
+        let concerned = self.0.cluster_state_polls.iter().filter(|(_, sight)| changes.concern(*sight));
+        let others = concerned.map(|(poll, _)| poll.from(from));
         others.chain(changes.ended.iter().filter_map(|pod| self.next_poll_time_for_pod_deletion(*pod, from))).min()
     }
 

@@ -234,11 +234,8 @@ impl ClusterAutoscaler {
                 }
             }
             if !slots.is_empty() {
-                let waste = if self.uses_least_waste_expander {
-                    least_waste_score(pool, slots.len(), &placed, seen)
-                } else {
-                    0
-                };
+                let scores_waste = self.uses_least_waste_expander;
+                let waste = if scores_waste { least_waste_score(pool, slots.len(), &placed, seen) } else { 0 };
                 candidates.push((pool, slots, waste));
             }
         }
@@ -283,12 +280,8 @@ impl ClusterAutoscaler {
     fn update_unneeded_nodes(&mut self, snapshot: &SchedulingSnapshot, turn: &ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let mut snapshot = snapshot.clone();
-        let mut left = seen
-            .spec
-            .pools
-            .ids()
-            .map(|pool| (pool, self.pool_size_including_pending_launches(pool, seen)))
-            .collect_vec();
+        let pools = seen.spec.pools.ids();
+        let mut left = pools.map(|pool| (pool, self.pool_size_including_pending_launches(pool, seen))).collect_vec();
         let mut unneeded = Vec::new();
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|_| machine.running && !machine.detached) else { continue };
@@ -339,10 +332,8 @@ impl ClusterAutoscaler {
         pods.filter_map(|pod| cluster_view.pod(*pod)).any(|pod| {
             let uncovered = cluster_view.store().budgets_of(pod.app).is_empty();
             let is_safe = cluster_view.store().layout().workload_layout(pod.app).safe_to_evict == Some(true);
-            cluster_view.spec.apps[pod.app].critical
-                && uncovered
-                && !is_safe
-                && cluster_view.now < pod.created + self.system_pod_timeout
+            let is_recent = cluster_view.now < pod.created + self.system_pod_timeout;
+            cluster_view.spec.apps[pod.app].critical && uncovered && !is_safe && is_recent
         })
     }
 
@@ -357,11 +348,8 @@ impl ClusterAutoscaler {
     fn scale_down(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for (node, since) in self.unneeded_since.clone() {
-            let known = self.node_removals.iter().any(|removal| removal.node == node);
-            if known
-                || now < self.removable_at(node, since, seen)
-                || self.node_removals.len() >= MAX_PARALLEL_SCALE_DOWN
-            {
+            let is_full = self.node_removals.len() >= MAX_PARALLEL_SCALE_DOWN;
+            if self.is_being_removed(node) || now < self.removable_at(node, since, seen) || is_full {
                 continue;
             }
             let apps = apps_of_pods_to_reschedule(node, seen);
@@ -387,6 +375,10 @@ impl ClusterAutoscaler {
                 delete_at: None,
             });
         }
+    }
+
+    fn is_being_removed(&self, node: NodeId) -> bool {
+        self.node_removals.iter().any(|removal| removal.node == node)
     }
 
     fn advance_node_removals(&mut self, turn: &mut ActorTurn<'_, '_>) {
@@ -472,10 +464,7 @@ impl ClusterAutoscaler {
                 }
             }
         }
-        let due = self
-            .unneeded_since
-            .iter()
-            .filter(|(node, _)| !self.node_removals.iter().any(|removal| removal.node == *node));
+        let due = self.unneeded_since.iter().filter(|(node, _)| !self.is_being_removed(*node));
         let due = due.map(|(node, since)| self.removable_at(*node, *since, turn.seen));
         let given_up = self.requested_nodes.iter().map(|request| request.requested_at + self.max_node_provision_time);
         let again = self.backoff.iter().map(|(_, until, _)| *until);

@@ -1,7 +1,7 @@
 //! The descheduler: evicts pods so that the scheduler rebalances them across nodes.
 
 use super::entry::BackgroundActorEntry;
-use super::scheduling_snapshot::SchedulingSnapshot;
+use super::scheduling_snapshot::{NodeFreeCapacity, SchedulingSnapshot};
 use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::config::constructors::setting;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
@@ -116,19 +116,15 @@ impl Descheduler {
 
     /// Runs one descheduling cycle and returns the pods to evict, in order.
     fn select_pods_to_evict(&self, cluster_view: &ReportedState<'_>) -> Vec<PodId> {
-        let mut victims = Vec::new();
+        let (apps, mut victims) = (&cluster_view.spec.apps, Vec::new());
         if self.remove_duplicates {
-            cluster_view.spec.apps.ids().for_each(|app| select_duplicate_pods(app, cluster_view, &mut victims));
+            apps.ids().for_each(|app| select_duplicate_pods(app, cluster_view, &mut victims));
         }
         if self.low_node_utilization {
             self.select_pods_on_overutilized_nodes(cluster_view, &mut victims);
         }
         if self.topology_spread {
-            cluster_view
-                .spec
-                .apps
-                .ids()
-                .for_each(|app| select_pods_violating_topology_spread(app, cluster_view, &mut victims));
+            apps.ids().for_each(|app| select_pods_violating_topology_spread(app, cluster_view, &mut victims));
         }
         victims
     }
@@ -173,10 +169,7 @@ impl Descheduler {
                 }
                 let requested = pod_requests_as_permille_of_node(pod, node, cluster_view);
                 used.iter_mut().zip(requested).for_each(|(used, requested)| *used -= requested);
-                spare_capacity
-                    .iter_mut()
-                    .zip(requested)
-                    .for_each(|(spare_capacity, requested)| *spare_capacity -= requested);
+                spare_capacity.iter_mut().zip(requested).for_each(|(spare, requested)| *spare -= requested);
                 victims.push(pod);
             }
         }
@@ -208,17 +201,13 @@ fn select_duplicate_pods(app: AppId, cluster_view: &ReportedState<'_>, victims: 
         return;
     }
     let snapshot = SchedulingSnapshot::capture(cluster_view);
-    let stands = |room: &&super::scheduling_snapshot::NodeFreeCapacity| {
+    let stands = |room: &&NodeFreeCapacity| {
         room.is_schedulable() && room.node.is_some_and(|node| workload_may_run_on(app, node, cluster_view))
     };
     let nodes = snapshot.nodes.iter().filter(stands).filter_map(|room| room.node).collect_vec();
     let on = |node: NodeId| pods_of_workload(app, &evictable_pods(node, victims, cluster_view), cluster_view);
-    let all: usize = cluster_view
-        .store()
-        .pods_of(app)
-        .iter()
-        .filter(|pod| cluster_view.pod(**pod).is_some_and(|p| p.is_live()))
-        .count();
+    let pods = cluster_view.store().pods_of(app).iter().filter_map(|pod| cluster_view.pod(*pod));
+    let all = pods.filter(|pod| pod.is_live()).count();
     if nodes.len() < 2 {
         return;
     }
@@ -256,16 +245,10 @@ fn select_pods_violating_topology_spread(app: AppId, cluster_view: &ReportedStat
         }
     }
     let mut counts = domains.iter().map(|(_, pods)| pods.len()).collect_vec();
-    loop {
-        let (Some(most), Some(least)) = (
-            (0..counts.len()).max_by_key(|at| (counts[*at], *at)),
-            (0..counts.len()).min_by_key(|at| (counts[*at], *at)),
-        ) else {
-            return;
-        };
-        if counts[most] <= counts[least] + skew {
-            return;
-        }
+    while let Some(most) = (0..counts.len()).max_by_key(|at| (counts[*at], *at))
+        && let Some(least) = (0..counts.len()).min_by_key(|at| (counts[*at], *at))
+        && counts[most] > counts[least] + skew
+    {
         let Some(pod) = domains[most].1.pop() else { return };
         let node = cluster_view.store().pods().now(pod).node;
         if node.is_some_and(|node| snapshot.fits_on_another_node(app, node, cluster_view)) {

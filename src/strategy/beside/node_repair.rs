@@ -94,33 +94,23 @@ const REPAIR_ACTION_DELAY_SETTING: Setting = setting(
 );
 
 const fn repair_concurrency_setting(default: &'static str, source: &'static str) -> Setting {
-    count_setting(
-        "at_once",
-        "nodes",
-        1..=100_000,
-        default,
-        "Maximum number of nodes repaired at the same time.",
-        source,
-    )
+    let about = "Maximum number of nodes repaired at the same time.";
+    count_setting("at_once", "nodes", 1..=100_000, default, about, source)
+}
+
+const fn unhealthy_after_setting(default: &'static str, source: &'static str) -> Setting {
+    setting("unhealthy_after", DURATION_SETTING_KIND, default, UNHEALTHY_AFTER_SETTING_HELP, source)
+}
+
+const fn max_unhealthy_setting(default: &'static str, source: &'static str) -> Setting {
+    setting("max_unhealthy", SettingKind::Ratio, default, MAX_UNHEALTHY_NODES_HELP, source)
 }
 
 static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    setting(
-        "unhealthy_after",
-        DURATION_SETTING_KIND,
-        "\"10m\"",
-        UNHEALTHY_AFTER_SETTING_HELP,
-        GKE_AUTO_REPAIR_CITATION,
-    ),
+    unhealthy_after_setting("\"10m\"", GKE_AUTO_REPAIR_CITATION),
     setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_CITATION),
     REPAIR_ACTION_DELAY_SETTING,
-    setting(
-        "max_unhealthy",
-        SettingKind::Ratio,
-        "1.0",
-        MAX_UNHEALTHY_NODES_HELP,
-        "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
-    ),
+    max_unhealthy_setting("1.0", "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented"),
     repair_concurrency_setting(
         "1",
         "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
@@ -128,13 +118,7 @@ static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
     ),
 ];
 static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
-    setting(
-        "unhealthy_after",
-        DURATION_SETTING_KIND,
-        "\"10m\"",
-        UNHEALTHY_AFTER_SETTING_HELP,
-        AKS_AUTO_REPAIR_CITATION,
-    ),
+    unhealthy_after_setting("\"10m\"", AKS_AUTO_REPAIR_CITATION),
     setting(
         "between",
         DURATION_SETTING_KIND,
@@ -143,23 +127,11 @@ static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
          first one",
     ),
-    setting(
-        "max_unhealthy",
-        SettingKind::Ratio,
-        "1.0",
-        MAX_UNHEALTHY_NODES_HELP,
-        "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
-    ),
+    max_unhealthy_setting("1.0", "AKS documents no fraction of unhealthy nodes at which auto-repair stops"),
     repair_concurrency_setting("100", "AKS documents no limit on the number of concurrent node repairs"),
 ];
 static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    setting(
-        "unhealthy_after",
-        DURATION_SETTING_KIND,
-        "\"30m\"",
-        UNHEALTHY_AFTER_SETTING_HELP,
-        EKS_AUTO_REPAIR_CITATION,
-    ),
+    unhealthy_after_setting("\"30m\"", EKS_AUTO_REPAIR_CITATION),
     setting(
         "drain_limit",
         DURATION_SETTING_KIND,
@@ -168,7 +140,7 @@ static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
     REPAIR_ACTION_DELAY_SETTING,
-    setting("max_unhealthy", SettingKind::Ratio, "0.2", MAX_UNHEALTHY_NODES_HELP, EKS_AUTO_REPAIR_CITATION),
+    max_unhealthy_setting("0.2", EKS_AUTO_REPAIR_CITATION),
     repair_concurrency_setting(
         "1",
         "rollproof's estimate of the number of concurrent node repairs: one node at a time",
@@ -303,10 +275,8 @@ impl NodeRepairController {
 
     fn too_many_unhealthy_to_repair(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         let pool = cluster_view.instance(node).pool;
-        let group = self
-            .auto_repairable_nodes(cluster_view)
-            .filter(|other| cluster_view.instance(*other).pool == pool)
-            .collect_vec();
+        let in_same_pool = |other: &NodeId| cluster_view.instance(*other).pool == pool;
+        let group = self.auto_repairable_nodes(cluster_view).filter(in_same_pool).collect_vec();
         let unhealthy = group.iter().filter(|other| self.repair_due_at(**other, cluster_view).is_some()).count();
         let most = group.len() as f64 * self.max_unhealthy.as_f64();
         group.len() > self.small_group_max_nodes && unhealthy as f64 > most
@@ -338,12 +308,8 @@ impl NodeRepairController {
                 continue;
             }
             let due = self.repair_due_at(node, seen).is_some_and(|due| now >= due);
-            if known
-                || given_up
-                || !due
-                || self.repairs.len() >= self.max_concurrent_repairs
-                || self.too_many_unhealthy_to_repair(node, seen)
-            {
+            let is_full = self.repairs.len() >= self.max_concurrent_repairs;
+            if known || given_up || !due || is_full || self.too_many_unhealthy_to_repair(node, seen) {
                 continue;
             }
             turn.remark(format!("repairing unhealthy node {}", seen.instance(node).label));
@@ -415,11 +381,8 @@ impl NodeRepairController {
                 None => {}
             }
         }
-        for due in self.auto_repairable_nodes(seen).filter_map(|node| self.repair_due_at(node, seen)) {
-            if due > now {
-                next = next.min(due);
-            }
-        }
+        let due = self.auto_repairable_nodes(seen).filter_map(|node| self.repair_due_at(node, seen));
+        let next = due.filter(|due| *due > now).fold(next, Time::min);
         if next < Time::NEVER {
             turn.until(Self::poll_schedule().from(next).max(Self::poll_schedule().after(now)));
         }

@@ -80,9 +80,7 @@ impl Actor for OutOfServiceTainter {
             }
         }
         turn.poll(Poll { phase: Time::ZERO, period: NODE_HEALTH_POLL_INTERVAL }, WatchedState::Machines);
-        if next != Time::NEVER {
-            turn.until(next);
-        }
+        turn.until(next);
         turn.finish(&mut self.command_ids)
     }
 

@@ -157,11 +157,8 @@ impl SpotInterruptionSimulator {
         }
         let mut draw = seen.draw(Purpose::Operator, Name::new("spot"), self.notice_count);
         let node = workers[draw.below(workers.len() as u64) as usize];
-        turn.remark(format!(
-            "spot interruption notice: node {} will be terminated in {}",
-            seen.instance(node).label,
-            self.notice_period
-        ));
+        let (label, notice) = (&seen.instance(node).label, self.notice_period);
+        turn.remark(format!("spot interruption notice: node {label} will be terminated in {notice}"));
         let settings = DrainSettings { timeout: Some(self.notice_period), ..DrainSettings::new() };
         let drain = self.has_termination_handler.then(|| Drain::cordon_first(node, settings));
         self.interrupted_nodes.push(InterruptedNode { node, terminate_at: now + self.notice_period, drain });

@@ -8,6 +8,7 @@ use crate::strategy::wait::WaitReason;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::ReportedState;
 use crate::world::spec::DoNotDisrupt;
+use DisruptionProtectedObject::*;
 
 /// How long GKE Autopilot keeps a pod with `safe-to-evict: "false"`. Source: GKE documentation, "Extend the run time of
 /// Autopilot Pods".
@@ -46,12 +47,7 @@ enum DisruptionProtectedObject {
 
 impl DoNotDisruptAnnotationPolicy {
     pub(crate) const fn honors_karpenter_do_not_disrupt(self) -> bool {
-        matches!(
-            self,
-            DoNotDisruptAnnotationPolicy::KarpenterDrift
-                | DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace
-                | DoNotDisruptAnnotationPolicy::KarpenterExpiration
-        )
+        matches!(self, Self::KarpenterDrift | Self::KarpenterDriftWithGrace | Self::KarpenterExpiration)
     }
 
     /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
@@ -62,13 +58,11 @@ impl DoNotDisruptAnnotationPolicy {
     ) -> Option<ActiveDoNotDisruptAnnotation> {
         let mut pods = cluster_view.pods_on(node).iter();
         match self {
-            DoNotDisruptAnnotationPolicy::Nothing | DoNotDisruptAnnotationPolicy::KarpenterExpiration => None,
-            DoNotDisruptAnnotationPolicy::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
+            Self::Nothing | Self::KarpenterExpiration => None,
+            Self::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
                 .or_else(|| pods.find_map(|pod| pod_do_not_disrupt_protection(*pod, cluster_view))),
-            DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
-            DoNotDisruptAnnotationPolicy::GkeAutopilot => {
-                pods.find_map(|pod| extended_duration_protection(*pod, cluster_view))
-            }
+            Self::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
+            Self::GkeAutopilot => pods.find_map(|pod| extended_duration_protection(*pod, cluster_view)),
         }
     }
 
@@ -79,10 +73,10 @@ impl DoNotDisruptAnnotationPolicy {
         cluster_view: &ReportedState<'_>,
     ) -> Option<ActiveDoNotDisruptAnnotation> {
         match self {
-            DoNotDisruptAnnotationPolicy::Nothing | DoNotDisruptAnnotationPolicy::GkeAutopilot => None,
-            DoNotDisruptAnnotationPolicy::KarpenterDrift
-            | DoNotDisruptAnnotationPolicy::KarpenterDriftWithGrace
-            | DoNotDisruptAnnotationPolicy::KarpenterExpiration => pod_do_not_disrupt_protection(pod, cluster_view),
+            Self::Nothing | Self::GkeAutopilot => None,
+            Self::KarpenterDrift | Self::KarpenterDriftWithGrace | Self::KarpenterExpiration => {
+                pod_do_not_disrupt_protection(pod, cluster_view)
+            }
         }
     }
 }
@@ -92,17 +86,17 @@ impl ActiveDoNotDisruptAnnotation {
     pub(crate) fn wait_reason(self, cluster_view: &ReportedState<'_>) -> WaitReason {
         let label = |pod: PodId| cluster_view.store().pod_label(pod, cluster_view.spec);
         WaitReason::Annotation(match self.annotated_object {
-            DisruptionProtectedObject::Node(node) => format!(
+            Node(node) => format!(
                 "Karpenter does not replace node {}, which has the annotation karpenter.sh/do-not-disrupt",
                 cluster_view.instance(node).label
             ),
-            DisruptionProtectedObject::DoNotDisruptPod(pod) => {
+            DoNotDisruptPod(pod) => {
                 format!(
                     "Karpenter does not evict pod {}, which has the annotation karpenter.sh/do-not-disrupt",
                     label(pod)
                 )
             }
-            DisruptionProtectedObject::ExtendedDurationPod(pod) => format!(
+            ExtendedDurationPod(pod) => format!(
                 "GKE Autopilot keeps pod {} for up to 7 days because of the annotation \
                  cluster-autoscaler.kubernetes.io/safe-to-evict=false",
                 label(pod)
@@ -116,36 +110,28 @@ fn node_do_not_disrupt_protection(
     cluster_view: &ReportedState<'_>,
 ) -> Option<ActiveDoNotDisruptAnnotation> {
     let listed = cluster_view.store().layout().initial_node_by_id(cluster_view.instance(node).pool, node)?;
-    listed.do_not_disrupt.then_some(ActiveDoNotDisruptAnnotation {
-        expires_at: Time::NEVER,
-        annotated_object: DisruptionProtectedObject::Node(node),
-    })
+    let annotation = ActiveDoNotDisruptAnnotation { expires_at: Time::NEVER, annotated_object: Node(node) };
+    listed.do_not_disrupt.then_some(annotation)
 }
 
 fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
-    let lasts =
-        match cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).do_not_disrupt? {
-            DoNotDisrupt::Always => None,
-            DoNotDisrupt::For(span) => Some(span),
-        };
-    Some(ActiveDoNotDisruptAnnotation {
-        expires_at: pod_protected_until(pod, lasts, cluster_view)?,
-        annotated_object: DisruptionProtectedObject::DoNotDisruptPod(pod),
-    })
+    let store = cluster_view.store();
+    let lasts = match store.layout().workload_layout(store.pods().app(pod)).do_not_disrupt? {
+        DoNotDisrupt::Always => None,
+        DoNotDisrupt::For(span) => Some(span),
+    };
+    let expires_at = pod_protected_until(pod, lasts, cluster_view)?;
+    Some(ActiveDoNotDisruptAnnotation { expires_at, annotated_object: DoNotDisruptPod(pod) })
 }
 
 fn extended_duration_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
-    let is_annotated =
-        cluster_view.store().layout().workload_layout(cluster_view.store().pods().app(pod)).safe_to_evict
-            == Some(false);
+    let store = cluster_view.store();
+    let is_annotated = store.layout().workload_layout(store.pods().app(pod)).safe_to_evict == Some(false);
     if !is_annotated || cluster_view.is_of_daemon_set(pod) {
         return None;
     }
-    let until = pod_protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
-    Some(ActiveDoNotDisruptAnnotation {
-        expires_at: until,
-        annotated_object: DisruptionProtectedObject::ExtendedDurationPod(pod),
-    })
+    let expires_at = pod_protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
+    Some(ActiveDoNotDisruptAnnotation { expires_at, annotated_object: ExtendedDurationPod(pod) })
 }
 
 /// Returns when a pod's disruption protection expires: `duration` after its creation, or never without a duration.

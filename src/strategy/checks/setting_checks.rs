@@ -72,11 +72,8 @@ pub(crate) fn check_upgrade_settings(values: &SettingValues, largest_pool_size: 
         // pkg/apis/kops/validation/validation.go and pkg/instancegroups/settings.go.
         "kops" | "kops-1.30" => {
             let is_explicit = values.given("max_unavailable").is_some();
-            vec![
-                check_surge_or_unavailable_nonzero(values, "kOps")
-                    .filter(|_| is_explicit)
-                    .map(zero_surge_and_unavailable_as_warning),
-            ]
+            let problem = check_surge_or_unavailable_nonzero(values, "kOps").filter(|_| is_explicit);
+            vec![problem.map(zero_surge_and_unavailable_as_warning)]
         }
         "karpenter-drift" => vec![check_karpenter_budget_has_duration(values)],
         "karpenter-expiration" => vec![check_node_count_is_nonzero(values, "of_one_age")],
@@ -134,19 +131,13 @@ fn check_aks_settings(values: &SettingValues) -> Vec<Option<ToolSettingProblem>>
     let is_set = |key: &str| !is_zero(values.int_or_percent(key));
     let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {
         let message = "`max_unavailable` has no effect: AKS's fallback from surge nodes to it is not simulated";
-        ToolSettingProblem::warning(
-            "max_unavailable",
-            message.to_owned(),
-            "set `max_surge = 0` to upgrade without surge nodes",
-        )
+        let help = "set `max_surge = 0` to upgrade without surge nodes";
+        ToolSettingProblem::warning("max_unavailable", message.to_owned(), help)
     });
     let blocked = (is_set("max_blocked_nodes") && values.choice("undrainable_node_behavior") != "Cordon").then(|| {
         let message = "`max_blocked_nodes` has no effect: the first undrainable node stops the upgrade";
-        ToolSettingProblem::warning(
-            "max_blocked_nodes",
-            message.to_owned(),
-            "set `undrainable_node_behavior = \"Cordon\"`",
-        )
+        let help = "set `undrainable_node_behavior = \"Cordon\"`";
+        ToolSettingProblem::warning("max_blocked_nodes", message.to_owned(), help)
     });
     vec![check_surge_or_unavailable_nonzero(values, "AKS"), fallback, blocked]
 }

@@ -6,6 +6,7 @@
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::{Instance, ReportedState};
 use crate::world::store::{NodeReady, Phase};
+use KopsValidationFailure::*;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum InstanceGroupKey {
@@ -67,20 +68,20 @@ impl KopsValidationFailure {
     pub(crate) fn message(self, cluster_view: &ReportedState<'_>) -> String {
         let label = |node| &cluster_view.instance(node).label;
         match self {
-            KopsValidationFailure::ApiUnreachable => "the API server is not responding".to_owned(),
-            KopsValidationFailure::TooFewInstances { group, running, target } => {
+            ApiUnreachable => "the API server is not responding".to_owned(),
+            TooFewInstances { group, running, target } => {
                 let name = match group {
                     InstanceGroupKey::ControlPlane(master) => format!("of control-plane node {}", master.0 + 1),
                     InstanceGroupKey::Pool(pool) => format!("`{}`", cluster_view.spec.pools[pool].name),
                 };
                 format!("node group {name} has {running} of {target} instances running")
             }
-            KopsValidationFailure::NotJoined(node) => format!("instance {} has not joined the cluster", label(node)),
-            KopsValidationFailure::NotReady(node) => format!("node {} is not ready", label(node)),
-            KopsValidationFailure::StaticPodNotReady(master) => {
+            NotJoined(node) => format!("instance {} has not joined the cluster", label(node)),
+            NotReady(node) => format!("node {} is not ready", label(node)),
+            StaticPodNotReady(master) => {
                 format!("the static pods of control-plane node {} are not ready", master.0 + 1)
             }
-            KopsValidationFailure::CriticalPodNotReady(pod) => match cluster_view.pod(pod) {
+            CriticalPodNotReady(pod) => match cluster_view.pod(pod) {
                 Some(_) => format!(
                     "system-critical pod {} is not ready",
                     cluster_view.store().pod_label(pod, cluster_view.spec)
@@ -107,19 +108,17 @@ impl KopsValidationCache {
         cluster_view: &ReportedState<'_>,
         scope: ValidatedInstanceGroups,
     ) -> Option<KopsValidationFailure> {
-        let last = self
-            .cached_result
-            .and_then(|(_, found)| found)
-            .filter(|_| cluster_view.api.is_ok() && !cluster_view.flattered);
+        let is_cache_usable = cluster_view.api.is_ok() && !cluster_view.flattered;
+        let last = self.cached_result.and_then(|(_, found)| found).filter(|_| is_cache_usable);
         let node = match last {
-            Some(KopsValidationFailure::TooFewInstances { group, target, .. })
+            Some(TooFewInstances { group, target, .. })
                 if self.instance_change_count.is_some()
                     && self.instance_change_count == cluster_view.fleet
                     && target == group.target_size(cluster_view) =>
             {
                 return last;
             }
-            Some(KopsValidationFailure::NotJoined(node) | KopsValidationFailure::NotReady(node)) => Some(node),
+            Some(NotJoined(node) | NotReady(node)) => Some(node),
             _ => None,
         };
         let in_group = |node: &NodeId| cluster_view.instance(*node).running && !cluster_view.instance(*node).detached;
@@ -156,7 +155,7 @@ pub(crate) fn first_validation_failure(
     scope: ValidatedInstanceGroups,
 ) -> Option<KopsValidationFailure> {
     if cluster_view.api.is_err() {
-        return Some(KopsValidationFailure::ApiUnreachable);
+        return Some(ApiUnreachable);
     }
     if cluster_view.flattered {
         return None;
@@ -168,23 +167,16 @@ fn first_instance_group_failure(
     cluster_view: &ReportedState<'_>,
     scope: ValidatedInstanceGroups,
 ) -> Option<KopsValidationFailure> {
-    let masters = cluster_view.instance_index.running_instances(None).collect::<Vec<_>>();
+    let index = &cluster_view.instance_index;
+    let masters = index.running_instances(None).collect::<Vec<_>>();
     let of_master = |master: MasterId| {
         let members = masters.iter().copied().filter(|node| cluster_view.instance(*node).master == Some(master));
-        instance_group_failure(
-            cluster_view,
-            InstanceGroupKey::ControlPlane(master),
-            members.clone().count() as u32,
-            members,
-        )
+        let running_count = members.clone().count() as u32;
+        instance_group_failure(cluster_view, InstanceGroupKey::ControlPlane(master), running_count, members)
     };
     let of_pool = |pool: PoolId| {
-        instance_group_failure(
-            cluster_view,
-            InstanceGroupKey::Pool(pool),
-            cluster_view.instance_index.node_group_size(Some(pool)),
-            cluster_view.instance_index.running_instances(Some(pool)),
-        )
+        let (running_count, members) = (index.node_group_size(Some(pool)), index.running_instances(Some(pool)));
+        instance_group_failure(cluster_view, InstanceGroupKey::Pool(pool), running_count, members)
     };
     let found = (0..cluster_view.spec.control_plane.replicas).map(MasterId).find_map(of_master);
     found.or_else(|| cluster_view.spec.pools.ids().filter(|pool| scope.includes_pool(*pool)).find_map(of_pool))
@@ -192,15 +184,15 @@ fn first_instance_group_failure(
 
 fn node_validation_failure(cluster_view: &ReportedState<'_>, node: NodeId) -> Option<KopsValidationFailure> {
     match cluster_view.node(node) {
-        None => Some(KopsValidationFailure::NotJoined(node)),
-        Some(object) if object.ready != NodeReady::True => Some(KopsValidationFailure::NotReady(node)),
+        None => Some(NotJoined(node)),
+        Some(object) if object.ready != NodeReady::True => Some(NotReady(node)),
         Some(_) => None,
     }
 }
 
 fn critical_pod_failure(cluster_view: &ReportedState<'_>) -> Option<KopsValidationFailure> {
     let failed = |pod: &PodId| !cluster_view.pod(*pod).is_none_or(is_critical_pod_healthy);
-    cluster_view.critical_pods().find(failed).map(KopsValidationFailure::CriticalPodNotReady)
+    cluster_view.critical_pods().find(failed).map(CriticalPodNotReady)
 }
 
 /// Validates an instance group with `running_count` instances. Its nodes are checked only if no instance is missing,
@@ -213,11 +205,11 @@ fn instance_group_failure(
 ) -> Option<KopsValidationFailure> {
     let target = group.target_size(cluster_view);
     if running_count < target {
-        return Some(KopsValidationFailure::TooFewInstances { group, running: running_count, target });
+        return Some(TooFewInstances { group, running: running_count, target });
     }
     members.find_map(|node| node_validation_failure(cluster_view, node)).or(match group {
         InstanceGroupKey::ControlPlane(master) if !cluster_view.static_pods_ready(master) => {
-            Some(KopsValidationFailure::StaticPodNotReady(master))
+            Some(StaticPodNotReady(master))
         }
         InstanceGroupKey::ControlPlane(_) | InstanceGroupKey::Pool(_) => None,
     })

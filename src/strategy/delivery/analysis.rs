@@ -72,12 +72,8 @@ pub const MAX_P99: Setting = Setting {
 
 impl AnalysisThresholds {
     /// Reads a rollout analysis's thresholds from the `max_errors`, `max_p99` and `window` settings.
-    pub fn of(values: &SettingValues) -> AnalysisThresholds {
-        AnalysisThresholds {
-            errors: values.ratio("max_errors").as_f64(),
-            p99: values.span("max_p99"),
-            window: values.span("window"),
-        }
+    pub fn of(values: &SettingValues) -> Self {
+        Self { errors: values.ratio("max_errors").as_f64(), p99: values.span("max_p99"), window: values.span("window") }
     }
 
     /// Measures the error rate and latency of ReplicaSet `set`, and compares them with these thresholds. The rollout's
@@ -172,13 +168,8 @@ pub(super) struct RolloutAnalysisTarget {
 
 impl RunningAnalysis {
     /// Starts a rollout's metric analysis, whose first measurement is due at `now`.
-    pub fn new(now: Time) -> RunningAnalysis {
-        RunningAnalysis {
-            next_measurement_at: now,
-            measurement_count: 0,
-            failed_measurements: 0,
-            consecutive_errors: 0,
-        }
+    pub fn new(now: Time) -> Self {
+        Self { next_measurement_at: now, measurement_count: 0, failed_measurements: 0, consecutive_errors: 0 }
     }
 
     /// Takes a metric measurement of ReplicaSet `set` if one is due, and returns the status of the rollout analysis.
@@ -191,13 +182,8 @@ impl RunningAnalysis {
         ordinal: &mut u64,
         turn: &ActorTurn<'_, '_>,
     ) -> AnalysisStatus {
-        self.take_measurement_if_due(
-            series,
-            endless,
-            RolloutAnalysisTarget { workload: app, rollout_name: name, replica_set: set },
-            ordinal,
-            turn,
-        )
+        let target = RolloutAnalysisTarget { workload: app, rollout_name: name, replica_set: set };
+        self.take_measurement_if_due(series, endless, target, ordinal, turn)
     }
 
     /// Takes a metric measurement if one is due, and returns the status of the rollout analysis.
@@ -214,13 +200,8 @@ impl RunningAnalysis {
             return AnalysisStatus::Open(self.next_measurement_at);
         }
         *measurement_counter += 1;
-        match analysis_config.bounds.measure(
-            measured_replica_set.workload,
-            measured_replica_set.rollout_name,
-            measured_replica_set.replica_set,
-            *measurement_counter,
-            turn,
-        ) {
+        let RolloutAnalysisTarget { workload, rollout_name, replica_set } = measured_replica_set;
+        match analysis_config.bounds.measure(workload, rollout_name, replica_set, *measurement_counter, turn) {
             MeasurementResult::NoData => {
                 self.consecutive_errors += 1;
                 self.next_measurement_at = turn.now() + EMPTY_METRIC_QUERY_RETRY_DELAY;

@@ -263,21 +263,11 @@ impl BlueGreenController {
 
     fn reconcile_after_traffic_switch(&mut self, switched_at: Time, turn: &mut ActorTurn<'_, '_>) -> bool {
         if self.settings.post_promotion_analysis && !self.analysis_passed {
-            let mut running = self
-                .analysis
-                .take()
-                .unwrap_or_else(|| RunningAnalysis::new(turn.now() + self.settings.analysis.bounds.window));
+            let config = &self.settings.analysis;
+            let running = self.analysis.get_or_insert_with(|| RunningAnalysis::new(turn.now() + config.bounds.window));
             let subject =
                 RolloutAnalysisTarget { workload: self.request.app, rollout_name: self.name, replica_set: self.green };
-            let verdict = running.take_measurement_if_due(
-                &self.settings.analysis,
-                false,
-                subject,
-                &mut self.measurement_count,
-                turn,
-            );
-            self.analysis = Some(running);
-            match verdict {
+            match running.take_measurement_if_due(config, false, subject, &mut self.measurement_count, turn) {
                 AnalysisStatus::Open(next) => {
                     turn.until(next);
                     return false;

@@ -25,10 +25,8 @@ pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
 fn validate_canary_settings(values: &SettingValues) -> Result<(), String> {
     steps(values.text("steps"))?;
     if values.flag("background") && values.span("interval").is_zero() {
-        return Err(
-            "`background` requires a non-zero `interval`; otherwise the analysis would take only one measurement"
-                .to_owned(),
-        );
+        let why = "`background` requires a non-zero `interval`; otherwise the analysis would take only one measurement";
+        return Err(why.to_owned());
     }
     series_check(values)
 }
@@ -155,11 +153,8 @@ impl CanaryController {
     fn scaling_limits(&self, replicas: u32) -> RolloutScalingLimits {
         let surge = self.settings.max_surge.of_rounding_up(replicas);
         let unavailable = self.settings.max_unavailable.of_rounding_down(replicas);
-        RolloutScalingLimits {
-            desired_replicas: replicas,
-            max_surge: surge,
-            max_unavailable: if surge == 0 { unavailable.max(1) } else { unavailable },
-        }
+        let max_unavailable = if surge == 0 { unavailable.max(1) } else { unavailable };
+        RolloutScalingLimits { desired_replicas: replicas, max_surge: surge, max_unavailable }
     }
 
     fn target_replicas(&self, replicas: u32) -> TargetReplicas {
@@ -273,18 +268,8 @@ impl CanaryController {
             CanaryStep::Pause(Some(_)) => {}
             CanaryStep::Analysis => {
                 let mut running = self.step_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
-                let subject = RolloutAnalysisTarget {
-                    workload: self.request.app,
-                    rollout_name: self.name,
-                    replica_set: self.canary,
-                };
-                match running.take_measurement_if_due(
-                    &self.settings.analysis,
-                    false,
-                    subject,
-                    &mut self.measurement_count,
-                    turn,
-                ) {
+                let (config, subject) = (&self.settings.analysis, self.analysis_target());
+                match running.take_measurement_if_due(config, false, subject, &mut self.measurement_count, turn) {
                     AnalysisStatus::Open(at) => {
                         self.step_analysis = Some(running);
                         turn.until(at);
@@ -298,6 +283,10 @@ impl CanaryController {
         self.state = CanaryState::RunningStep(step + 1, turn.now());
         self.progress.last_progress_at = turn.now();
         ReconcileResult::RequeueNow
+    }
+
+    fn analysis_target(&self) -> RolloutAnalysisTarget {
+        RolloutAnalysisTarget { workload: self.request.app, rollout_name: self.name, replica_set: self.canary }
     }
 
     fn set_canary_weight(&mut self, percent: u32, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
@@ -314,13 +303,9 @@ impl CanaryController {
         if !self.settings.has_background_analysis || self.applied_weight == 0 {
             return None;
         }
-        let mut running = self.background_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
-        let subject =
-            RolloutAnalysisTarget { workload: self.request.app, rollout_name: self.name, replica_set: self.canary };
-        let verdict =
-            running.take_measurement_if_due(&self.settings.analysis, true, subject, &mut self.measurement_count, turn);
-        self.background_analysis = Some(running);
-        match verdict {
+        let (config, subject) = (&self.settings.analysis, self.analysis_target());
+        let running = self.background_analysis.get_or_insert_with(|| RunningAnalysis::new(turn.now()));
+        match running.take_measurement_if_due(config, true, subject, &mut self.measurement_count, turn) {
             AnalysisStatus::Open(at) => turn.until(at),
             AnalysisStatus::Failed => return Some(self.abort_rollout("its background analysis failed", turn)),
             AnalysisStatus::Passed => {}

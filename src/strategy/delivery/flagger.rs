@@ -51,16 +51,9 @@ const fn positive_integer_setting(
     unit: &'static str,
     max: u64,
     default: &'static str,
-    help_text: &'static str,
+    about: &'static str,
 ) -> Setting {
-    Setting {
-        key,
-        about: help_text,
-        kind: SettingKind::Count { min: 1, max },
-        default,
-        unit,
-        source: FLAGGER_USAGE_CITATION,
-    }
+    Setting { key, about, kind: SettingKind::Count { min: 1, max }, default, unit, source: FLAGGER_USAGE_CITATION }
 }
 
 static FLAGGER_SETTINGS: [Setting; 9] = [

@@ -68,8 +68,7 @@ impl SerialWrites {
 
     /// Wakes the rollout controller shortly after any change in the cluster, like a Kubernetes watch.
     pub fn watch(turn: &mut ActorTurn<'_, '_>) {
-        turn.wait
-            .polls
-            .push((Poll { phase: turn.now(), period: ROLLOUT_CONTROLLER_WATCH_DELAY }, WatchedState::Anything));
+        let poll = Poll { phase: turn.now(), period: ROLLOUT_CONTROLLER_WATCH_DELAY };
+        turn.poll(poll, WatchedState::Anything);
     }
 }

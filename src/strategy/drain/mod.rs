@@ -30,6 +30,7 @@ use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Command, ReportedState};
 use crate::world::store::{ApiError, Revision};
+use EvictionState::*;
 use task::{CachedEvictionPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -63,17 +64,15 @@ impl DrainError {
     /// For an error from a drain filter, returns kubectl's description of the rejected kind of pod, and the pod.
     pub(super) fn kubectl_cannot_delete_reason_and_pod(&self) -> Option<(&'static str, PodId)> {
         match self {
-            DrainError::DaemonSet(pod) => Some(("DaemonSet-managed Pods (use --ignore-daemonsets to ignore)", *pod)),
-            DrainError::Unmanaged(pod) => Some(("Pods that declare no controller (use --force to override)", *pod)),
-            DrainError::LocalData(pod) => {
-                Some(("Pods with local storage (use --delete-emptydir-data to override)", *pod))
-            }
-            DrainError::Cordon(_)
-            | DrainError::List(_)
-            | DrainError::Evict(..)
-            | DrainError::Poll(..)
-            | DrainError::Refused(_)
-            | DrainError::Terminating(_) => None,
+            Self::DaemonSet(pod) => Some(("DaemonSet-managed Pods (use --ignore-daemonsets to ignore)", *pod)),
+            Self::Unmanaged(pod) => Some(("Pods that declare no controller (use --force to override)", *pod)),
+            Self::LocalData(pod) => Some(("Pods with local storage (use --delete-emptydir-data to override)", *pod)),
+            Self::Cordon(_)
+            | Self::List(_)
+            | Self::Evict(..)
+            | Self::Poll(..)
+            | Self::Refused(_)
+            | Self::Terminating(_) => None,
         }
     }
 
@@ -86,18 +85,18 @@ impl DrainError {
     pub fn described(&self, seen: &ReportedState<'_>) -> String {
         let name = |pod: &PodId| seen.store().pod_label(*pod, seen.spec);
         match self {
-            DrainError::Cordon(error) => format!("error cordoning node: {}", error.name()),
-            DrainError::DaemonSet(pod) | DrainError::Unmanaged(pod) | DrainError::LocalData(pod) => {
+            Self::Cordon(error) => format!("error cordoning node: {}", error.name()),
+            Self::DaemonSet(pod) | Self::Unmanaged(pod) | Self::LocalData(pod) => {
                 let why = self.kubectl_cannot_delete_reason_and_pod().map_or("", |(why, _)| why);
                 format!("cannot delete {why}: {}", name(pod))
             }
-            DrainError::List(error) => format!("error listing pods: {}", error.name()),
-            DrainError::Evict(pod, error) => format!("error when evicting pod {}: {}", name(pod), error.name()),
-            DrainError::Poll(pod, error) => {
+            Self::List(error) => format!("error listing pods: {}", error.name()),
+            Self::Evict(pod, error) => format!("error when evicting pod {}: {}", name(pod), error.name()),
+            Self::Poll(pod, error) => {
                 format!("error when waiting for pod {} to terminate: {}", name(pod), error.name())
             }
-            DrainError::Refused(pod) => format!("error when evicting pod {}: global timeout reached", name(pod)),
-            DrainError::Terminating(pod) => {
+            Self::Refused(pod) => format!("error when evicting pod {}: global timeout reached", name(pod)),
+            Self::Terminating(pod) => {
                 format!("error when waiting for pod {} to terminate: global timeout reached", name(pod))
             }
         }
@@ -215,10 +214,9 @@ impl Drain {
         self.pods_blocked_by_pdb().next().is_some()
     }
 
-    /// The pods whose eviction a PodDisruptionBudget is blocking.
     pub(super) fn pods_blocked_by_pdb(&self) -> impl Iterator<Item = PodId> {
         let tasks = if let DrainState::RemovingPods { tasks, .. } = &self.stage { &tasks[..] } else { &[] };
-        tasks.iter().filter(|task| matches!(task.state, EvictionState::BlockedByPdb { .. })).map(|task| task.pod)
+        tasks.iter().filter(|task| matches!(task.state, BlockedByPdb { .. })).map(|task| task.pod)
     }
 
     /// Advances the drain as far as possible. Returns the result once every pod's task has finished.
@@ -239,13 +237,10 @@ impl Drain {
         else {
             return false;
         };
-        let Some(order) = turn
-            .request_id_if_only_response_is_429()
-            .filter(|order| cache.pending_eviction_id_range.is_some_and(|(_, last)| *order < last))
-        else {
+        let Some(order) = turn.request_id_if_only_response_is_429() else { return false };
+        if cache.pending_eviction_id_range.is_none_or(|(_, last)| order >= last) {
             return false;
-        };
-        use EvictionState::RequestInFlight;
+        }
         let was_rejected =
             |it: &&mut EvictionTask| matches!(it.state, RequestInFlight { command_id: id, .. } if id == order);
         let Some(task) = tasks.iter_mut().find(was_rejected) else { return false };
@@ -261,10 +256,8 @@ impl Drain {
     fn advance_drain(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<DrainResult> {
         self.advance_cordon(turn);
         self.list_pods_to_evict(turn);
-        let pods_changed = self
-            .cached_wakeups
-            .as_ref()
-            .is_some_and(|cache| cache.pod_count_and_last_pod != self.node_pod_count_and_newest_pod(turn.seen));
+        let pods_now = || self.node_pod_count_and_newest_pod(turn.seen);
+        let pods_changed = self.cached_wakeups.as_ref().is_some_and(|cache| cache.pod_count_and_last_pod != pods_now());
         let drained = match &mut self.stage {
             DrainState::Cordoning(_) | DrainState::ListingPods => None,
             DrainState::Failed(errors) => Some(DrainResult { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
@@ -328,21 +321,21 @@ impl Drain {
         for task in tasks {
             task.register_wakeups(self.node, &self.settings, *deadline, cluster_view, &mut wakeups);
             match task.state {
-                EvictionState::RequestInFlight { command_id: order, .. } => {
+                RequestInFlight { command_id: order, .. } => {
                     let (from, to) = pending_ids.unwrap_or((order, order));
                     pending_ids = Some((order.min(from), order.max(to)));
                 }
-                EvictionState::BlockedByPdb { .. } => {
+                BlockedByPdb { .. } => {
                     let poll = task.retry_schedule(&self.settings);
                     if !retries.contains(&poll) {
                         retries.push(poll);
                     }
                 }
-                EvictionState::AwaitingNonCriticalPods
-                | EvictionState::ProtectedByAnnotation(_)
-                | EvictionState::StartingCommand { .. }
-                | EvictionState::Terminating { .. }
-                | EvictionState::Finished(_) => {}
+                AwaitingNonCriticalPods
+                | ProtectedByAnnotation(_)
+                | StartingCommand { .. }
+                | Terminating { .. }
+                | Finished(_) => {}
             }
         }
         let part = wakeups.into_shared_wakeups();
@@ -403,9 +396,9 @@ impl Drain {
                 Some(PdbBypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
             let state = match self.honored_annotations.annotation_blocking_eviction(*pod, turn.seen) {
-                Some(protection) => EvictionState::ProtectedByAnnotation(protection),
-                None if self.settings.critical_last && app.critical => EvictionState::AwaitingNonCriticalPods,
-                None => EvictionState::StartingCommand { send_at: first },
+                Some(protection) => ProtectedByAnnotation(protection),
+                None if self.settings.critical_last && app.critical => AwaitingNonCriticalPods,
+                None => StartingCommand { send_at: first },
             };
             EvictionTask {
                 pod: *pod,
@@ -442,29 +435,24 @@ fn evict_critical_pods_after_others(
     settings: &DrainSettings,
     turn: &mut ActorTurn<'_, '_>,
 ) {
-    let held = |task: &EvictionTask| matches!(task.state, EvictionState::AwaitingNonCriticalPods);
+    let held = |task: &EvictionTask| matches!(task.state, AwaitingNonCriticalPods);
     let others = tasks.iter().filter(|task| !held(task));
-    if !settings.critical_last
-        || !tasks.iter().any(held)
-        || others.clone().any(|task| !matches!(task.state, EvictionState::Finished(_)))
-    {
+    let others_finished = || others.clone().all(|task| matches!(task.state, Finished(_)));
+    if !settings.critical_last || !tasks.iter().any(held) || !others_finished() {
         return;
     }
-    let failed = others.clone().any(|task| matches!(task.state, EvictionState::Finished(Some(_))));
+    let failed = others.clone().any(|task| matches!(task.state, Finished(Some(_))));
     for task in tasks.iter_mut().filter(|task| held(task)) {
         task.first_attempt_at = turn.now();
-        task.state = if failed {
-            EvictionState::Finished(None)
-        } else {
-            evict_or_delete_pod(task.pod, settings.past_budgets, settings, turn)
-        };
+        task.state =
+            if failed { Finished(None) } else { evict_or_delete_pod(task.pod, settings.past_budgets, settings, turn) };
     }
 }
 
 fn drain_result_if_finished(tasks: &[EvictionTask]) -> Option<DrainResult> {
     let mut errors = Vec::new();
     for task in tasks {
-        let EvictionState::Finished(error) = task.state else { return None };
+        let Finished(error) = task.state else { return None };
         errors.extend(error);
     }
     let retries429 = tasks.iter().map(|task| task.retries).sum();

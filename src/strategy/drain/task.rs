@@ -9,6 +9,7 @@ use crate::strategy::wait::{Poll, TaskWakeupConditions, WaitReason};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Command, ReportedState, WatchedState};
 use crate::world::store::{ApiError, NodeReady, Revision};
+use EvictionState::*;
 
 #[derive(Clone, Debug)]
 pub(super) struct EvictionTask {
@@ -81,14 +82,14 @@ impl EvictionTask {
     #[inline]
     pub(super) fn has_work_due(&self, turn: &ActorTurn<'_, '_>) -> bool {
         match self.state {
-            EvictionState::AwaitingNonCriticalPods | EvictionState::Finished(_) => false,
-            EvictionState::ProtectedByAnnotation(protection) => {
+            AwaitingNonCriticalPods | Finished(_) => false,
+            ProtectedByAnnotation(protection) => {
                 self.is_pod_gone || protection.expires_at.min(self.bypass_pdb_at) <= turn.now()
             }
-            EvictionState::StartingCommand { send_at: at } => at <= turn.now(),
-            EvictionState::RequestInFlight { command_id: order, .. } => turn.answers_any(order, order),
-            EvictionState::BlockedByPdb { .. } => self.poll_times.next_poll_at.min(self.bypass_pdb_at) <= turn.now(),
-            EvictionState::Terminating { .. } => self.poll_times.next_poll_at <= turn.now(),
+            StartingCommand { send_at: at } => at <= turn.now(),
+            RequestInFlight { command_id: order, .. } => turn.answers_any(order, order),
+            BlockedByPdb { .. } => self.poll_times.next_poll_at.min(self.bypass_pdb_at) <= turn.now(),
+            Terminating { .. } => self.poll_times.next_poll_at <= turn.now(),
         }
     }
 
@@ -101,13 +102,13 @@ impl EvictionTask {
     ) {
         self.advance_eviction(node, settings, deadline, turn);
         let poll = match self.state {
-            EvictionState::BlockedByPdb { .. } => self.retry_schedule(settings),
-            EvictionState::Terminating { since } => deletion_poll_schedule(since, settings),
-            EvictionState::AwaitingNonCriticalPods
-            | EvictionState::ProtectedByAnnotation(_)
-            | EvictionState::StartingCommand { .. }
-            | EvictionState::RequestInFlight { .. }
-            | EvictionState::Finished(_) => return,
+            BlockedByPdb { .. } => self.retry_schedule(settings),
+            Terminating { since } => deletion_poll_schedule(since, settings),
+            AwaitingNonCriticalPods
+            | ProtectedByAnnotation(_)
+            | StartingCommand { .. }
+            | RequestInFlight { .. }
+            | Finished(_) => return,
         };
         self.poll_times = CachedEvictionPollTimes {
             next_poll_at: poll.from(turn.now()),
@@ -123,59 +124,57 @@ impl EvictionTask {
         turn: &mut ActorTurn<'_, '_>,
     ) {
         let now = turn.now();
-        if let EvictionState::RequestInFlight { command_id: order, sent_at, seen_revision } = self.state
+        if let RequestInFlight { command_id: order, sent_at, seen_revision } = self.state
             && let Some(result) = turn.answer(order)
         {
             self.state = self.state_after_response(result, sent_at, seen_revision, now);
         }
         match self.state {
-            EvictionState::ProtectedByAnnotation(_) if self.is_pod_gone => self.state = EvictionState::Finished(None),
-            EvictionState::ProtectedByAnnotation(protection)
-                if now >= protection.expires_at.min(self.bypass_pdb_at) =>
-            {
+            ProtectedByAnnotation(_) if self.is_pod_gone => self.state = Finished(None),
+            ProtectedByAnnotation(protection) if now >= protection.expires_at.min(self.bypass_pdb_at) => {
                 self.first_attempt_at = now;
                 self.state = evict_or_delete_pod(self.pod, now >= self.bypass_pdb_at, settings, turn);
             }
-            EvictionState::StartingCommand { send_at: at } if now >= at => {
+            StartingCommand { send_at: at } if now >= at => {
                 self.state = evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn);
             }
-            EvictionState::AwaitingNonCriticalPods
-            | EvictionState::ProtectedByAnnotation(_)
-            | EvictionState::StartingCommand { .. }
-            | EvictionState::RequestInFlight { .. }
-            | EvictionState::Finished(_) => {}
-            EvictionState::BlockedByPdb { .. } if now >= self.bypass_pdb_at => {
+            AwaitingNonCriticalPods
+            | ProtectedByAnnotation(_)
+            | StartingCommand { .. }
+            | RequestInFlight { .. }
+            | Finished(_) => {}
+            BlockedByPdb { .. } if now >= self.bypass_pdb_at => {
                 self.state = evict_or_delete_pod(self.pod, true, settings, turn)
             }
-            EvictionState::BlockedByPdb { sent_at, seen_revision } => {
+            BlockedByPdb { sent_at, seen_revision } => {
                 let poll = self.retry_schedule(settings);
                 if now > sent_at && poll.ticks_at(now) && self.is_drain_attempt_active_at(settings, now) {
                     self.retries = poll.passed(now);
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
-                        self.state = EvictionState::Finished(Some(DrainError::Refused(self.pod)));
+                        self.state = Finished(Some(DrainError::Refused(self.pod)));
                     } else if eviction_response_may_differ(turn.seen, seen_revision) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
                             Span::ZERO => evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn),
-                            time => EvictionState::StartingCommand { send_at: now + time },
+                            time => StartingCommand { send_at: now + time },
                         };
                     }
                 }
             }
-            EvictionState::Terminating { since }
+            Terminating { since }
                 if deletion_poll_schedule(since, settings).ticks_at(now)
                     && self.is_drain_attempt_active_at(settings, now) =>
             {
                 let skipped = self.pod_deletion_wait_deadline(node, settings, turn.seen) <= now;
                 self.state = match self.finished_state_if_pod_gone_or_api_down(turn.seen) {
                     Some(state) => state,
-                    None if skipped => EvictionState::Finished(None),
-                    None if now >= deadline => EvictionState::Finished(Some(DrainError::Terminating(self.pod))),
+                    None if skipped => Finished(None),
+                    None if now >= deadline => Finished(Some(DrainError::Terminating(self.pod))),
                     None => self.state,
                 };
             }
-            EvictionState::Terminating { .. } => {}
+            Terminating { .. } => {}
         }
     }
 
@@ -187,9 +186,9 @@ impl EvictionTask {
         now: Time,
     ) -> EvictionState {
         match result {
-            Ok(()) => EvictionState::Terminating { since: now },
-            Err(ApiError::NotFound) => EvictionState::Finished(None),
-            Err(ApiError::TooManyRequests) => EvictionState::BlockedByPdb { sent_at, seen_revision },
+            Ok(()) => Terminating { since: now },
+            Err(ApiError::NotFound) => Finished(None),
+            Err(ApiError::TooManyRequests) => BlockedByPdb { sent_at, seen_revision },
             Err(
                 error @ (ApiError::Refused
                 | ApiError::Reset
@@ -200,7 +199,7 @@ impl EvictionTask {
                 | ApiError::Forbidden
                 | ApiError::Members
                 | ApiError::Webhook),
-            ) => EvictionState::Finished(Some(DrainError::Evict(self.pod, error))),
+            ) => Finished(Some(DrainError::Evict(self.pod, error))),
         }
     }
 
@@ -214,18 +213,15 @@ impl EvictionTask {
         let Some(skip) = settings.skip_wait else { return Time::NEVER };
         let is_unreachable = cluster_view.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
         let deleting = cluster_view.pod(self.pod).and_then(|object| object.deleting);
-        match (deleting, is_unreachable || !skip.unreachable) {
-            (Some(since), true) => since + skip.after,
-            (Some(_) | None, _) => Time::NEVER,
-        }
+        deleting.filter(|_| is_unreachable || !skip.unreachable).map_or(Time::NEVER, |since| since + skip.after)
     }
 
     /// Returns how the pod's eviction would end if the pod were checked now: success if it is gone, an error if the API
     /// server is down. `None` if the drain must keep waiting.
     fn finished_state_if_pod_gone_or_api_down(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
         match cluster_view.api {
-            Err(error) => Some(EvictionState::Finished(Some(DrainError::Poll(self.pod, error)))),
-            Ok(()) => self.is_pod_gone.then_some(EvictionState::Finished(None)),
+            Err(error) => Some(Finished(Some(DrainError::Poll(self.pod, error)))),
+            Ok(()) => self.is_pod_gone.then_some(Finished(None)),
         }
     }
 
@@ -242,28 +238,24 @@ impl EvictionTask {
         wakeups: &mut TaskWakeupConditions,
     ) {
         let (poll, has_changed) = match self.state {
-            EvictionState::StartingCommand { send_at: at } => return wakeups.wake_no_later_than(at),
-            EvictionState::ProtectedByAnnotation(protection) => {
+            StartingCommand { send_at: at } => return wakeups.wake_no_later_than(at),
+            ProtectedByAnnotation(protection) => {
                 wakeups.add_wait_reason(protection.wait_reason(cluster_view));
-                wakeups.wake_on_change(
-                    deletion_poll_schedule(self.first_attempt_at, settings),
-                    WatchedState::End(self.pod),
-                );
+                let poll = deletion_poll_schedule(self.first_attempt_at, settings);
+                wakeups.wake_on_change(poll, WatchedState::End(self.pod));
                 return wakeups.wake_no_later_than(protection.expires_at.min(self.bypass_pdb_at));
             }
-            EvictionState::Finished(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
+            Finished(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
                 return wakeups.add_wait_reason(WaitReason::SeveralBudgets { pod });
             }
-            EvictionState::AwaitingNonCriticalPods
-            | EvictionState::RequestInFlight { .. }
-            | EvictionState::Finished(_) => return,
-            EvictionState::BlockedByPdb { seen_revision, .. } => {
+            AwaitingNonCriticalPods | RequestInFlight { .. } | Finished(_) => return,
+            BlockedByPdb { seen_revision, .. } => {
                 wakeups.add_wait_reason(WaitReason::BudgetSpent { pod: self.pod });
                 wakeups.wake_no_later_than(self.bypass_pdb_at);
                 wakeups.wake_on_change(self.retry_schedule(settings), WatchedState::Anything);
                 (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, seen_revision))
             }
-            EvictionState::Terminating { since } => {
+            Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
                 wakeups.add_wait_reason(WaitReason::Terminating { pod: self.pod });
                 wakeups.wake_on_change(poll, WatchedState::End(self.pod));
@@ -279,11 +271,8 @@ impl EvictionTask {
         };
         let cached_poll = self.poll_times.next_poll_at;
         let next = || if cached_poll > cluster_view.now { cached_poll } else { poll.after(cluster_view.now) };
-        wakeups.wake_no_later_than(if deadline > cluster_view.now {
-            self.poll_times.first_poll_from_deadline
-        } else {
-            next()
-        });
+        let timeout_poll = if deadline > cluster_view.now { self.poll_times.first_poll_from_deadline } else { next() };
+        wakeups.wake_no_later_than(timeout_poll);
         if has_changed {
             wakeups.wake_no_later_than(self.skip_pause_between_drain_attempts(settings, next()));
         }
@@ -302,7 +291,7 @@ pub(super) fn evict_or_delete_pod(
     let grace = forced.or(settings.grace).or(shorter);
     let order = turn.give(if bypass_pdbs { Command::Delete { pod, grace } } else { Command::Evict { pod, grace } });
     let seen_revision = turn.seen.store().revision();
-    EvictionState::RequestInFlight { command_id: order, sent_at: turn.now(), seen_revision }
+    RequestInFlight { command_id: order, sent_at: turn.now(), seen_revision }
 }
 
 fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {

@@ -22,21 +22,15 @@ pub(super) struct NodeApiRequestBatch {
 }
 
 impl NodeApiRequestBatch {
-    pub(super) fn new(commands: Vec<Command>, turn: &ActorTurn<'_, '_>) -> NodeApiRequestBatch {
-        NodeApiRequestBatch {
-            unsent: commands,
-            in_flight: Vec::new(),
-            last_error: None,
-            last_sent_at: turn.now(),
-            started: false,
-        }
+    pub(super) fn new(commands: Vec<Command>, turn: &ActorTurn<'_, '_>) -> Self {
+        Self { unsent: commands, in_flight: Vec::new(), last_error: None, last_sent_at: turn.now(), started: false }
     }
     pub(super) fn for_nodes(
         nodes: &[NodeId],
         make_command: impl Fn(NodeId) -> Command,
         turn: &ActorTurn<'_, '_>,
-    ) -> NodeApiRequestBatch {
-        NodeApiRequestBatch::new(nodes.iter().map(|node| make_command(*node)).collect_vec(), turn)
+    ) -> Self {
+        Self::new(nodes.iter().map(|node| make_command(*node)).collect_vec(), turn)
     }
 
     /// Advances the batch and returns its result once it has finished. If `retry_failures` is true, failed commands are

@@ -44,59 +44,53 @@ pub enum Condition {
 
 impl Condition {
     /// All health check conditions.
-    pub const ALL: [Condition; 14] = [
-        Condition::Api,
-        Condition::NodeReady,
-        Condition::StaticPods,
-        Condition::ControlPlane,
-        Condition::OtherMasters,
-        Condition::Etcd,
-        Condition::EtcdSpare,
-        Condition::MemberRemovable,
-        Condition::ExtrasReady,
-        Condition::ExtrasInEachZone,
-        Condition::GroupReady,
-        Condition::Apps,
-        Condition::Validation,
-        Condition::BudgetsPermit,
+    pub const ALL: [Self; 14] = [
+        Self::Api,
+        Self::NodeReady,
+        Self::StaticPods,
+        Self::ControlPlane,
+        Self::OtherMasters,
+        Self::Etcd,
+        Self::EtcdSpare,
+        Self::MemberRemovable,
+        Self::ExtrasReady,
+        Self::ExtrasInEachZone,
+        Self::GroupReady,
+        Self::Apps,
+        Self::Validation,
+        Self::BudgetsPermit,
     ];
 
     /// Returns the condition's name in a plan's TOML.
     pub const fn name(self) -> &'static str {
         match self {
-            Condition::Api => "api",
-            Condition::NodeReady => "node-ready",
-            Condition::StaticPods => "static-pods",
-            Condition::ControlPlane => "control-plane",
-            Condition::OtherMasters => "other-masters",
-            Condition::Etcd => "etcd",
-            Condition::EtcdSpare => "etcd-spare",
-            Condition::MemberRemovable => "member-removable",
-            Condition::ExtrasReady => "extras-ready",
-            Condition::ExtrasInEachZone => "extras-in-each-zone",
-            Condition::GroupReady => "group-ready",
-            Condition::Apps => "apps",
-            Condition::Validation => "validation",
-            Condition::BudgetsPermit => "budgets-permit",
+            Self::Api => "api",
+            Self::NodeReady => "node-ready",
+            Self::StaticPods => "static-pods",
+            Self::ControlPlane => "control-plane",
+            Self::OtherMasters => "other-masters",
+            Self::Etcd => "etcd",
+            Self::EtcdSpare => "etcd-spare",
+            Self::MemberRemovable => "member-removable",
+            Self::ExtrasReady => "extras-ready",
+            Self::ExtrasInEachZone => "extras-in-each-zone",
+            Self::GroupReady => "group-ready",
+            Self::Apps => "apps",
+            Self::Validation => "validation",
+            Self::BudgetsPermit => "budgets-permit",
         }
     }
 
     /// Returns the kind of cluster change that can alter this condition's result.
     pub(super) const fn cluster_state_to_watch(self) -> WatchedState {
         match self {
-            Condition::NodeReady
-            | Condition::ExtrasReady
-            | Condition::ExtrasInEachZone
-            | Condition::GroupReady
-            | Condition::Api => WatchedState::Machines,
-            Condition::StaticPods | Condition::Etcd | Condition::EtcdSpare | Condition::MemberRemovable => {
-                WatchedState::ControlPlane
+            Self::NodeReady | Self::ExtrasReady | Self::ExtrasInEachZone | Self::GroupReady | Self::Api => {
+                WatchedState::Machines
             }
-            Condition::ControlPlane
-            | Condition::OtherMasters
-            | Condition::Apps
-            | Condition::Validation
-            | Condition::BudgetsPermit => WatchedState::Anything,
+            Self::StaticPods | Self::Etcd | Self::EtcdSpare | Self::MemberRemovable => WatchedState::ControlPlane,
+            Self::ControlPlane | Self::OtherMasters | Self::Apps | Self::Validation | Self::BudgetsPermit => {
+                WatchedState::Anything
+            }
         }
     }
 }
@@ -171,10 +165,8 @@ pub(super) fn instance_not_launched_reason(machine: InstanceRef, cluster_view: &
     let InstanceRef::Coming(..) = machine else { return None };
     Some(match machine.refused(cluster_view) {
         Some(refused) => {
-            let why = cluster_view
-                .store
-                .layout()
-                .describe_launch_failure(refused, || cluster_view.instances().map(|(_, it)| it));
+            let layout = cluster_view.store.layout();
+            let why = layout.describe_launch_failure(refused, || cluster_view.instances().map(|(_, it)| it));
             format!("a new instance could not be launched: {why}")
         }
         None => "a new instance has not been launched yet".to_owned(),
@@ -278,10 +270,8 @@ pub(super) fn count_unready_nodes(
     is_ignored: impl Fn(NodeId) -> bool,
     cluster_view: &ReportedState<'_>,
 ) -> usize {
-    group
-        .machines(cluster_view)
-        .filter(|(node, _)| node_unready_reason(*node, cluster_view).is_some() && !is_ignored(*node))
-        .count()
+    let is_counted = |node: NodeId| node_unready_reason(node, cluster_view).is_some() && !is_ignored(node);
+    group.machines(cluster_view).filter(|(node, _)| is_counted(*node)).count()
 }
 
 /// Picks the zero-based position in the node group for a new instance. Positions map to zones round-robin. Returns the

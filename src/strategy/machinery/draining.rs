@@ -18,10 +18,8 @@ pub(super) struct BuiltInStrategyDrainOptions {
 }
 
 impl BuiltInStrategyDrainOptions {
-    pub(super) const DEFAULT: BuiltInStrategyDrainOptions = BuiltInStrategyDrainOptions {
-        honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
-        timeout_spans_node_group: false,
-    };
+    pub(super) const DEFAULT: Self =
+        Self { honored_annotations: DoNotDisruptAnnotationPolicy::Nothing, timeout_spans_node_group: false };
 }
 
 #[derive(Clone, Debug)]
@@ -43,12 +41,8 @@ pub(super) struct DrainFailure {
 
 impl RunningNodeDrain {
     /// Starts to drain a node, without cordoning it.
-    pub(super) fn begin(
-        node: NodeId,
-        drain_config: Drain,
-        annotations: DoNotDisruptAnnotationPolicy,
-    ) -> RunningNodeDrain {
-        RunningNodeDrain {
+    pub(super) fn begin(node: NodeId, drain_config: Drain, annotations: DoNotDisruptAnnotationPolicy) -> Self {
+        Self {
             drain: drain::Drain::of_cordoned(node, drain_config.how).honoring_annotations(annotations),
             is_force_deleting: false,
             uncordon_after_failure: None,

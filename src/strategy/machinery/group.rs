@@ -21,6 +21,7 @@ use crate::base::{Collect, Time};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::{Command, StepPhase};
+use NodeGroupState::*;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct GroupUpgradeAbortReason {
@@ -92,20 +93,14 @@ impl NodeGroupState {
     /// Whether the node group is upgrading its nodes or running its final steps, such as a soak period.
     fn is_upgrading(&self) -> bool {
         match self {
-            NodeGroupState::Rolling
-            | NodeGroupState::BatchSoak(_)
-            | NodeGroupState::StartFinishStep(_)
-            | NodeGroupState::FinishSoak { .. }
-            | NodeGroupState::PostUpgradeCheck(..)
-            | NodeGroupState::RemovingSurgeNodes(_) => true,
-            NodeGroupState::Begin
-            | NodeGroupState::PreUpgradeCheck(_)
-            | NodeGroupState::AwaitingSurgeNodes(_)
-            | NodeGroupState::MarkingOldNodes(_) => false,
-            NodeGroupState::Abort(_)
-            | NodeGroupState::RollbackUncordon(_)
-            | NodeGroupState::RollbackRemoveNewNodes
-            | NodeGroupState::Finished(_) => false,
+            Rolling
+            | BatchSoak(_)
+            | StartFinishStep(_)
+            | FinishSoak { .. }
+            | PostUpgradeCheck(..)
+            | RemovingSurgeNodes(_) => true,
+            Begin | PreUpgradeCheck(_) | AwaitingSurgeNodes(_) | MarkingOldNodes(_) => false,
+            Abort(_) | RollbackUncordon(_) | RollbackRemoveNewNodes | Finished(_) => false,
         }
     }
 }
@@ -152,7 +147,7 @@ impl NodeGroupUpgrade {
             claimed_slots: Vec::new(),
             quarantined_nodes: 0,
             old_nodes_deleted: false,
-            state: NodeGroupState::Begin,
+            state: Begin,
         })
     }
 
@@ -171,7 +166,7 @@ impl NodeGroupUpgrade {
     }
 
     pub(super) fn result(&self) -> Option<&Result<(), GroupUpgradeAbortReason>> {
-        if let NodeGroupState::Finished(result) = &self.state { Some(result) } else { None }
+        if let Finished(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances the group's upgrade as far as possible. `window_open` is whether the maintenance window lets a node
@@ -185,7 +180,7 @@ impl NodeGroupUpgrade {
     }
 
     fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        let on_error = if let NodeGroupState::RollbackRemoveNewNodes = self.state {
+        let on_error = if let RollbackRemoveNewNodes = self.state {
             rollback_steps::error_policy_during_rollback(self.group)
         } else {
             stage.on_error
@@ -241,10 +236,10 @@ impl NodeGroupUpgrade {
 
     /// Returns the steps that each node runs now: those of its upgrade, of a surge node's removal or of a rollback.
     fn current_node_steps<'s>(&self, stage: &'s Stage) -> Cow<'s, [Step]> {
-        if let NodeGroupState::RollbackRemoveNewNodes = self.state {
+        if let RollbackRemoveNewNodes = self.state {
             return rollback_steps::rollback_steps_to_remove_new_node(self.group, stage).into();
         }
-        let NodeGroupState::RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
+        let RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
         Cow::Borrowed(match stage.finish.get(step_index) {
             Some(FinalStep::RemoveExtras(steps) | FinalStep::ShrinkGroup(steps)) => steps.as_slice(),
             Some(FinalStep::Soak { .. } | FinalStep::Gate(_) | FinalStep::RetireOld) | None => &[],
@@ -256,10 +251,10 @@ impl NodeGroupUpgrade {
             return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
         }
         match &mut self.state {
-            NodeGroupState::Begin => Some(self.begin_group_upgrade(stage, turn)),
-            &mut NodeGroupState::PreUpgradeCheck(check) => self.run_pre_upgrade_check(check, stage, turn),
-            &mut NodeGroupState::AwaitingSurgeNodes(check) => self.await_surge_nodes(check, stage, turn),
-            NodeGroupState::MarkingOldNodes(batch) => {
+            Begin => Some(self.begin_group_upgrade(stage, turn)),
+            &mut PreUpgradeCheck(check) => self.run_pre_upgrade_check(check, stage, turn),
+            &mut AwaitingSurgeNodes(check) => self.await_surge_nodes(check, stage, turn),
+            MarkingOldNodes(batch) => {
                 let result = batch.advance_to_result(matches!(stage.on_error.api, ErrorAction::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
                 let why = result.err().map(|error| {
@@ -268,31 +263,27 @@ impl NodeGroupUpgrade {
                 let failed = why.map(|why| self.fail_group(ErrorClass::Api, why, stage, turn));
                 Some(failed.unwrap_or_else(|| self.next_state_after_tainting_or_cordoning(stage, turn)))
             }
-            NodeGroupState::Rolling => self.reap_and_start_node_upgrades(stage, window_open, turn),
-            NodeGroupState::BatchSoak(until) => (turn.now() >= *until).then_some(NodeGroupState::Rolling),
-            &mut NodeGroupState::StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
-            &mut NodeGroupState::FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
+            Rolling => self.reap_and_start_node_upgrades(stage, window_open, turn),
+            BatchSoak(until) => (turn.now() >= *until).then_some(Rolling),
+            &mut StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
+            &mut FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
                 turn.end(self.group.unit(), StepPhase::Soak);
                 if rolls_back {
                     self.start_rollback("the operator found a problem during the soak period", turn)
                 } else {
-                    NodeGroupState::StartFinishStep(step_index + 1)
+                    StartFinishStep(step_index + 1)
                 }
             }),
-            &mut NodeGroupState::PostUpgradeCheck(index, check) => {
-                self.run_post_upgrade_check(index, check, stage, turn)
-            }
-            &mut NodeGroupState::RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),
-            NodeGroupState::Abort(reason) => {
+            &mut PostUpgradeCheck(index, check) => self.run_post_upgrade_check(index, check, stage, turn),
+            &mut RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),
+            Abort(reason) => {
                 self.running_node_upgrades.retain(|upgrade| upgrade.result().is_none());
-                self.running_node_upgrades.is_empty().then(|| NodeGroupState::Finished(Err(reason.clone())))
+                self.running_node_upgrades.is_empty().then(|| Finished(Err(reason.clone())))
             }
             // A rollback retries its uncordon and cordon requests until they all succeed.
-            NodeGroupState::RollbackUncordon(batch) => {
-                batch.advance_to_result(true, turn).map(|_| NodeGroupState::RollbackRemoveNewNodes)
-            }
-            NodeGroupState::RollbackRemoveNewNodes => self.roll_back_next_node(turn),
-            NodeGroupState::Finished(_) => None,
+            RollbackUncordon(batch) => batch.advance_to_result(true, turn).map(|_| RollbackRemoveNewNodes),
+            RollbackRemoveNewNodes => self.roll_back_next_node(turn),
+            Finished(_) => None,
         }
     }
 
@@ -310,7 +301,7 @@ impl NodeGroupUpgrade {
     ) -> Option<NodeGroupState> {
         let gate = stage.before.as_ref()?;
         let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = NodeGroupState::PreUpgradeCheck(check);
+        self.state = PreUpgradeCheck(check);
         let failed = self.state_after_health_check(result?, gate.class, stage, turn);
         failed.or_else(|| Some(self.start_surge_or_taint_or_cordon(stage, turn)))
     }
@@ -323,12 +314,12 @@ impl NodeGroupUpgrade {
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<NodeGroupState> {
         let Some(FinalStep::Gate(gate)) = stage.finish.get(step_index) else {
-            return Some(NodeGroupState::StartFinishStep(step_index + 1));
+            return Some(StartFinishStep(step_index + 1));
         };
         let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
-        self.state = NodeGroupState::PostUpgradeCheck(step_index, check);
+        self.state = PostUpgradeCheck(step_index, check);
         let failed = self.state_after_health_check(result?, gate.class, stage, turn);
-        failed.or(Some(NodeGroupState::StartFinishStep(step_index + 1)))
+        failed.or(Some(StartFinishStep(step_index + 1)))
     }
 
     fn health_check_scope(&self) -> HealthCheckScope<'_> {
@@ -367,7 +358,7 @@ impl NodeGroupUpgrade {
             turn.give(Command::SeparateGroup(pool));
         }
         match &stage.before {
-            Some(gate) => NodeGroupState::PreUpgradeCheck(RunningHealthCheck::begin(gate, turn.now())),
+            Some(gate) => PreUpgradeCheck(RunningHealthCheck::begin(gate, turn.now())),
             None => self.start_surge_or_taint_or_cordon(stage, turn),
         }
     }
@@ -384,14 +375,14 @@ impl NodeGroupUpgrade {
         }
         let finished_count = before - self.running_node_upgrades.len();
         if self.pending_nodes.is_empty() {
-            return self.running_node_upgrades.is_empty().then_some(NodeGroupState::StartFinishStep(0));
+            return self.running_node_upgrades.is_empty().then_some(StartFinishStep(0));
         }
         if let Concurrency::Batches { soak, .. } = stage.pace
             && finished_count > 0
             && self.running_node_upgrades.is_empty()
             && !soak.is_zero()
         {
-            return Some(NodeGroupState::BatchSoak(turn.now() + soak));
+            return Some(BatchSoak(turn.now() + soak));
         }
         let startable_count =
             if is_maintenance_window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
@@ -405,7 +396,7 @@ impl NodeGroupUpgrade {
             self.running_node_upgrades.push(NodeUpgrade::resume_at_step(node, step_index, since));
             self.start_time.get_or_insert(turn.now());
         }
-        (self.running_node_upgrades.len() > running_count).then_some(NodeGroupState::Rolling)
+        (self.running_node_upgrades.len() > running_count).then_some(Rolling)
     }
 
     /// Removes finished node upgrades from `running_node_upgrades` and handles their failures. Returns the next state
@@ -455,25 +446,25 @@ impl NodeGroupUpgrade {
         turn: &mut ActorTurn<'_, '_>,
     ) -> NodeGroupState {
         match stage.finish.get(step_index) {
-            None => NodeGroupState::Finished(Ok(())),
+            None => Finished(Ok(())),
             Some(FinalStep::Soak { span, rollback_after }) => {
                 turn.begin(self.group.unit(), StepPhase::Soak);
                 let (until, rolls_back) = match rollback_after {
                     Some(after) if after < span => (turn.now() + *after, true),
                     Some(_) | None => (turn.now() + *span, false),
                 };
-                NodeGroupState::FinishSoak { step_index, until, rolls_back }
+                FinishSoak { step_index, until, rolls_back }
             }
             // Start the final health check one interval from now, so that it sees the effect of the preceding steps.
             Some(FinalStep::Gate(gate)) => {
-                NodeGroupState::PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
+                PostUpgradeCheck(step_index, RunningHealthCheck::begin(gate, turn.now() + gate.every))
             }
             Some(FinalStep::RemoveExtras(_)) => {
                 let nodes = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
                 // Keep one surge node to make up for each node that was skipped (quarantined) after a failure.
                 let kept_count = self.quarantined_nodes.min(nodes.len());
                 self.pending_nodes = nodes[..nodes.len() - kept_count].iter().copied().collect();
-                NodeGroupState::RemovingSurgeNodes(step_index)
+                RemovingSurgeNodes(step_index)
             }
             Some(FinalStep::ShrinkGroup(_)) => {
                 let launched = self.surge_nodes.iter().filter(|machine| machine.node(turn.seen).is_some()).count();
@@ -481,14 +472,14 @@ impl NodeGroupUpgrade {
                 if let UpgradeGroup::Workers(pool) = self.group {
                     self.pending_nodes = turn.seen.scale_in(pool, count).into();
                 }
-                NodeGroupState::RemovingSurgeNodes(step_index)
+                RemovingSurgeNodes(step_index)
             }
             Some(FinalStep::RetireOld) => {
                 self.old_nodes_deleted = true;
                 for node in &self.nodes_to_upgrade {
                     turn.give(Command::Retire(*node));
                 }
-                NodeGroupState::StartFinishStep(step_index + 1)
+                StartFinishStep(step_index + 1)
             }
         }
     }
@@ -505,13 +496,9 @@ impl NodeGroupUpgrade {
         if !self.running_node_upgrades.is_empty() {
             return None;
         }
-        match self.pending_nodes.pop_front() {
-            Some(node) => {
-                self.running_node_upgrades.push(NodeUpgrade::new(node, turn.now()));
-                Some(NodeGroupState::RemovingSurgeNodes(step_index))
-            }
-            None => Some(NodeGroupState::StartFinishStep(step_index + 1)),
-        }
+        let Some(node) = self.pending_nodes.pop_front() else { return Some(StartFinishStep(step_index + 1)) };
+        self.running_node_upgrades.push(NodeUpgrade::new(node, turn.now()));
+        Some(RemovingSurgeNodes(step_index))
     }
 
     /// Reports an error that ends the group's upgrade and returns the next state: rollback or abort.
@@ -528,10 +515,8 @@ impl NodeGroupUpgrade {
             ErrorAction::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
             action => {
                 self.pending_nodes.clear();
-                NodeGroupState::Abort(GroupUpgradeAbortReason {
-                    message: text,
-                    stops_plan: action != ErrorAction::StopGroup,
-                })
+                let stops_plan = action != ErrorAction::StopGroup;
+                Abort(GroupUpgradeAbortReason { message: text, stops_plan })
             }
         }
     }
@@ -545,31 +530,27 @@ impl NodeGroupUpgrade {
         for upgrade in running {
             upgrade.register_wakeups(&steps, &context, turn);
         }
+        let scope = self.health_check_scope();
         match &self.state {
-            NodeGroupState::PreUpgradeCheck(check) => {
-                stage.before.iter().for_each(|gate| check.register_wakeups(gate, self.health_check_scope(), turn))
+            PreUpgradeCheck(check) => stage.before.iter().for_each(|gate| check.register_wakeups(gate, scope, turn)),
+            AwaitingSurgeNodes(check) => {
+                stage.surge.iter().for_each(|surge| check.register_wakeups(&surge.until, scope, turn))
             }
-            NodeGroupState::AwaitingSurgeNodes(check) => stage
-                .surge
-                .iter()
-                .for_each(|surge| check.register_wakeups(&surge.until, self.health_check_scope(), turn)),
-            NodeGroupState::MarkingOldNodes(batch) | NodeGroupState::RollbackUncordon(batch) => {
-                batch.register_wakeups(turn)
-            }
-            NodeGroupState::Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
-            NodeGroupState::BatchSoak(until) | NodeGroupState::FinishSoak { until, .. } => turn.pause_until(*until),
-            NodeGroupState::PostUpgradeCheck(at, check) => {
+            MarkingOldNodes(batch) | RollbackUncordon(batch) => batch.register_wakeups(turn),
+            Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
+            BatchSoak(until) | FinishSoak { until, .. } => turn.pause_until(*until),
+            PostUpgradeCheck(at, check) => {
                 if let Some(FinalStep::Gate(gate)) = stage.finish.get(*at) {
-                    check.register_wakeups(gate, self.health_check_scope(), turn);
+                    check.register_wakeups(gate, scope, turn);
                 }
             }
-            NodeGroupState::Rolling
-            | NodeGroupState::Begin
-            | NodeGroupState::StartFinishStep(_)
-            | NodeGroupState::RemovingSurgeNodes(_)
-            | NodeGroupState::Abort(_)
-            | NodeGroupState::RollbackRemoveNewNodes
-            | NodeGroupState::Finished(_) => {}
+            Rolling
+            | Begin
+            | StartFinishStep(_)
+            | RemovingSurgeNodes(_)
+            | Abort(_)
+            | RollbackRemoveNewNodes
+            | Finished(_) => {}
         }
     }
 }

@@ -25,8 +25,6 @@ pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, cluster_view:
             cluster_view.draw(Purpose::Operator, Name::new("order").with(label(node)), 0).bits()
         }),
         Order::Hash => nodes.dyn_sort_by_key(|node| label(node).0),
-        Order::Zones => {
-            nodes.dyn_sort_by_key(|node| (cluster_view.instance(*node).zone, *node));
-        }
+        Order::Zones => nodes.dyn_sort_by_key(|node| (cluster_view.instance(*node).zone, *node)),
     }
 }

@@ -2,9 +2,9 @@
 
 use super::condition::Condition;
 use super::plan::*;
-use super::settings::unless_zero;
+use super::settings::{SPAN, setting, unless_zero};
 use crate::base::{IntOrPercent, Span};
-use crate::config::SettingValues;
+use crate::config::{Setting, SettingValues};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::shell::kubectl_drain_settings;
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
@@ -23,6 +23,14 @@ pub const CLIENT_GO_RATE: (u32, u32) = (5, 10);
 pub const WATCH_POLL: Span = Span::secs(1);
 /// Polling interval of an operator or a script that runs `kubectl get`. Estimate.
 pub const SCRIPT_POLL: Span = Span::secs(10);
+
+pub(in crate::strategy) const KUBECTL_DRAIN_TIMEOUT_SETTING: Setting = setting(
+    "drain_timeout",
+    SPAN,
+    "\"0s\"",
+    "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+    "kubectl pkg/cmd/drain/drain.go",
+);
 
 impl Plan {
     /// Creates a plan that starts at `start`, has no maintenance window and uses client-go's default rate limit.

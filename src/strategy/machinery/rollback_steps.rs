@@ -42,9 +42,8 @@ pub(super) fn revert_control_plane_template(turn: &mut ActorTurn<'_, '_>) -> Vec
     let (goal, leaving) = (turn.seen.goal, just_terminated_instances(turn));
     turn.give(Command::SetTemplate { pool: None, version: goal.before });
     let stays = |node: NodeId| leaving.binary_search(&node).is_err();
-    let new = UpgradeGroup::Masters
-        .machines(turn.seen)
-        .filter(|(node, machine)| machine.version == goal.plane && stays(*node));
+    let machines = UpgradeGroup::Masters.machines(turn.seen);
+    let new = machines.filter(|(node, machine)| machine.version == goal.plane && stays(*node));
     new.map(|(node, _)| node).collect_vec()
 }
 

@@ -32,21 +32,14 @@ enum RolloutState {
 
 impl RunningWorkloadRolloutRestart {
     /// Prepares the rollout. Fails if the workload does not exist or has no controller that can roll it out.
-    pub(super) fn new(
-        rollout: &Rollout,
-        cluster_view: &ReportedState<'_>,
-    ) -> Result<RunningWorkloadRolloutRestart, String> {
+    pub(super) fn new(rollout: &Rollout, cluster_view: &ReportedState<'_>) -> Result<Self, String> {
         let found = cluster_view.spec.apps.entries().find(|(_, app)| app.name == rollout.app);
         let (app, known) =
             found.ok_or_else(|| format!("cannot roll out `{}`: the scenario has no such workload", rollout.app))?;
         if known.keeper != PodController::Controller {
             return Err(format!("cannot roll out `{}`: its pods have no controller or belong to a Job", rollout.app));
         }
-        Ok(RunningWorkloadRolloutRestart {
-            workload: app,
-            timeout: rollout.deadline,
-            state: RolloutState::SendRestartAt(cluster_view.now),
-        })
+        Ok(Self { workload: app, timeout: rollout.deadline, state: RolloutState::SendRestartAt(cluster_view.now) })
     }
 
     /// Advances the rollout as far as possible. Returns the result once it has finished.
@@ -59,16 +52,15 @@ impl RunningWorkloadRolloutRestart {
                 None
             }
             RolloutState::AwaitingResponse(order) => {
-                match turn.answer(order)? {
-                    Ok(()) => self.state = RolloutState::AwaitingCompletion { since: now },
-                    Err(_) => self.state = RolloutState::SendRestartAt(now + ROLLOUT_RESTART_RETRY_DELAY),
-                }
+                self.state = match turn.answer(order)? {
+                    Ok(()) => RolloutState::AwaitingCompletion { since: now },
+                    Err(_) => RolloutState::SendRestartAt(now + ROLLOUT_RESTART_RETRY_DELAY),
+                };
                 None
             }
             RolloutState::AwaitingCompletion { since } => {
                 let name = &turn.seen.spec.apps[self.workload].name;
-                let why = rollout_status(self.workload, turn.seen)?;
-                match why {
+                match rollout_status(self.workload, turn.seen)? {
                     RolloutStatus::Complete => Some(Ok(())),
                     RolloutStatus::ProgressDeadlineExceeded => {
                         Some(Err(format!("the rollout of {name} exceeded its progress deadline")))
@@ -141,10 +133,9 @@ pub(in crate::strategy) struct WorkloadRolloutPodCounts {
 }
 
 impl WorkloadRolloutPodCounts {
-    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> WorkloadRolloutPodCounts {
+    pub(in crate::strategy) fn count_pods_of(app: AppId, cluster_view: &ReportedState<'_>) -> Self {
         let store = cluster_view.store();
-        let mut counts =
-            WorkloadRolloutPodCounts { next_available_at: Time::NEVER, ..WorkloadRolloutPodCounts::default() };
+        let mut counts = Self { next_available_at: Time::NEVER, ..Self::default() };
         for pod in store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_live()) {
             let is_newest = store.sets().now(pod.set).template == store.deployments().now(app).template;
             let since = pod.ready_since + cluster_view.spec.apps[app].rollout.min_ready;

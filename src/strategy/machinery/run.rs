@@ -59,10 +59,8 @@ impl PlanRunConfig {
     ) -> (&'p Stage, BuiltInStrategyDrainOptions) {
         let UpgradeGroup::Workers(pool) = node_group else { return (stage, BuiltInStrategyDrainOptions::DEFAULT) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
-        self.pool_overrides
-            .get(&pool)
-            .filter(|_| is_last)
-            .map_or((stage, self.drain_options), |(group_stage, drain_options)| (group_stage, *drain_options))
+        let pool_override = self.pool_overrides.get(&pool).filter(|_| is_last);
+        pool_override.map_or((stage, self.drain_options), |(group_stage, options)| (group_stage, *options))
     }
 }
 
@@ -96,13 +94,10 @@ impl Actor for PlanExecutor {
 
 impl PlanExecutor {
     /// Creates an upgrade tool that will execute the upgrade plan `plan` from its first stage.
-    pub fn new(plan: Plan) -> PlanExecutor {
-        let config = PlanRunConfig {
-            plan,
-            drain_options: BuiltInStrategyDrainOptions::DEFAULT,
-            pool_overrides: BTreeMap::new(),
-        };
-        PlanExecutor {
+    pub fn new(plan: Plan) -> Self {
+        let drain_options = BuiltInStrategyDrainOptions::DEFAULT;
+        let config = PlanRunConfig { plan, drain_options, pool_overrides: BTreeMap::new() };
+        Self {
             config: Arc::new(config),
             command_ids: CommandIds::default(),
             stage: 0,
@@ -119,32 +114,21 @@ impl PlanExecutor {
 
     /// Makes the upgrade respect these annotations on worker nodes and their pods, such as Karpenter's `do-not-disrupt`
     /// or GKE Autopilot's `safe-to-evict`.
-    pub(in crate::strategy) fn honoring_annotations(
-        mut self,
-        annotations: DoNotDisruptAnnotationPolicy,
-    ) -> PlanExecutor {
+    pub(in crate::strategy) fn honoring_annotations(mut self, annotations: DoNotDisruptAnnotationPolicy) -> Self {
         Arc::make_mut(&mut self.config).drain_options.honored_annotations = annotations;
         self
     }
 
     /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
-    pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> PlanExecutor {
+    pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> Self {
         Arc::make_mut(&mut self.config).drain_options.timeout_spans_node_group = true;
         self
     }
 
     /// Makes `pool` use the node upgrade steps and drain options of another upgrade tool, `pool_executor`.
-    pub(in crate::strategy) fn with_executor_for_node_pool(
-        mut self,
-        pool: PoolId,
-        pool_executor: &PlanExecutor,
-    ) -> PlanExecutor {
-        let group_stage = pool_executor
-            .config
-            .plan
-            .stages
-            .last()
-            .map(|stage| (pool, (stage.clone(), pool_executor.config.drain_options)));
+    pub(in crate::strategy) fn with_executor_for_node_pool(mut self, pool: PoolId, pool_executor: &Self) -> Self {
+        let config = &pool_executor.config;
+        let group_stage = config.plan.stages.last().map(|stage| (pool, (stage.clone(), config.drain_options)));
         Arc::make_mut(&mut self.config).pool_overrides.extend(group_stage);
         self
     }

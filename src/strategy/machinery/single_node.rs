@@ -18,11 +18,8 @@ pub(in crate::strategy) struct SingleNodeStepRunner {
 }
 
 impl SingleNodeStepRunner {
-    pub(in crate::strategy) fn new(node: NodeId, steps: Vec<Step>, now: Time) -> SingleNodeStepRunner {
-        SingleNodeStepRunner {
-            stage: Arc::new(Stage::of("", Groups::Everything, steps)),
-            upgrade: NodeUpgrade::new(node, now),
-        }
+    pub(in crate::strategy) fn new(node: NodeId, steps: Vec<Step>, now: Time) -> Self {
+        Self { stage: Arc::new(Stage::of("", Groups::Everything, steps)), upgrade: NodeUpgrade::new(node, now) }
     }
 
     /// Advances the node's upgrade steps. Returns their result, or registers the wake-up conditions and returns `None`.
@@ -31,12 +28,9 @@ impl SingleNodeStepRunner {
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
         let stage = &*self.stage;
+        let pool = turn.seen.instance(self.upgrade.original_node()).pool;
         let mut context = NodeGroupUpgradeContext {
-            group: turn
-                .seen
-                .instance(self.upgrade.original_node())
-                .pool
-                .map_or(UpgradeGroup::Masters, UpgradeGroup::Workers),
+            group: pool.map_or(UpgradeGroup::Masters, UpgradeGroup::Workers),
             stage,
             honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
             group_drain_timeout_start: None,

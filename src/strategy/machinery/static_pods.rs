@@ -11,6 +11,12 @@ use crate::world::ids::MasterId;
 use crate::world::messages::{Command, ControlPlaneProcess, WatchedState};
 
 impl StaticPodSwap {
+    /// Replaces one static pod and checks its readiness at the interval `every`, with no deadline or rollback.
+    pub(in crate::strategy) fn of_component(component: ControlPlaneProcess, every: Span) -> StaticPodSwap {
+        let processes = vec![component];
+        StaticPodSwap { processes, together: false, one_process: false, every, deadline: None, rollback: false }
+    }
+
     /// Returns a static pod step that only restarts the node's API server: it sends SIGTERM, and the kubelet starts the
     /// container again. Source: Kubernetes documentation, "Upgrading kubeadm clusters", "Considerations when upgrading
     /// etcd".

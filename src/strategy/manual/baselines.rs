@@ -9,7 +9,6 @@ use crate::strategy::machinery::parts::{SCRIPT_POLL, drain_within, node_ready, r
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, kubectl_drain_settings};
 use crate::strategy::start::START;
-use crate::world::messages::ControlPlaneProcess;
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
 pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
@@ -143,15 +142,7 @@ fn in_place_no_drain_plan(values: &SettingValues) -> Plan {
     let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL);
     let (masters, workers) = match values.choice("how") {
         "kubelet" => {
-            let processes = ControlPlaneProcess::ALL.to_vec();
-            let swap = StaticPodSwap {
-                processes,
-                together: true,
-                one_process: false,
-                every: Span::secs(1),
-                deadline: None,
-                rollback: false,
-            };
+            let swap = StaticPodSwap { one_process: false, ..parts::single_binary_swap() };
             let kubelet = Step::Transition(Transition::Kubelet);
             (vec![Step::Swap(swap), kubelet.clone(), Step::Gate(ready.clone())], vec![kubelet, Step::Gate(ready)])
         }
@@ -161,13 +152,9 @@ fn in_place_no_drain_plan(values: &SettingValues) -> Plan {
         }
     };
     let at_once = Amount::count(u32::try_from(values.count("at_once")).unwrap_or(u32::MAX));
-    Plan::of(
-        values.span("start"),
-        vec![
-            Stage { template: false, ..Stage::of("masters", Groups::Masters, masters) },
-            Stage { template: false, ..Stage::of("workers", Groups::Workers, workers) }.at_once(at_once),
-        ],
-    )
+    let masters = Stage { template: false, ..Stage::of("masters", Groups::Masters, masters) };
+    let workers = Stage { template: false, ..Stage::of("workers", Groups::Workers, workers) };
+    Plan::of(values.span("start"), vec![masters, workers.at_once(at_once)])
 }
 
 fn all_nodes_at_once_plan(values: &SettingValues) -> Plan {

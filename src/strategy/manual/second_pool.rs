@@ -56,17 +56,10 @@ static CANARY_POOL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 const MANUAL_POOL_MIGRATION_DEFAULTS_CITATION: &str =
     "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
-const KUBECTL_DRAIN_CITATION: &str = "kubectl pkg/cmd/drain/drain.go";
 
 static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
     START,
-    setting(
-        "drain_timeout",
-        SPAN,
-        "\"0s\"",
-        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        KUBECTL_DRAIN_CITATION,
-    ),
+    parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,
     setting(
@@ -143,6 +136,9 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
     DELETE_EMPTYDIR_DATA_SETTING,
 ];
 
+const ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK: OnError =
+    OnError { gate: ErrorAction::RollBack, drain: ErrorAction::RollBack, ..OnError::all(ErrorAction::StopRun) };
+
 fn workloads_ready_check(values: &SettingValues) -> FinalStep {
     FinalStep::Gate(Gate::of(vec![Condition::Apps], SCRIPT_POLL).within(values.span("apps_timeout")))
 }
@@ -154,11 +150,7 @@ fn manual_blue_green_plan(values: &SettingValues) -> Plan {
     let pools = Stage {
         finish: vec![workloads_ready_check(values), soak, FinalStep::RetireOld],
         rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::untimed_drain() },
-        on_error: OnError {
-            gate: ErrorAction::RollBack,
-            drain: ErrorAction::RollBack,
-            ..OnError::all(ErrorAction::StopRun)
-        },
+        on_error: ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK,
         ..blue_green("pools", IntOrPercent::Percent(100), ready, vec![drain])
     };
     Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), pools])
@@ -172,11 +164,7 @@ fn canary_pool_upgrade_plan(values: &SettingValues) -> Plan {
     let canary = Stage {
         select: NodeSelection::First(Amount::up(first)),
         finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), FinalStep::RetireOld],
-        on_error: OnError {
-            gate: ErrorAction::RollBack,
-            drain: ErrorAction::RollBack,
-            ..OnError::all(ErrorAction::StopRun)
-        },
+        on_error: ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK,
         ..blue_green("canary", first, ready, vec![drain.clone()])
     };
     let surge = values.int_or_percent("max_surge");

@@ -72,6 +72,9 @@ const AKS_SINGLE_SURGE_NODE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
 const AKS_ROLLING_UPGRADE_CITATION: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
 const AKS_BLUE_GREEN_CITATION: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
+const RETRY_API_ERRORS_ONLY: OnError =
+    OnError { api: ErrorAction::Retry(Span::secs(10)), ..OnError::all(ErrorAction::StopRun) };
+
 static AKS_ROLLING_SETTINGS: [Setting; 9] = AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS;
 /// Settings of an AKS rolling upgrade, shared with `aks-auto-upgrade`.
 pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 9] = [
@@ -217,11 +220,7 @@ pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &SettingValues) -> P
         together: true,
         skips_gone: true,
         finish: if buffers { vec![FinalStep::RemoveExtras(leaves)] } else { Vec::new() },
-        on_error: OnError {
-            drain: blocked,
-            api: ErrorAction::Retry(Span::secs(10)),
-            ..OnError::all(ErrorAction::StopRun)
-        },
+        on_error: OnError { drain: blocked, ..RETRY_API_ERRORS_ONLY },
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let checks_pdbs = !values.flag("force_upgrade");
@@ -243,10 +242,8 @@ fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
 }
 
 pub(in crate::strategy) fn aks_blue_green_plan(values: &SettingValues) -> Plan {
-    let soak = FinalStep::Soak {
-        span: values.span("final_soak_duration"),
-        rollback_after: unless_zero(values, "rollback_after"),
-    };
+    let rollback_after = unless_zero(values, "rollback_after");
+    let soak = FinalStep::Soak { span: values.span("final_soak_duration"), rollback_after };
     let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).provisions();
     let drain = vec![drain_within(values.span("drain_timeout"))];
     let pools = Stage {
@@ -256,7 +253,7 @@ pub(in crate::strategy) fn aks_blue_green_plan(values: &SettingValues) -> Plan {
         },
         finish: vec![soak, FinalStep::RetireOld],
         rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::untimed_drain() },
-        on_error: OnError { api: ErrorAction::Retry(Span::secs(10)), ..OnError::all(ErrorAction::StopRun) },
+        on_error: RETRY_API_ERRORS_ONLY,
         scarce: OnSurgeShortage::Fails,
         marks_first: true,
         together: true,

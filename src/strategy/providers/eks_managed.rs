@@ -4,7 +4,7 @@ use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
-use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, node_ready, reverting_control_plane};
+use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, reverting_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::start::START;
 use crate::world::messages::StepPhase;
@@ -174,13 +174,11 @@ pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &SettingValues, adds
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let mut group = group.at_once(most);
+    let ready_check = |condition| Gate::of(vec![condition], WATCH_POLL).within(values.span("node_timeout"));
+    group.finish = vec![FinalStep::Gate(ready_check(Condition::GroupReady))];
     if adds_surge_nodes {
-        group.surge = Some(Surge {
-            by: SurgeBy::PerZone { each: 2, least: most },
-            until: Gate::of(vec![Condition::ExtrasInEachZone], WATCH_POLL)
-                .within(values.span("node_timeout"))
-                .provisions(),
-        });
+        let until = ready_check(Condition::ExtrasInEachZone).provisions();
+        group.surge = Some(Surge { by: SurgeBy::PerZone { each: 2, least: most }, until });
         group.premark = if excludes_early { Premark::CordonAndExclude } else { Premark::Cordon };
         let scale_in = vec![
             Step::Wait(StepPhase::Premarked, values.span("scale_in_delay")),
@@ -190,17 +188,8 @@ pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &SettingValues, adds
             settle,
             Step::Transition(Transition::Retire),
         ];
-        group.finish = vec![
-            FinalStep::Gate(Gate::of(vec![Condition::GroupReady], WATCH_POLL).within(values.span("node_timeout"))),
-            FinalStep::ShrinkGroup(scale_in),
-        ];
-    } else {
-        group.finish = vec![FinalStep::Gate(node_group_ready_check(values))];
+        group.finish.push(FinalStep::ShrinkGroup(scale_in));
     }
     group.on_error.api = ErrorAction::Retry(Span::secs(10));
     Plan::of(values.span("start"), vec![reverting_control_plane(values.span("control_plane_timeout")), group])
-}
-
-fn node_group_ready_check(values: &SettingValues) -> Gate {
-    Gate { conditions: vec![Condition::GroupReady], ..node_ready(WATCH_POLL).within(values.span("node_timeout")) }
 }

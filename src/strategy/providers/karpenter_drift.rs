@@ -70,6 +70,15 @@ pub(in crate::strategy) const NODE_REPLACEMENT_TIMEOUT_SETTING: Setting = settin
     "karpenter pkg/controllers/disruption/queue.go",
 );
 
+pub(super) const TERMINATION_GRACE_PERIOD_SETTING: Setting = setting(
+    "termination_grace_period",
+    SPAN,
+    "\"0s\"",
+    "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
+     terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
+    "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
+);
+
 static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
     START,
     NODE_DISRUPTION_BUDGET_SETTING,
@@ -95,14 +104,7 @@ static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
          disables the scheduled budget.",
         NODE_DISRUPTION_BUDGET_CITATION,
     ),
-    setting(
-        "termination_grace_period",
-        SPAN,
-        "\"0s\"",
-        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
-         terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
-        "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
-    ),
+    TERMINATION_GRACE_PERIOD_SETTING,
     NODE_REPLACEMENT_TIMEOUT_SETTING,
 ];
 

@@ -1,6 +1,6 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
-use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, karpenter_drain_step};
+use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, TERMINATION_GRACE_PERIOD_SETTING, karpenter_drain_step};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -41,14 +41,7 @@ static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
         "Number of nodes in a NodePool that were launched together and therefore expire together.",
         "karpenter pkg/controllers/nodeclaim/expiration/controller.go: expiration depends only on the creation time",
     ),
-    setting(
-        "termination_grace_period",
-        SPAN,
-        "\"0s\"",
-        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
-         terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
-        "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
-    ),
+    TERMINATION_GRACE_PERIOD_SETTING,
 ];
 
 pub(in crate::strategy) fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {

@@ -31,10 +31,8 @@ impl NodeNameIndex {
     }
 
     pub(super) fn update(&mut self, cluster_view: &ReportedState<'_>) {
-        for node in (self.indexed_count..cluster_view.machines())
-            .map(NodeId::from_index)
-            .filter(|node| is_listed_by_kubectl(*node, cluster_view))
-        {
+        let new_nodes = (self.indexed_count..cluster_view.machines()).map(NodeId::from_index);
+        for node in new_nodes.filter(|node| is_listed_by_kubectl(*node, cluster_view)) {
             self.by_name.entry(cluster_view.instance(node).label.clone()).or_insert(node);
             self.by_name.insert(node_name(node, cluster_view).to_owned(), node);
         }

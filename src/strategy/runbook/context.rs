@@ -53,29 +53,22 @@ pub(crate) struct CommandError {
 
 impl CommandError {
     /// A failure with exit code 1.
-    pub(super) fn new(message: impl Into<String>) -> CommandError {
-        CommandError {
-            exit_code: 1,
-            message: message.into(),
-            summary: None,
-            fix: None,
-            drain: None,
-            is_unsimulated: false,
-        }
+    pub(super) fn new(message: impl Into<String>) -> Self {
+        Self { exit_code: 1, message: message.into(), summary: None, fix: None, drain: None, is_unsimulated: false }
     }
 
     /// The failure of a command whose effect cannot be simulated.
-    pub(super) fn not_simulated(reason: &str) -> CommandError {
-        CommandError { is_unsimulated: true, ..CommandError::new(format!("rollproof: {reason}")) }
+    pub(super) fn not_simulated(reason: &str) -> Self {
+        Self { is_unsimulated: true, ..Self::new(format!("rollproof: {reason}")) }
     }
 
-    pub(super) fn with_suggested_fix(self, fix: impl Into<String>) -> CommandError {
-        CommandError { fix: Some(fix.into()), ..self }
+    pub(super) fn with_suggested_fix(self, fix: impl Into<String>) -> Self {
+        Self { fix: Some(fix.into()), ..self }
     }
 
     /// kubectl's error for a failed API request.
-    pub(super) fn from_api_error(error: ApiError) -> CommandError {
-        CommandError::new(match error {
+    pub(super) fn from_api_error(error: ApiError) -> Self {
+        Self::new(match error {
             ApiError::Refused | ApiError::Reset => {
                 "The connection to the server was refused - did you specify the right host or port?".to_owned()
             }
@@ -243,10 +236,7 @@ pub(super) struct PollScheduleWithDeadline {
 
 impl PollScheduleWithDeadline {
     /// Creates a schedule that polls every `period`, starting at `now`. A `timeout` of `None` waits indefinitely.
-    pub(super) fn new(now: Time, period: Span, timeout: Option<Span>) -> PollScheduleWithDeadline {
-        PollScheduleWithDeadline {
-            poll: Poll { phase: now, period },
-            deadline: timeout.map_or(Time::NEVER, |timeout| now + timeout),
-        }
+    pub(super) fn new(now: Time, period: Span, timeout: Option<Span>) -> Self {
+        Self { poll: Poll { phase: now, period }, deadline: timeout.map_or(Time::NEVER, |timeout| now + timeout) }
     }
 }

@@ -17,7 +17,7 @@ use crate::strategy::shell::{CommandStartupDelay, SHELL_COMMAND_STARTUP_TIME_SET
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::{CommandResponse, ReportedState};
+use crate::world::messages::{CommandResponse, ControlPlaneProcess, ReportedState};
 
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
@@ -286,10 +286,9 @@ fn outdated_control_plane_component<'r>(cluster_view: &ReportedState<'r>) -> Opt
     let plane = &cluster_view.spec.control_plane;
     let mut components = Vec::new();
     for (node, master) in control_plane_nodes(cluster_view).filter(|_| !plane.managed) {
-        components.extend(
-            NON_ETCD_STATIC_PODS
-                .map(|process| (node, process.name(), cluster_view.static_pod(master, process).version)),
-        );
+        let component =
+            |process: ControlPlaneProcess| (node, process.name(), cluster_view.static_pod(master, process).version);
+        components.extend(NON_ETCD_STATIC_PODS.map(component));
         components.push((node, "the kubelet", cluster_view.instance(node).version));
     }
     let outdated = components.into_iter().find(|(_, _, version)| *version < plane.to);

@@ -94,11 +94,7 @@ fn k0s_upgrade_plan(values: &SettingValues) -> Plan {
         ..Stage::of(name, groups, steps)
     };
     let workers = Amount::count(u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX));
-    Plan::of(
-        values.span("start"),
-        vec![
-            stage("controllers", Groups::Masters, controller),
-            stage("workers", Groups::WorkersAsOne, worker).at_once(workers),
-        ],
-    )
+    let controllers = stage("controllers", Groups::Masters, controller);
+    let workers = stage("workers", Groups::WorkersAsOne, worker).at_once(workers);
+    Plan::of(values.span("start"), vec![controllers, workers])
 }

@@ -90,13 +90,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         "Kubernetes documentation, \"Upgrading kubeadm clusters\", \"Considerations when upgrading etcd\"",
     ),
     IMAGE_PULL_TIME_SETTING,
-    setting(
-        "drain_timeout",
-        SPAN,
-        "\"0s\"",
-        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        "kubectl pkg/cmd/drain/drain.go",
-    ),
+    parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,
     PACKAGE_INSTALL_TIME_SETTING,
@@ -137,10 +131,8 @@ pub(in crate::strategy) fn control_plane_steps(
     ];
     if upgrades_etcd {
         if let Some(wait) = stop_api_server {
-            steps.extend([
-                Step::Swap(StaticPodSwap::for_api_server_restart_only()),
-                Step::Wait(StepPhase::Detaching, wait),
-            ]);
+            steps.push(Step::Swap(StaticPodSwap::for_api_server_restart_only()));
+            steps.push(Step::Wait(StepPhase::Detaching, wait));
         }
         let etcd = Gate::of(vec![Condition::Etcd], ETCD_HEALTH_CHECK_INTERVAL).within(ETCD_HEALTH_CHECK_TIMEOUT);
         steps.extend([static_pod_manifest_upgrade_step(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
@@ -155,15 +147,10 @@ pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan 
         (values.span(IMAGE_PULL_TIME_SETTING.key), unless_zero(values, "stop_api_server_before_etcd"));
     let mut master = control_plane_steps(pull_images, values.flag("etcd_upgrade"), stop, deadline);
     master.extend(kubelet_upgrade_steps(values));
-    let workers = u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX);
-    Plan::of(
-        values.span("start"),
-        vec![
-            Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) },
-            Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet_upgrade_steps(values)) }
-                .at_once(Amount::count(workers)),
-        ],
-    )
+    let at_once = Amount::count(u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX));
+    let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };
+    let workers = Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet_upgrade_steps(values)) };
+    Plan::of(values.span("start"), vec![masters, workers.at_once(at_once)])
 }
 
 /// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
@@ -176,12 +163,9 @@ pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
 
 pub(super) fn static_pod_manifest_upgrade_step(component: ControlPlaneProcess, deadline: Option<Span>) -> Step {
     Step::Swap(StaticPodSwap {
-        processes: vec![component],
-        together: false,
-        one_process: false,
-        every: STATIC_POD_POLL_INTERVAL,
         deadline,
         rollback: true,
+        ..StaticPodSwap::of_component(component, STATIC_POD_POLL_INTERVAL)
     })
 }
 

@@ -32,13 +32,7 @@ const MICROK8S_UPGRADE_CITATION: &str = "MicroK8s documentation, \"Upgrading a M
 
 static MICROK8S_SETTINGS: [Setting; 5] = [
     START,
-    setting(
-        "drain_timeout",
-        SPAN,
-        "\"0s\"",
-        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        "kubectl pkg/cmd/drain/drain.go",
-    ),
+    parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,
     setting(
@@ -53,20 +47,10 @@ static MICROK8S_SETTINGS: [Setting; 5] = [
 fn microk8s_upgrade_plan(values: &SettingValues) -> Plan {
     let begins =
         || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
-    let ends = || {
-        let ready = Step::Gate(node_ready(SCRIPT_POLL));
-        vec![Step::Transition(Transition::Kubelet), ready, Step::Uncordon]
-    };
+    let ends = || vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(SCRIPT_POLL)), Step::Uncordon];
     let stage = |name, groups, steps| Stage { template: false, ..Stage::of(name, groups, steps) };
-    Plan::of(
-        values.span("start"),
-        vec![
-            stage(
-                "control plane nodes",
-                Groups::Masters,
-                [begins(), vec![Step::Swap(single_binary_swap())], ends()].concat(),
-            ),
-            stage("workers", Groups::WorkersAsOne, [begins(), ends()].concat()),
-        ],
-    )
+    let master_steps = [begins(), vec![Step::Swap(single_binary_swap())], ends()].concat();
+    let masters = stage("control plane nodes", Groups::Masters, master_steps);
+    let workers = stage("workers", Groups::WorkersAsOne, [begins(), ends()].concat());
+    Plan::of(values.span("start"), vec![masters, workers])
 }

@@ -82,14 +82,7 @@ const MACHINE_CONFIG_CITATION: &str = "openshift/machine-config-operator docs/Ma
 
 pub(in crate::strategy) fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
     let rolled = |process: ControlPlaneProcess| {
-        let swap = StaticPodSwap {
-            processes: vec![process],
-            together: false,
-            one_process: false,
-            every: WATCH_POLL,
-            deadline: None,
-            rollback: false,
-        };
+        let swap = StaticPodSwap::of_component(process, WATCH_POLL);
         let whole = Gate::of(vec![Condition::ControlPlane], WATCH_POLL);
         let steps = vec![Step::Gate(whole.clone()), Step::Swap(swap), Step::Gate(whole)];
         Stage { template: false, ..Stage::of(process.name(), Groups::Masters, steps) }

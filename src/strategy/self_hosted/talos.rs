@@ -169,19 +169,11 @@ const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6]
 
 fn talos_k8s_upgrade_plan(values: &SettingValues) -> Plan {
     let deadline = unless_zero(values, "static_pod_wait");
-    let mut stages: Vec<Stage> = NON_ETCD_STATIC_PODS
-        .map(|process| {
-            let swap = StaticPodSwap {
-                processes: vec![process],
-                together: false,
-                one_process: false,
-                every: WATCH_POLL,
-                deadline,
-                rollback: false,
-            };
-            Stage { template: false, ..Stage::of(process.name(), Groups::Masters, vec![Step::Swap(swap)]) }
-        })
-        .into();
+    let stage_of = |process| {
+        let swap = StaticPodSwap { deadline, ..StaticPodSwap::of_component(process, WATCH_POLL) };
+        Stage { template: false, ..Stage::of(process.name(), Groups::Masters, vec![Step::Swap(swap)]) }
+    };
+    let mut stages = Vec::from(NON_ETCD_STATIC_PODS.map(stage_of));
     stages[0].steps.insert(0, Step::Gate(Gate::of(vec![Condition::ControlPlane], WATCH_POLL)));
     stages[0].delay = values.span("pre_pull");
     if values.flag("upgrade_kubelet") {

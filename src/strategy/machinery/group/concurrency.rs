@@ -23,10 +23,7 @@ impl NodeGroupUpgrade {
         }
         match stage.pace {
             Concurrency::Window { most, brake } => {
-                let unready = match brake {
-                    true => self.unready_node_count(turn),
-                    false => 0,
-                };
+                let unready = if brake { self.unready_node_count(turn) } else { 0 };
                 let most = if self.lacks_surge_capacity { 1 } else { most.of(self.initial_size).max(1) };
                 most.saturating_sub(under_way + unready).min(self.pending_nodes.len())
             }
@@ -58,11 +55,8 @@ impl NodeGroupUpgrade {
     /// Counts the group's nodes that are not Ready, excluding those being upgraded.
     fn unready_node_count(&self, turn: &ActorTurn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
-            let mut own = self
-                .running_node_upgrades
-                .iter()
-                .flat_map(|unit| unit.original_and_replacement_nodes(turn))
-                .collect_vec();
+            let upgrades = self.running_node_upgrades.iter();
+            let mut own = upgrades.flat_map(|unit| unit.original_and_replacement_nodes(turn)).collect_vec();
             own.sort_unstable();
             own
         });
@@ -72,18 +66,13 @@ impl NodeGroupUpgrade {
     /// Returns the index in `pending_nodes` of the next node to upgrade. With a reboot lock, only a node whose agent
     /// tries to take the lock right now qualifies.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
-        let now = turn.now();
+        let (now, annotations) = (turn.now(), self.drain_options.honored_annotations);
         let admitted = |node: &NodeId| {
             let is_evictable = match stage.admits {
                 NodeAdmission::Any => true,
                 NodeAdmission::Evictable(_) => pdb_checks::first_pdb_blocked_eviction(*node, turn.seen).is_none(),
             };
-            is_evictable
-                && self
-                    .drain_options
-                    .honored_annotations
-                    .annotation_blocking_node_replacement(*node, turn.seen)
-                    .is_none()
+            is_evictable && annotations.annotation_blocking_node_replacement(*node, turn.seen).is_none()
         };
         match (stage.pace, stage.order) {
             (Concurrency::Lock { .. }, _) => self
@@ -102,18 +91,16 @@ impl NodeGroupUpgrade {
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
     fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        if self.drain_options.honored_annotations == DoNotDisruptAnnotationPolicy::Nothing
+        let annotations = self.drain_options.honored_annotations;
+        if annotations == DoNotDisruptAnnotationPolicy::Nothing
             || self.pending_nodes.is_empty()
             || self.next_pending_node_index(stage, turn).is_some()
         {
             return;
         }
         let seen = turn.seen;
-        let mut protections = self
-            .pending_nodes
-            .iter()
-            .filter_map(|node| self.drain_options.honored_annotations.annotation_blocking_node_replacement(*node, seen))
-            .peekable();
+        let protection_of = |node: &NodeId| annotations.annotation_blocking_node_replacement(*node, seen);
+        let mut protections = self.pending_nodes.iter().filter_map(protection_of).peekable();
         if protections.peek().is_some() {
             turn.poll(Poll { phase: turn.now(), period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Anything);
         }
@@ -135,11 +122,8 @@ impl NodeGroupUpgrade {
                 Some(_) => {}
                 None => {
                     let seen = turn.seen;
-                    let kept = self
-                        .pending_nodes
-                        .iter()
-                        .filter_map(|node| pdb_checks::first_pdb_blocked_eviction(*node, seen));
-                    kept.for_each(|why| turn.blocked(why));
+                    let blocker = |node: &NodeId| pdb_checks::first_pdb_blocked_eviction(*node, seen);
+                    self.pending_nodes.iter().filter_map(blocker).for_each(|why| turn.blocked(why));
                 }
             }
         }

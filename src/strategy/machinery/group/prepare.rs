@@ -38,11 +38,8 @@ impl NodeGroupUpgrade {
     fn start_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         let Some(asked) = &stage.surge else { return self.state_after_surge(stage, turn) };
         let old = self.nodes_to_upgrade.len();
-        let count = if old == 0 {
-            0
-        } else {
-            surge::surge_node_count(asked.by, self.initial_size, old, self.group.zones(turn.seen))
-        };
+        let zones = self.group.zones(turn.seen);
+        let count = if old == 0 { 0 } else { surge::surge_node_count(asked.by, self.initial_size, old, zones) };
         self.surge_nodes = self.leftover_surge_nodes.drain(..).map(InstanceRef::Here).collect_vec();
         let missing = count.saturating_sub(self.surplus_instances.max(self.surge_nodes.len()));
         self.surge_nodes.extend(surge::launch_surge_nodes(self.group, missing, &mut self.claimed_slots, turn));

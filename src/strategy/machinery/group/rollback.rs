@@ -7,7 +7,6 @@ use crate::strategy::machinery::command_batch::NodeApiRequestBatch;
 use crate::strategy::machinery::node_upgrade::NodeUpgrade;
 use crate::strategy::machinery::rollback_steps;
 use crate::strategy::turn::ActorTurn;
-use crate::world::ids::NodeId;
 use crate::world::messages::StepPhase;
 
 impl NodeGroupUpgrade {
@@ -49,16 +48,12 @@ impl NodeGroupUpgrade {
             unit.abandon_upgrade(self.group, turn);
         }
         turn.begin(self.group.unit(), StepPhase::Rollback);
-        let new: Vec<NodeId> = match self.group {
-            UpgradeGroup::Masters => rollback_steps::revert_control_plane_template(turn),
-            UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {
-                self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec()
-            }
-        };
-        let orders = if self.group == UpgradeGroup::Masters {
-            Vec::new()
+        let (new, orders) = if self.group == UpgradeGroup::Masters {
+            (rollback_steps::revert_control_plane_template(turn), Vec::new())
         } else {
-            rollback_steps::commands_to_restore_old_nodes(&self.nodes_to_upgrade, &new, turn)
+            let new = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
+            let orders = rollback_steps::commands_to_restore_old_nodes(&self.nodes_to_upgrade, &new, turn);
+            (new, orders)
         };
         self.pending_nodes = new.into_iter().collect();
         NodeGroupState::RollbackUncordon(NodeApiRequestBatch::new(orders, turn))

@@ -8,6 +8,7 @@ use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::{Command, ControlPlaneProcess, NodeProcess, Signal, StepPhase, UpgradeUnit, WatchedState};
+use RestartState::*;
 
 /// The control-plane processes in stop order: clients before their servers.
 const PROCESS_STOP_ORDER: [ControlPlaneProcess; 4] = [
@@ -59,7 +60,7 @@ impl ControlPlaneRestart {
             changes_version: false,
             stopped_at: Time::ZERO,
             startup_delay: CommandStartupDelay::default(),
-            state: RestartState::Begin,
+            state: Begin,
         }
     }
 
@@ -68,19 +69,19 @@ impl ControlPlaneRestart {
         while let Some(next) = self.next_state(settings, turn) {
             self.state = next;
         }
-        self.state == RestartState::Finished
+        self.state == Finished
     }
 
     /// Returns the control-plane node restart's next state, or `None` if the restart script has to wait.
     fn next_state(&mut self, settings: &RestartScriptSettings, turn: &mut ActorTurn<'_, '_>) -> Option<RestartState> {
         let (now, unit) = (turn.now(), UpgradeUnit::Node(self.node));
         Some(match self.state {
-            RestartState::Begin => {
+            Begin => {
                 turn.begin(unit, StepPhase::Transition);
                 self.changes_version = turn.seen.instance(self.node).version != turn.seen.goal.plane;
-                RestartState::StoppingProcesses(0)
+                StoppingProcesses(0)
             }
-            RestartState::StoppingProcesses(stopped) if stopped < PROCESS_STOP_ORDER.len() => {
+            StoppingProcesses(stopped) if stopped < PROCESS_STOP_ORDER.len() => {
                 self.await_shell_command_delay(settings, turn)?;
                 let (master, process, signal) = (self.control_plane_id, PROCESS_STOP_ORDER[stopped], settings.signal);
                 turn.give(Command::StopMasterProcess { master, process, signal });
@@ -89,17 +90,17 @@ impl ControlPlaneRestart {
                 }
                 let stopped = stopped + 1;
                 match settings.stops_etcd_last && stopped == PROCESSES_STOPPED_BEFORE_ETCD {
-                    true => RestartState::AwaitingExit { stopped, since: now },
-                    false => RestartState::StoppingProcesses(stopped),
+                    true => AwaitingExit { stopped, since: now },
+                    false => StoppingProcesses(stopped),
                 }
             }
-            RestartState::StoppingProcesses(stopped) => {
+            StoppingProcesses(stopped) => {
                 if self.changes_version {
                     turn.give(Command::StopNodeProcess { node: self.node, process: NodeProcess::Kubelet });
                 }
-                RestartState::AwaitingExit { stopped, since: now }
+                AwaitingExit { stopped, since: now }
             }
-            RestartState::AwaitingExit { stopped, since } => {
+            AwaitingExit { stopped, since } => {
                 let still_running = self.processes_still_running(stopped, turn).collect_vec();
                 if !still_running.is_empty() && now < since + settings.control_plane_exit_timeout {
                     return None;
@@ -110,30 +111,24 @@ impl ControlPlaneRestart {
                         turn.give(Command::StopMasterProcess { master, process, signal: Signal::Kill });
                     }
                 }
-                if stopped == PROCESSES_STOPPED_BEFORE_ETCD {
-                    RestartState::StoppingProcesses(stopped)
-                } else {
-                    RestartState::Down
-                }
+                if stopped == PROCESSES_STOPPED_BEFORE_ETCD { StoppingProcesses(stopped) } else { Down }
             }
-            RestartState::Down if now >= self.stopped_at + settings.control_plane_downtime => {
-                RestartState::StartingProcesses(0)
-            }
-            RestartState::StartingProcesses(started) if started < PROCESS_STOP_ORDER.len() => {
+            Down if now >= self.stopped_at + settings.control_plane_downtime => StartingProcesses(0),
+            StartingProcesses(started) if started < PROCESS_STOP_ORDER.len() => {
                 self.await_shell_command_delay(settings, turn)?;
                 self.start_next_process(started, turn);
-                RestartState::StartingProcesses(started + 1)
+                StartingProcesses(started + 1)
             }
-            RestartState::StartingProcesses(_) => {
+            StartingProcesses(_) => {
                 turn.end(unit, StepPhase::Transition);
                 turn.begin(unit, StepPhase::Soak);
-                RestartState::Pause { until: now + settings.control_plane_pause }
+                Pause { until: now + settings.control_plane_pause }
             }
-            RestartState::Pause { until } if now >= until => {
+            Pause { until } if now >= until => {
                 turn.end(unit, StepPhase::Soak);
-                RestartState::Finished
+                Finished
             }
-            RestartState::Down | RestartState::Pause { .. } | RestartState::Finished => return None,
+            Down | Pause { .. } | Finished => return None,
         })
     }
 
@@ -177,16 +172,13 @@ impl ControlPlaneRestart {
             return;
         }
         let until = match self.state {
-            RestartState::AwaitingExit { since, .. } => {
+            AwaitingExit { since, .. } => {
                 turn.poll(Poll { phase: since, period: PROCESS_EXIT_POLL_INTERVAL }, WatchedState::ControlPlane);
                 since + settings.control_plane_exit_timeout
             }
-            RestartState::Down => self.stopped_at + settings.control_plane_downtime,
-            RestartState::Pause { until } => until,
-            RestartState::Begin
-            | RestartState::StoppingProcesses(_)
-            | RestartState::StartingProcesses(_)
-            | RestartState::Finished => return,
+            Down => self.stopped_at + settings.control_plane_downtime,
+            Pause { until } => until,
+            Begin | StoppingProcesses(_) | StartingProcesses(_) | Finished => return,
         };
         turn.pause_until(until);
     }

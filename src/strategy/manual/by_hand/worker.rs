@@ -9,6 +9,7 @@ use crate::strategy::wait::{Poll, WaitReason};
 use crate::world::ids::NodeId;
 use crate::world::messages::{Command, NodeProcess, StepPhase, UpgradeUnit, WatchedState};
 use crate::world::store::NodeReady;
+use DelayedRestartAction::*;
 
 /// Polling interval while the restart script waits for a Ready worker. The first check is immediate. Estimate.
 const NODE_READY_POLL_INTERVAL: Span = Span::secs(1);
@@ -58,14 +59,8 @@ enum DelayedRestartAction {
 }
 
 impl WorkerRestart {
-    pub(super) fn new(node: NodeId, label: String) -> WorkerRestart {
-        WorkerRestart {
-            node,
-            label,
-            phase: None,
-            startup_delay: CommandStartupDelay::default(),
-            state: RestartState::Begin,
-        }
+    pub(super) fn new(node: NodeId, label: String) -> Self {
+        Self { node, label, phase: None, startup_delay: CommandStartupDelay::default(), state: RestartState::Begin }
     }
 
     /// Advances the worker's restart as far as possible. Returns the result once it has finished.
@@ -96,9 +91,7 @@ impl WorkerRestart {
             RestartState::Begin => match settings.drain {
                 Some(how) => {
                     self.enter_phase(Some(StepPhase::Draining), turn);
-                    if !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
-                        return None;
-                    }
+                    self.await_shell_command_delay(settings, turn)?;
                     RestartState::Drain(Drain::cordon_first(self.node, how))
                 }
                 None => RestartState::StoppingProcesses(0),
@@ -114,12 +107,11 @@ impl WorkerRestart {
             &mut RestartState::StoppingProcesses(stopped) => self.stop_next_process(stopped, settings, turn)?,
             RestartState::WaitingUntil { at, then } if now >= *at => {
                 let then = *then;
-                if then == DelayedRestartAction::PollForReady {
+                if then == PollForReady {
                     self.enter_phase(Some(StepPhase::Joining), turn);
                 }
-                let runs_shell_command = then != DelayedRestartAction::Finish;
-                if runs_shell_command && !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
-                    return None;
+                if then != Finish {
+                    self.await_shell_command_delay(settings, turn)?;
                 }
                 self.run_next_node_startup_action(then, settings, turn)
             }
@@ -131,9 +123,7 @@ impl WorkerRestart {
                 None => RestartState::StartSoak,
             },
             RestartState::Uncordon => {
-                if !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
-                    return None;
-                }
+                self.await_shell_command_delay(settings, turn)?;
                 RestartState::Uncordoning(turn.give(Command::Uncordon(self.node)))
             }
             RestartState::Uncordoning(order) => match turn.answer(*order)? {
@@ -142,7 +132,7 @@ impl WorkerRestart {
             },
             RestartState::StartSoak => {
                 self.enter_phase(Some(StepPhase::Soak), turn);
-                RestartState::WaitingUntil { at: now + settings.worker_pause, then: DelayedRestartAction::Finish }
+                RestartState::WaitingUntil { at: now + settings.worker_pause, then: Finish }
             }
             RestartState::WaitingUntil { .. } | RestartState::AwaitingReady { .. } | RestartState::Finished => {
                 return None;
@@ -160,22 +150,22 @@ impl WorkerRestart {
         let start = |process| Command::StartNodeProcess { node: self.node, process };
         let at = turn.now() + settings.service_start_time;
         match action {
-            DelayedRestartAction::StartRuntime => {
+            StartRuntime => {
                 self.install_new_version(turn);
-                RestartState::WaitingUntil { at, then: DelayedRestartAction::StartKubelet }
+                RestartState::WaitingUntil { at, then: StartKubelet }
             }
-            DelayedRestartAction::StartKubelet => {
+            StartKubelet => {
                 turn.give(start(NodeProcess::Kubelet));
-                RestartState::WaitingUntil { at, then: DelayedRestartAction::StartKubeProxy }
+                RestartState::WaitingUntil { at, then: StartKubeProxy }
             }
-            DelayedRestartAction::StartKubeProxy => {
+            StartKubeProxy => {
                 turn.give(start(NodeProcess::Proxy));
-                RestartState::WaitingUntil { at, then: DelayedRestartAction::PollForReady }
+                RestartState::WaitingUntil { at, then: PollForReady }
             }
-            DelayedRestartAction::PollForReady => {
+            PollForReady => {
                 RestartState::AwaitingReady { poll: Poll { phase: turn.now(), period: NODE_READY_POLL_INTERVAL } }
             }
-            DelayedRestartAction::Finish => RestartState::Finished,
+            Finish => RestartState::Finished,
         }
     }
 
@@ -188,18 +178,21 @@ impl WorkerRestart {
     ) -> Option<RestartState> {
         self.enter_phase(Some(StepPhase::Transition), turn);
         let Some(process) = WORKER_PROCESS_STOP_ORDER.get(stopped_count) else {
-            return Some(RestartState::WaitingUntil {
-                at: turn.now() + settings.worker_downtime,
-                then: DelayedRestartAction::StartRuntime,
-            });
+            return Some(RestartState::WaitingUntil { at: turn.now() + settings.worker_downtime, then: StartRuntime });
         };
-        if !self.startup_delay.has_elapsed(settings.command_startup_delay, turn) {
-            return None;
-        }
+        self.await_shell_command_delay(settings, turn)?;
         if let Some(process) = *process {
             turn.give(Command::StopNodeProcess { node: self.node, process });
         }
         Some(RestartState::StoppingProcesses(stopped_count + 1))
+    }
+
+    fn await_shell_command_delay(
+        &mut self,
+        settings: &RestartScriptSettings,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<()> {
+        self.startup_delay.has_elapsed(settings.command_startup_delay, turn).then_some(())
     }
 
     fn install_new_version(&self, turn: &mut ActorTurn<'_, '_>) {

@@ -106,17 +106,16 @@ impl RunbookExpander {
     fn expand_statements(&mut self, statements: &[Statement], shell: &mut ShellState, may_fail: bool) {
         for (index, statement) in statements.iter().enumerate() {
             let first = self.runbook.steps.len();
+            let tolerates_failure = may_fail || statement.may_fail;
             for (position, command) in statement.commands.iter().enumerate() {
-                let may_be_skipped = position > 0 && (may_fail || statement.may_fail);
+                let may_be_skipped = position > 0 && tolerates_failure;
                 match command {
                     ShellCommand::Simple(words) if may_be_skipped && is_assignment(words) => {
                         let message = "an assignment cannot depend on a command that may fail";
                         self.report_error(words[0].line, UsageError::new(message, "put it on its own line"));
                     }
-                    ShellCommand::Simple(words) => {
-                        self.expand_simple_command(words, shell, may_fail || statement.may_fail)
-                    }
-                    ShellCommand::Loop(repeated) => self.unroll_loop(repeated, shell, may_fail || statement.may_fail),
+                    ShellCommand::Simple(words) => self.expand_simple_command(words, shell, tolerates_failure),
+                    ShellCommand::Loop(repeated) => self.unroll_loop(repeated, shell, tolerates_failure),
                 }
             }
             if statement.may_fail || may_fail && index + 1 < statements.len() {

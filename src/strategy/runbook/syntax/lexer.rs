@@ -133,12 +133,8 @@ impl<'t> Lexer<'t> {
     }
 
     fn lex_word(&mut self) -> ShellWord {
-        let mut word = ShellWord {
-            parts: Vec::new(),
-            line: self.line,
-            byte_range: self.byte_offset..self.byte_offset,
-            is_valid: true,
-        };
+        let byte_range = self.byte_offset..self.byte_offset;
+        let mut word = ShellWord { parts: Vec::new(), line: self.line, byte_range, is_valid: true };
         while let Some(next) = self.rest().chars().next() {
             let rest = self.rest();
             match next {

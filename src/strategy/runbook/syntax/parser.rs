@@ -133,11 +133,8 @@ impl Parser<'_> {
         let words = self.take_words();
         let Some(first) = words.first() else {
             let line = self.tokens.peek().map_or(self.line, |(_, line)| *line);
-            self.report_error(
-                line,
-                "expected a command before `&&` or `||`",
-                "put the operator at the end of a command",
-            );
+            let help = "put the operator at the end of a command";
+            self.report_error(line, "expected a command before `&&` or `||`", help);
             return None;
         };
         let is_loop = ["for", "while", "until"].iter().any(|keyword| first.is_keyword(keyword));
@@ -163,11 +160,8 @@ impl Parser<'_> {
             return None;
         }
         if self.loop_depth == MAX_SHELL_LOOP_DEPTH {
-            self.report_error(
-                line,
-                &format!("loops are nested more than {MAX_SHELL_LOOP_DEPTH} deep"),
-                FOR_LOOP_USAGE_HELP,
-            );
+            let message = format!("loops are nested more than {MAX_SHELL_LOOP_DEPTH} deep");
+            self.report_error(line, &message, FOR_LOOP_USAGE_HELP);
             return None;
         }
         if !self.eat_keyword("do") {
@@ -179,11 +173,7 @@ impl Parser<'_> {
         if !self.eat_keyword("done") {
             self.errors.push(SyntaxError::incomplete(line, "the loop has no `done`"));
         }
-        Some(ForLoop {
-            line,
-            variable: variable.unwrap_or_default().to_owned(),
-            items: items.map(<[ShellWord]>::to_vec),
-            body,
-        })
+        let variable = variable.unwrap_or_default().to_owned();
+        Some(ForLoop { line, variable, items: items.map(<[ShellWord]>::to_vec), body })
     }
 }

@@ -132,11 +132,8 @@ impl AptCommand {
                 for package in packages {
                     NodePackages::of_node_mut(node, context).is_held[*package as usize] = *hold;
                     let name = package.name();
-                    context.print(if *hold {
-                        format!("{name} set on hold.")
-                    } else {
-                        format!("Canceled hold on {name}.")
-                    });
+                    let line = if *hold { format!("{name} set on hold.") } else { format!("Canceled hold on {name}.") };
+                    context.print(line);
                 }
             }
             AptCommand::Madison(packages) => {
@@ -180,12 +177,8 @@ impl AptInstallCommand {
             return Ok(None);
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Premarked);
-        running_command_as_start_result(RunningAptInstall {
-            node,
-            changes,
-            unpacked_at: context.turn.now() + context.config.package_install_time,
-            request_id: None,
-        })
+        let unpacked_at = context.turn.now() + context.config.package_install_time;
+        running_command_as_start_result(RunningAptInstall { node, changes, unpacked_at, request_id: None })
     }
 }
 

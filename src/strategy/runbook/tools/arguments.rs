@@ -49,11 +49,8 @@ impl CommandArguments {
         };
         let word = self.words.remove(at);
         self.command_name = format!("{} {word}", self.command_name);
-        supported
-            .iter()
-            .copied()
-            .find(|known| *known == word)
-            .ok_or_else(|| UsageError::unsupported_argument(&self.command_name, &word, supported))
+        let subcommand = supported.iter().copied().find(|known| *known == word);
+        subcommand.ok_or_else(|| UsageError::unsupported_argument(&self.command_name, &word, supported))
     }
 
     /// Takes every value of the flag with these spellings, as in `--name=value`, `--name value` or `-nvalue`.
@@ -128,11 +125,8 @@ impl CommandArguments {
     ) -> Result<Vec<String>, UsageError> {
         if let Some(word) = self.words.iter().find(|word| word.starts_with('-')) {
             let flag = word.split('=').next().unwrap_or(word);
-            return Err(UsageError::unsupported_argument(
-                &format!("{} {flag}", self.command_name),
-                flag,
-                &self.known_flags,
-            ));
+            let command_text = format!("{} {flag}", self.command_name);
+            return Err(UsageError::unsupported_argument(&command_text, flag, &self.known_flags));
         }
         if !count.contains(&self.words.len()) {
             let help = "`rollproof guide runbooks` lists the supported commands";

@@ -88,11 +88,8 @@ fn parse_instance_group_roles(roles: &[String]) -> Result<InstanceGroupRoles, Us
     // given; otherwise reject them.
     let is_ignored = |role: &String| (control_plane || workers) && is_one_of(role, &["apiserver", "bastion"]);
     if let Some(role) = roles.iter().find(|role| !(is_control_plane(role) || is_worker(role) || is_ignored(role))) {
-        return Err(UsageError::unsupported_argument(
-            &format!("role {role}"),
-            role,
-            &["control-plane", "Master", "Node"],
-        ));
+        let supported = ["control-plane", "Master", "Node"];
+        return Err(UsageError::unsupported_argument(&format!("role {role}"), role, &supported));
     }
     Ok(match (control_plane, workers) {
         (true, false) => InstanceGroupRoles::ControlPlane,
@@ -124,10 +121,7 @@ fn parse_rolling_update_flags(arguments: &mut CommandArguments) -> Result<Rollin
 
 impl KopsCommand {
     pub(super) fn replaces_nodes(&self) -> bool {
-        matches!(
-            self,
-            KopsCommand::RollingUpdate { has_yes_flag: true, .. } | KopsCommand::Reconcile { has_yes_flag: true }
-        )
+        matches!(self, Self::RollingUpdate { has_yes_flag: true, .. } | Self::Reconcile { has_yes_flag: true })
     }
 
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
@@ -145,12 +139,12 @@ impl KopsCommand {
         };
         let state = context.state.kops.unwrap_or(initial);
         match self {
-            KopsCommand::SetVersion(version) => set_cluster_spec_version(*version, state, context)?,
-            KopsCommand::Upgrade { version, has_yes_flag } => {
+            Self::SetVersion(version) => set_cluster_spec_version(*version, state, context)?,
+            Self::Upgrade { version, has_yes_flag } => {
                 let next = each_minor(state.cluster_spec_version.min(plane.to), plane.to).first().copied();
                 run_upgrade_cluster(version.or(next).unwrap_or(plane.to), *has_yes_flag, state, context)?;
             }
-            KopsCommand::Update { has_yes_flag, ignores_skew } => {
+            Self::Update { has_yes_flag, ignores_skew } => {
                 // Since 1.31, kOps leaves the worker launch templates unchanged until the control plane runs the new
                 // minor version.
                 let keeps_worker_templates = release.has_reconcile_command()
@@ -163,16 +157,15 @@ impl KopsCommand {
                 }
                 run_kops_update_cluster(updated, *has_yes_flag, context);
             }
-            KopsCommand::RollingUpdate { options, has_yes_flag } => {
+            Self::RollingUpdate { options, has_yes_flag } => {
                 return start_rolling_update(release, options, state, *has_yes_flag, context);
             }
-            KopsCommand::Reconcile { .. } if !release.has_reconcile_command() => {
+            Self::Reconcile { .. } if !release.has_reconcile_command() => {
                 let fix = "use `kops update cluster` and `kops rolling-update cluster`; `reconcile` needs kOps 1.31";
-                return Err(
-                    CommandError::new("Error: unknown command \"reconcile\" for \"kops\"").with_suggested_fix(fix)
-                );
+                let error = CommandError::new("Error: unknown command \"reconcile\" for \"kops\"");
+                return Err(error.with_suggested_fix(fix));
             }
-            KopsCommand::Reconcile { has_yes_flag } => {
+            Self::Reconcile { has_yes_flag } => {
                 let state = KopsSpecAndTemplateVersions {
                     control_plane_template_version: state.cluster_spec_version,
                     worker_template_version: state.cluster_spec_version,
@@ -181,7 +174,7 @@ impl KopsCommand {
                 let options = RollingUpdateOptions { uses_reconcile_command: true, ..RollingUpdateOptions::default() };
                 return start_rolling_update(release, &options, state, *has_yes_flag, context);
             }
-            KopsCommand::Validate { wait, count } => {
+            Self::Validate { wait, count } => {
                 let now = context.turn.now();
                 context.print("Validating cluster");
                 let poll_schedule = PollScheduleWithDeadline::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
@@ -260,9 +253,8 @@ fn run_kops_update_cluster(
 /// The name of a node's instance group. Each control-plane node has its own, which its replacement keeps.
 fn instance_group_name(node: NodeId, cluster_view: &ReportedState<'_>) -> String {
     let instance = cluster_view.instance(node);
-    instance
-        .pool
-        .map_or_else(|| format!("master-{}", instance.slot + 1), |pool| cluster_view.spec.pools[pool].name.clone())
+    let Some(pool) = instance.pool else { return format!("master-{}", instance.slot + 1) };
+    cluster_view.spec.pools[pool].name.clone()
 }
 
 /// Prints the selected instance groups, and returns whether one has an instance that differs from its template.
@@ -327,15 +319,10 @@ fn start_rolling_update(
         max_unavailable: context.config.kops_max_unavailable,
         ..options.clone()
     };
-    let goal = TargetVersions {
-        plane: state.control_plane_template_version,
-        nodes: state.worker_template_version,
-        ..seen.goal
-    };
-    running_command_as_start_result(RunningRollingUpdate {
-        update: release.new_rolling_update_with_defaults(options),
-        goal,
-    })
+    let (plane, nodes) = (state.control_plane_template_version, state.worker_template_version);
+    let goal = TargetVersions { plane, nodes, ..seen.goal };
+    let update = release.new_rolling_update_with_defaults(options);
+    running_command_as_start_result(RunningRollingUpdate { update, goal })
 }
 
 #[derive(Clone, Debug)]

@@ -187,10 +187,8 @@ fn version_policy_error(
     } else if target > kubeadm_version {
         (false, format!("{specified} higher than the kubeadm version \"v{kubeadm_version}\""), install)
     } else if minor(kubeadm_version) > minor(target) {
-        let why = format!(
-            "can only be used to upgrade to Kubernetes version {}.{}",
-            kubeadm_version.major, kubeadm_version.minor
-        );
+        let (major, minor) = minor(kubeadm_version);
+        let why = format!("can only be used to upgrade to Kubernetes version {major}.{minor}");
         (false, format!("Kubeadm version v{kubeadm_version} {why}"), install)
     } else {
         let message =

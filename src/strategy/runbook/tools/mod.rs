@@ -19,6 +19,7 @@ use crate::base::{Span, Time};
 use crate::config::quantity;
 use crate::world::ids::{FaultId, NodeId};
 use crate::world::messages::{Command, StepPhase, UpgradeUnit};
+use RunbookCommandKind::*;
 use arguments::CommandArguments;
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
@@ -66,28 +67,22 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
     let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program.as_str(), rest));
     let mut arguments = CommandArguments::new(program, rest);
     let action = match program {
-        "true" | ":" => RunbookCommandKind::Nothing,
-        "echo" => RunbookCommandKind::Echo(rest.join(" ")),
-        "sleep" => RunbookCommandKind::Sleep(parse_sleep_duration(&mut arguments)?),
-        "kubectl" => RunbookCommandKind::Kubectl(kubectl::parse_kubectl(&mut arguments)?),
-        "kops" => RunbookCommandKind::Kops(kops::parse_kops(&mut arguments)?),
-        "kubeadm" => RunbookCommandKind::OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
-        "apt" | "apt-get" | "apt-mark" | "apt-cache" => {
-            RunbookCommandKind::OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?))
-        }
-        "systemctl" | "reboot" => {
-            RunbookCommandKind::OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?))
-        }
-        "etcdctl" | "etcdutl" => {
-            RunbookCommandKind::OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?))
-        }
+        "true" | ":" => Nothing,
+        "echo" => Echo(rest.join(" ")),
+        "sleep" => Sleep(parse_sleep_duration(&mut arguments)?),
+        "kubectl" => Kubectl(kubectl::parse_kubectl(&mut arguments)?),
+        "kops" => Kops(kops::parse_kops(&mut arguments)?),
+        "kubeadm" => OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
+        "apt" | "apt-get" | "apt-mark" | "apt-cache" => OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?)),
+        "systemctl" | "reboot" => OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
+        "etcdctl" | "etcdutl" => OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
         "exit" | "logout" => {
             let help = "a runbook ends after its last line";
             return Err(UsageError::new("`exit` can only close an `ssh NODE` session", help));
         }
         other => return Err(UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
     };
-    if !has_host && matches!(action, RunbookCommandKind::OnNode(_)) {
+    if !has_host && matches!(action, OnNode(_)) {
         let help = format!("write `ssh NODE sudo {program} ...`, with quotes around commands that are joined by `&&`");
         return Err(UsageError::new(format!("`{program}` must run on a node"), help));
     }
@@ -104,23 +99,23 @@ impl RunbookCommandKind {
     /// Starts the command. `host` is the node that `ssh` has connected to.
     pub(super) fn start(&self, host: Option<NodeId>, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
-            RunbookCommandKind::Nothing => Ok(None),
-            RunbookCommandKind::Echo(text) => {
+            Nothing => Ok(None),
+            Echo(text) => {
                 context.print(text);
                 Ok(None)
             }
-            RunbookCommandKind::Sleep(span) => {
+            Sleep(span) => {
                 context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
                 running_command_as_start_result(SleepUntil(context.turn.now() + *span))
             }
-            RunbookCommandKind::Fault(fault) => running_command_as_start_result(CommandAwaitingApiResponse {
+            Fault(fault) => running_command_as_start_result(CommandAwaitingApiResponse {
                 request_id: context.turn.give(Command::InjectFault(*fault)),
                 success_output: String::new(),
                 map_api_error: CommandError::from_api_error,
             }),
-            RunbookCommandKind::Kubectl(command) => command.start(context),
-            RunbookCommandKind::Kops(command) => command.start(context),
-            RunbookCommandKind::OnNode(command) => {
+            Kubectl(command) => command.start(context),
+            Kops(command) => command.start(context),
+            OnNode(command) => {
                 let node = host.ok_or_else(|| CommandError::new("the command must run on a node"))?;
                 match command {
                     NodeAction::Kubeadm(command) => command.start(node, context),
@@ -135,20 +130,15 @@ impl RunbookCommandKind {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     pub(crate) fn is_disruptive(&self) -> bool {
         match self {
-            RunbookCommandKind::Nothing
-            | RunbookCommandKind::Echo(_)
-            | RunbookCommandKind::Sleep(_)
-            | RunbookCommandKind::OnNode(NodeAction::Apt(_)) => false,
-            RunbookCommandKind::Fault(_) => true,
-            RunbookCommandKind::Kubectl(command) => command.is_disruptive(),
-            RunbookCommandKind::Kops(command) => command.replaces_nodes(),
-            RunbookCommandKind::OnNode(NodeAction::Kubeadm(command)) => {
+            Nothing | Echo(_) | Sleep(_) | OnNode(NodeAction::Apt(_)) => false,
+            Fault(_) => true,
+            Kubectl(command) => command.is_disruptive(),
+            Kops(command) => command.replaces_nodes(),
+            OnNode(NodeAction::Kubeadm(command)) => {
                 matches!(command, kubeadm::KubeadmCommand::Upgrade(_))
             }
-            RunbookCommandKind::OnNode(NodeAction::Systemd(command)) => {
-                !matches!(command, systemd::SystemdCommand::Reload)
-            }
-            RunbookCommandKind::OnNode(NodeAction::Etcdctl(command)) => {
+            OnNode(NodeAction::Systemd(command)) => !matches!(command, systemd::SystemdCommand::Reload),
+            OnNode(NodeAction::Etcdctl(command)) => {
                 matches!(command, etcdctl::EtcdctlCommand::Restore(_))
             }
         }
@@ -156,31 +146,21 @@ impl RunbookCommandKind {
 
     /// The nodes that a `kubectl cordon`, `uncordon` or `drain` names.
     pub(crate) fn named_nodes(&self) -> &[String] {
-        if let RunbookCommandKind::Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self {
-            &command.nodes
-        } else {
-            &[]
-        }
+        if let Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self { &command.nodes } else { &[] }
     }
 
     /// Returns the flag that limits how long this runbook command waits, such as `--timeout` for kubectl or
     /// `--drain-timeout` for kOps. `None` for other commands.
     pub(crate) fn timeout_flag(&self) -> Option<&'static str> {
         match self {
-            RunbookCommandKind::Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
-            RunbookCommandKind::Kops(command) => {
-                matches!(command, kops::KopsCommand::RollingUpdate { .. }).then_some("--drain-timeout")
-            }
-            RunbookCommandKind::Nothing
-            | RunbookCommandKind::Echo(_)
-            | RunbookCommandKind::Sleep(_)
-            | RunbookCommandKind::Fault(_)
-            | RunbookCommandKind::OnNode(_) => None,
+            Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
+            Kops(command) => matches!(command, kops::KopsCommand::RollingUpdate { .. }).then_some("--drain-timeout"),
+            Nothing | Echo(_) | Sleep(_) | Fault(_) | OnNode(_) => None,
         }
     }
 
     pub(super) fn closes_ssh_session(&self) -> bool {
-        matches!(self, RunbookCommandKind::OnNode(NodeAction::Systemd(systemd::SystemdCommand::Reboot)))
+        matches!(self, OnNode(NodeAction::Systemd(systemd::SystemdCommand::Reboot)))
     }
 }
 

@@ -29,8 +29,6 @@ pub(in crate::strategy::runbook) fn start_ssh_connection(
 
 /// The error for a node that is down.
 pub(in crate::strategy::runbook) fn no_route_to_host_error(host: &str) -> CommandError {
-    CommandError {
-        exit_code: SSH_ERROR_EXIT_CODE,
-        ..CommandError::new(format!("ssh: connect to host {host} port 22: No route to host"))
-    }
+    let error = CommandError::new(format!("ssh: connect to host {host} port 22: No route to host"));
+    CommandError { exit_code: SSH_ERROR_EXIT_CODE, ..error }
 }

@@ -14,6 +14,7 @@ use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 use crate::world::messages::{Command, StepPhase, UpgradeUnit};
 use crate::world::store::ApiError;
+use GroupUpdateState::*;
 
 #[derive(Clone, Debug)]
 pub(super) struct InstanceGroupUpdate {
@@ -95,7 +96,7 @@ impl InstanceGroupUpdate {
             soft_tainted_nodes: Vec::new(),
             detached: Vec::new(),
             removed_instances: Vec::new(),
-            state: GroupUpdateState::Begin,
+            state: Begin,
             instances_to_replace: selected,
         }
     }
@@ -110,7 +111,7 @@ impl InstanceGroupUpdate {
         std::mem::take(&mut self.removed_instances)
     }
     pub(super) fn result(&self) -> Option<&Result<(), RollingUpdateError>> {
-        if let GroupUpdateState::Finished(result) = &self.state { Some(result) } else { None }
+        if let Finished(result) = &self.state { Some(result) } else { None }
     }
 
     /// Advances the replacements in progress and then the instance group's state. Returns whether that state changed.
@@ -124,7 +125,7 @@ impl InstanceGroupUpdate {
             }
         }
         let Some(next) = self.next_state(settings, turn) else { return false };
-        if let GroupUpdateState::Finished(_) = next {
+        if let Finished(_) = next {
             for node in std::mem::take(&mut self.soft_tainted_nodes) {
                 turn.end(UpgradeUnit::Node(node), StepPhase::Premarked);
             }
@@ -135,65 +136,62 @@ impl InstanceGroupUpdate {
 
     fn next_state(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> Option<GroupUpdateState> {
         match &mut self.state {
-            GroupUpdateState::Begin => Some(self.begin_group_update(settings, turn)),
-            GroupUpdateState::ValidateBefore(validation) => {
+            Begin => Some(self.begin_group_update(settings, turn)),
+            ValidateBefore(validation) => {
                 let result = run_validation(validation, settings, turn)?;
-                Some(result.map_or_else(GroupUpdateState::Abort, |()| self.start_tainting(settings, turn)))
+                Some(result.map_or_else(Abort, |()| self.start_tainting(settings, turn)))
             }
-            GroupUpdateState::Taint(tainting) => {
+            Taint(tainting) => {
                 let tainted = tainting.advance_tainting(&mut self.soft_tainted_nodes, settings, turn)?;
-                Some(tainted.map_or_else(GroupUpdateState::Abort, |()| self.state_after_tainting()))
+                Some(tainted.map_or_else(Abort, |()| self.state_after_tainting()))
             }
-            GroupUpdateState::Detach => Some(self.detach_instances_for_surge(turn)),
-            GroupUpdateState::DetachInterval { until } => (turn.now() >= *until).then(|| {
+            Detach => Some(self.detach_instances_for_surge(turn)),
+            DetachInterval { until } => (turn.now() >= *until).then(|| {
                 let validation = ValidationLoop::start(settings, self.key, self.node_or_pool_shown_in_timeline(), turn);
-                GroupUpdateState::ValidateAfterDetach(validation)
+                ValidateAfterDetach(validation)
             }),
-            GroupUpdateState::ValidateAfterDetach(validation) => {
+            ValidateAfterDetach(validation) => {
                 let result = run_validation(validation, settings, turn)?;
-                Some(result.map_or_else(GroupUpdateState::Abort, |()| self.state_after_surge(turn)))
+                Some(result.map_or_else(Abort, |()| self.state_after_surge(turn)))
             }
-            GroupUpdateState::StartNextInstance => Some(self.start_next_instance_update(turn)),
-            GroupUpdateState::WaitForOneInstance => {
+            StartNextInstance => Some(self.start_next_instance_update(turn)),
+            WaitForOneInstance => {
                 let finished_index = self.running_updates.iter().position(|update| update.result().is_some())?;
                 Some(self.on_instance_finished(finished_index, settings, turn))
             }
-            GroupUpdateState::ValidateAfterInstance(validation) => match run_validation(validation, settings, turn)? {
-                Ok(()) => Some(self.remove_finished_instance_updates(GroupUpdateState::StartNextInstance)),
-                Err(error) => Some(GroupUpdateState::Abort(error)),
+            ValidateAfterInstance(validation) => match run_validation(validation, settings, turn)? {
+                Ok(()) => Some(self.remove_finished_instance_updates(StartNextInstance)),
+                Err(error) => Some(Abort(error)),
             },
-            GroupUpdateState::WaitForRemaining => self.await_remaining_instances(settings, turn),
-            GroupUpdateState::FinalValidation(validation) => {
-                run_validation(validation, settings, turn).map(GroupUpdateState::Finished)
-            }
-            GroupUpdateState::Abort(error) => {
+            WaitForRemaining => self.await_remaining_instances(settings, turn),
+            FinalValidation(validation) => run_validation(validation, settings, turn).map(Finished),
+            Abort(error) => {
                 self.running_updates.retain(|update| update.result().is_none());
-                self.running_updates.is_empty().then(|| GroupUpdateState::Finished(Err(error.clone())))
+                self.running_updates.is_empty().then(|| Finished(Err(error.clone())))
             }
-            GroupUpdateState::Finished(_) => None,
+            Finished(_) => None,
         }
     }
 
     fn node_or_pool_shown_in_timeline(&self) -> UpgradeUnit {
         match self.key {
             InstanceGroupKey::Pool(pool) => UpgradeUnit::Pool(pool),
-            InstanceGroupKey::ControlPlane(_) => self
-                .instances_to_replace
-                .first()
-                .map_or(UpgradeUnit::Masters, |machine| UpgradeUnit::Node(machine.node)),
+            InstanceGroupKey::ControlPlane(_) => {
+                self.instances_to_replace.first().map_or(UpgradeUnit::Masters, |it| UpgradeUnit::Node(it.node))
+            }
         }
     }
 
     fn begin_group_update(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         if self.instances_to_replace.is_empty() {
-            return GroupUpdateState::Finished(Ok(()));
+            return Finished(Ok(()));
         }
         if settings.cloudonly {
-            return GroupUpdateState::StartNextInstance;
+            return StartNextInstance;
         }
         let validation =
             ValidationLoop::start_before_group_update(settings, self.key, self.node_or_pool_shown_in_timeline(), turn);
-        GroupUpdateState::ValidateBefore(validation)
+        ValidateBefore(validation)
     }
 
     /// Starts adding a PreferNoSchedule taint to the uncordoned nodes to replace, if this kOps release does so.
@@ -201,14 +199,14 @@ impl InstanceGroupUpdate {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
         let nodes = self.instances_to_replace.iter().map(|machine| machine.node).filter(schedulable);
         let pending_nodes = if settings.release.taints_prefer_no_schedule { nodes.collect() } else { VecDeque::new() };
-        GroupUpdateState::Taint(NodeTaintingProgress { pending_nodes, request_in_flight: None })
+        Taint(NodeTaintingProgress { pending_nodes, request_in_flight: None })
     }
 
     fn state_after_tainting(&self) -> GroupUpdateState {
         match (self.surge_count, self.drain_and_terminate) {
-            (0, false) => GroupUpdateState::Finished(Ok(())),
-            (0, true) => GroupUpdateState::StartNextInstance,
-            (_, _) => GroupUpdateState::Detach,
+            (0, false) => Finished(Ok(())),
+            (0, true) => StartNextInstance,
+            (_, _) => Detach,
         }
     }
 
@@ -227,22 +225,22 @@ impl InstanceGroupUpdate {
             }
         }
         self.no_instance_updated = false;
-        GroupUpdateState::DetachInterval { until: turn.now() + self.interval }
+        DetachInterval { until: turn.now() + self.interval }
     }
 
     fn state_after_surge(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         if self.detached.len() < self.surge_count {
-            return GroupUpdateState::Detach;
+            return Detach;
         }
         for node in &self.detached {
             turn.end(UpgradeUnit::Node(*node), StepPhase::SurgeWait);
         }
-        if self.drain_and_terminate { GroupUpdateState::StartNextInstance } else { GroupUpdateState::Finished(Ok(())) }
+        if self.drain_and_terminate { StartNextInstance } else { Finished(Ok(())) }
     }
 
     fn start_next_instance_update(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
         let Some(machine) = self.instances_to_replace.get(self.started_count).cloned() else {
-            return GroupUpdateState::WaitForRemaining;
+            return WaitForRemaining;
         };
         self.started_count += 1;
         if let Some(place) = self.soft_tainted_nodes.iter().position(|node| *node == machine.node) {
@@ -251,11 +249,7 @@ impl InstanceGroupUpdate {
         }
         self.running_updates.push(InstanceUpdate::new(machine, self.interval));
         let alone = self.no_instance_updated && self.started_count == 1;
-        if self.running_updates.len() < self.concurrency && !alone {
-            GroupUpdateState::StartNextInstance
-        } else {
-            GroupUpdateState::WaitForOneInstance
-        }
+        if self.running_updates.len() < self.concurrency && !alone { StartNextInstance } else { WaitForOneInstance }
     }
 
     fn on_instance_finished(
@@ -266,13 +260,11 @@ impl InstanceGroupUpdate {
     ) -> GroupUpdateState {
         let update = self.running_updates.remove(running_index);
         match update.result() {
-            Some(Err(error)) => GroupUpdateState::Abort(error.clone()),
-            Some(Ok(())) | None if settings.cloudonly => {
-                self.remove_finished_instance_updates(GroupUpdateState::StartNextInstance)
-            }
+            Some(Err(error)) => Abort(error.clone()),
+            Some(Ok(())) | None if settings.cloudonly => self.remove_finished_instance_updates(StartNextInstance),
             Some(Ok(())) | None => {
                 let unit = UpgradeUnit::Node(update.node());
-                GroupUpdateState::ValidateAfterInstance(ValidationLoop::start(settings, self.key, unit, turn))
+                ValidateAfterInstance(ValidationLoop::start(settings, self.key, unit, turn))
             }
         }
     }
@@ -282,7 +274,7 @@ impl InstanceGroupUpdate {
         let failed =
             self.running_updates.iter().find_map(|update| update.result().and_then(|result| result.clone().err()));
         self.running_updates.retain(|update| update.result().is_none());
-        failed.map_or(next_state, GroupUpdateState::Abort)
+        failed.map_or(next_state, Abort)
     }
 
     fn await_remaining_instances(
@@ -291,19 +283,17 @@ impl InstanceGroupUpdate {
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<GroupUpdateState> {
         let Some(last) = self.running_updates.last().map(InstanceUpdate::node) else {
-            return Some(GroupUpdateState::Finished(Ok(())));
+            return Some(Finished(Ok(())));
         };
-        if let GroupUpdateState::Abort(error) =
-            self.remove_finished_instance_updates(GroupUpdateState::WaitForRemaining)
-        {
-            return Some(GroupUpdateState::Abort(error));
+        if let Abort(error) = self.remove_finished_instance_updates(WaitForRemaining) {
+            return Some(Abort(error));
         }
         match (self.running_updates.is_empty(), settings.cloudonly) {
             (false, _) => None,
-            (true, true) => Some(GroupUpdateState::Finished(Ok(()))),
+            (true, true) => Some(Finished(Ok(()))),
             (true, false) => {
                 let validation = ValidationLoop::start(settings, self.key, UpgradeUnit::Node(last), turn);
-                Some(GroupUpdateState::FinalValidation(validation))
+                Some(FinalValidation(validation))
             }
         }
     }
@@ -316,19 +306,13 @@ impl InstanceGroupUpdate {
             update.register_wakeups(turn);
         }
         match &mut self.state {
-            GroupUpdateState::ValidateBefore(validation)
-            | GroupUpdateState::ValidateAfterDetach(validation)
-            | GroupUpdateState::ValidateAfterInstance(validation)
-            | GroupUpdateState::FinalValidation(validation) => validation.register_wakeups(turn),
-            GroupUpdateState::DetachInterval { until } => turn.pause_until(*until),
-            GroupUpdateState::Begin
-            | GroupUpdateState::Taint(_)
-            | GroupUpdateState::Detach
-            | GroupUpdateState::StartNextInstance
-            | GroupUpdateState::WaitForOneInstance
-            | GroupUpdateState::WaitForRemaining
-            | GroupUpdateState::Abort(_)
-            | GroupUpdateState::Finished(_) => {}
+            ValidateBefore(validation)
+            | ValidateAfterDetach(validation)
+            | ValidateAfterInstance(validation)
+            | FinalValidation(validation) => validation.register_wakeups(turn),
+            DetachInterval { until } => turn.pause_until(*until),
+            Begin | Taint(_) | Detach | StartNextInstance | WaitForOneInstance | WaitForRemaining | Abort(_)
+            | Finished(_) => {}
         }
     }
 }

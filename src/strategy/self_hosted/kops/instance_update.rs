@@ -115,20 +115,17 @@ impl InstanceUpdate {
         match &mut self.state {
             InstanceUpdateState::Begin => Some(self.begin_cordon_or_terminate(settings, turn)),
             InstanceUpdateState::Cordon(order) => {
-                let result = turn.answer(*order)?;
-                Some(self.on_cordoned(result, settings, turn))
+                turn.answer(*order).map(|result| self.on_cordoned(result, settings, turn))
             }
             InstanceUpdateState::ExcludeFromBalancers(order) => {
-                let result = turn.answer(*order)?;
-                Some(self.on_excluded_from_lb(result, settings, turn))
+                turn.answer(*order).map(|result| self.on_excluded_from_lb(result, settings, turn))
             }
             InstanceUpdateState::Deregister { control_plane_node: master, since } => {
                 let is_poll_due = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
                 (is_poll_due && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
             }
             InstanceUpdateState::Drain(drain) => {
-                let drained = drain.step(turn)?;
-                Some(self.on_drained(&drained, settings, turn))
+                drain.step(turn).map(|drained| self.on_drained(&drained, settings, turn))
             }
             InstanceUpdateState::PostDrainDelay { until } => (now >= *until).then_some(InstanceUpdateState::Terminate),
             InstanceUpdateState::Terminate => Some(self.terminate_instance(turn)),
@@ -247,7 +244,6 @@ impl InstanceUpdate {
         turn.change_phase(UpgradeUnit::Node(self.instance.node), &mut self.phase, phase);
     }
 
-    /// Whether kOps has terminated the instance.
     pub(super) fn has_terminated(&self) -> bool {
         self.terminated
     }

@@ -39,7 +39,6 @@ impl ReplacementNodeTracker {
         }
     }
 
-    /// Whether the replacement instance's node is not Ready yet.
     pub(super) fn is_awaiting_ready_node(&self) -> bool {
         !matches!(self.stage, ReplacementNodeState::Ready)
     }
@@ -92,9 +91,7 @@ fn find_replacement_instance(
     let same = |machine: &Instance| {
         machine.running && (machine.pool, machine.master, machine.slot) == (gone.pool, gone.master, gone.slot)
     };
-    cluster_view
-        .instance_index
-        .instances_with_node_group_index(gone.slot)
-        .take_while(|node| node.index() >= min_instance_index)
-        .find(|node| same(cluster_view.instance(*node)))
+    let same_slot = cluster_view.instance_index.instances_with_node_group_index(gone.slot);
+    let mut unchecked = same_slot.take_while(|node| node.index() >= min_instance_index);
+    unchecked.find(|node| same(cluster_view.instance(*node)))
 }

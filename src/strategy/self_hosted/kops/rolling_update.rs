@@ -264,23 +264,17 @@ fn groups_to_update(
         is_group_selected(*key, roles, cluster_view) && (requested.is_empty() || requested.contains(name))
     });
     keys.dyn_sort();
-    Ok(keys
-        .into_iter()
-        .filter_map(|(_, name, key)| {
-            group_update_if_instances_outdated(key, name, update.settings_of(key), cluster_view)
-        })
-        .collect_vec())
+    let update_of =
+        |(_, name, key)| group_update_if_instances_outdated(key, name, update.settings_of(key), cluster_view);
+    Ok(keys.into_iter().filter_map(update_of).collect_vec())
 }
 
 fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_view: &ReportedState<'_>) -> bool {
-    let upgraded = |pool: PoolId| cluster_view.spec.pools[pool].upgrade;
-    match (key, roles) {
-        (InstanceGroupKey::ControlPlane(_), InstanceGroupRoles::All | InstanceGroupRoles::ControlPlane) => {
-            !cluster_view.workers_only
+    match key {
+        InstanceGroupKey::ControlPlane(_) => roles != InstanceGroupRoles::Node && !cluster_view.workers_only,
+        InstanceGroupKey::Pool(pool) => {
+            roles != InstanceGroupRoles::ControlPlane && cluster_view.spec.pools[pool].upgrade
         }
-        (InstanceGroupKey::Pool(pool), InstanceGroupRoles::All | InstanceGroupRoles::Node) => upgraded(pool),
-        (InstanceGroupKey::ControlPlane(_), InstanceGroupRoles::Node)
-        | (InstanceGroupKey::Pool(_), InstanceGroupRoles::ControlPlane) => false,
     }
 }
 

@@ -47,7 +47,7 @@ pub(in crate::strategy) struct KopsReleaseBehavior {
 
 impl KopsReleaseBehavior {
     /// The behavior of kOps 1.32 and later.
-    pub(in crate::strategy) const SINCE_KOPS_1_32: KopsReleaseBehavior = KopsReleaseBehavior {
+    pub(in crate::strategy) const SINCE_KOPS_1_32: Self = Self {
         api_qps_and_burst: (20, 50),
         taints_prefer_no_schedule: true,
         deregisters_before_drain: true,
@@ -60,13 +60,10 @@ impl KopsReleaseBehavior {
         stops_on_control_plane_error: true,
     };
     /// The behavior of kOps 1.24 to 1.30.
-    pub(in crate::strategy) const KOPS_1_24_TO_1_30: KopsReleaseBehavior = KopsReleaseBehavior {
-        fails_validation_after_timeout: false,
-        updates_worker_templates_last: false,
-        ..KopsReleaseBehavior::SINCE_KOPS_1_32
-    };
+    pub(in crate::strategy) const KOPS_1_24_TO_1_30: Self =
+        Self { fails_validation_after_timeout: false, updates_worker_templates_last: false, ..Self::SINCE_KOPS_1_32 };
     /// The behavior of kOps 1.15.
-    pub(in crate::strategy) const KOPS_1_15_RELEASE: KopsReleaseBehavior = KopsReleaseBehavior {
+    pub(in crate::strategy) const KOPS_1_15_RELEASE: Self = Self {
         api_qps_and_burst: (5, 10),
         taints_prefer_no_schedule: false,
         deregisters_before_drain: false,
@@ -79,8 +76,8 @@ impl KopsReleaseBehavior {
         stops_on_control_plane_error: true,
     };
     /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
-    pub(in crate::strategy) const KOPS_1_9_TO_1_12: KopsReleaseBehavior =
-        KopsReleaseBehavior { stops_on_control_plane_error: false, ..KopsReleaseBehavior::KOPS_1_15_RELEASE };
+    pub(in crate::strategy) const KOPS_1_9_TO_1_12: Self =
+        Self { stops_on_control_plane_error: false, ..Self::KOPS_1_15_RELEASE };
 }
 
 /// The roles of the instance groups to update (`--instance-group-roles`).

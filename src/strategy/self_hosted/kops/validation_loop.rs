@@ -47,13 +47,9 @@ impl ValidationLoop {
         group: InstanceGroupKey,
         timeline_unit: UpgradeUnit,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> ValidationLoop {
+    ) -> Self {
         let single_attempt = !settings.release.retries_first_validation;
-        ValidationLoop {
-            single_attempt,
-            required_successes: 1,
-            ..ValidationLoop::start(settings, group, timeline_unit, turn)
-        }
+        Self { single_attempt, required_successes: 1, ..Self::start(settings, group, timeline_unit, turn) }
     }
 
     /// Starts the cluster validation that kOps runs after it terminates or detaches an instance. The cluster must pass
@@ -63,9 +59,9 @@ impl ValidationLoop {
         group: InstanceGroupKey,
         timeline_unit: UpgradeUnit,
         turn: &mut ActorTurn<'_, '_>,
-    ) -> ValidationLoop {
+    ) -> Self {
         turn.begin(timeline_unit, StepPhase::Gate);
-        ValidationLoop {
+        Self {
             timeline_unit,
             relevant_groups: if settings.release.ignores_other_groups {
                 ValidatedInstanceGroups::RelevantTo(group)
@@ -111,10 +107,8 @@ impl ValidationLoop {
         let now = turn.now();
         let found = self.cache.find_failure_using_cache(turn.seen, self.relevant_groups);
         if self.fails_after_deadline && now >= self.deadline {
-            let why = found.map_or_else(
-                || "the cluster became healthy only after the validation timeout".to_owned(),
-                |failure| failure.message(turn.seen),
-            );
+            let why = found.map(|failure| failure.message(turn.seen));
+            let why = why.as_deref().unwrap_or("the cluster became healthy only after the validation timeout");
             return Some(Err(format!("cluster validation failed: {why}")));
         }
         let Some(failure) = found else {

@@ -107,11 +107,10 @@ impl GetCommand {
                 selection.workloads(context)?.into_iter().map(|app| workload_row(app, context)).collect_vec()
             }
             ResourceKind::Pdb => {
-                let all = (0..spec.budgets.len())
-                    .filter(|index| selection.includes_namespace(pdb_namespace(*index, context)));
-                let picked = selection.select_objects_named_on_command_line(all.collect_vec(), |index, name| {
-                    spec.budgets[index].name == name
-                })?;
+                let in_namespace = |index: &usize| selection.includes_namespace(pdb_namespace(*index, context));
+                let all = (0..spec.budgets.len()).filter(in_namespace).collect_vec();
+                let has_name = |index: usize, name: &str| spec.budgets[index].name == name;
+                let picked = selection.select_objects_named_on_command_line(all, has_name)?;
                 picked.into_iter().map(|index| pdb_row(index, context)).collect_vec()
             }
         })
@@ -142,12 +141,8 @@ fn node_row(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Option<TableR
     let status = format!("{ready}{}", if object.unschedulable { ",SchedulingDisabled" } else { "" });
     let roles =
         if context.turn.seen.instance(node).master.is_some() { "control-plane" } else { EMPTY_CELL_PLACEHOLDER };
-    let cells = vec![
-        status,
-        roles.to_owned(),
-        format_age(node_join_time(node, context), context),
-        format!("v{}", object.version),
-    ];
+    let age = format_age(node_join_time(node, context), context);
+    let cells = vec![status, roles.to_owned(), age, format!("v{}", object.version)];
     Some(TableRow { namespace: String::new(), name: context.node_name(node).to_owned(), cells })
 }
 
@@ -177,17 +172,10 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
         for process in ControlPlaneProcess::ALL {
             let (pod, host) = (seen.static_pod(master, process), context.node_name(node));
             let status = if pod.runs { "Running" } else { "Pending" }.to_owned();
-            let cells = vec![
-                format_ready_column(pod.ready),
-                status,
-                format_age(node_join_time(node, context), context),
-                host.to_owned(),
-            ];
-            rows.push(TableRow {
-                namespace: SYSTEM_NAMESPACE.to_owned(),
-                name: format!("{}-{host}", process.name()),
-                cells,
-            });
+            let age = format_age(node_join_time(node, context), context);
+            let cells = vec![format_ready_column(pod.ready), status, age, host.to_owned()];
+            let name = format!("{}-{host}", process.name());
+            rows.push(TableRow { namespace: SYSTEM_NAMESPACE.to_owned(), name, cells });
         }
     }
     rows

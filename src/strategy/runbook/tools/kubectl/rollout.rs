@@ -30,11 +30,8 @@ pub(crate) struct RolloutCommand {
 
 pub(super) fn parse_rollout(arguments: &mut CommandArguments, namespace: String) -> Result<RolloutCommand, UsageError> {
     let is_restart = arguments.take_subcommand(&["restart", "status"])? == "restart";
-    let timeout = if is_restart {
-        None
-    } else {
-        arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero())
-    };
+    let timeout = if is_restart { None } else { arguments.take_duration_flag(&["--timeout"])? };
+    let timeout = timeout.filter(|timeout| !timeout.is_zero());
     let selection = ObjectSelection::parse(arguments, namespace, &ResourceKind::WORKLOADS)?;
     Ok(RolloutCommand { selection, is_restart, timeout })
 }

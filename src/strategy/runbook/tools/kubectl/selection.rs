@@ -28,17 +28,16 @@ struct ResourceNames {
 }
 
 impl ResourceKind {
-    pub(super) const WORKLOADS: [ResourceKind; 3] =
-        [ResourceKind::Deployment, ResourceKind::StatefulSet, ResourceKind::DaemonSet];
+    pub(super) const WORKLOADS: [Self; 3] = [Self::Deployment, Self::StatefulSet, Self::DaemonSet];
 
     const fn kubectl_names_and_api_group(self) -> ResourceNames {
         let (singular, short, group) = match self {
-            ResourceKind::Node => ("node", "no", ""),
-            ResourceKind::Pod => ("pod", "po", ""),
-            ResourceKind::Deployment => ("deployment", "deploy", ".apps"),
-            ResourceKind::StatefulSet => ("statefulset", "sts", ".apps"),
-            ResourceKind::DaemonSet => ("daemonset", "ds", ".apps"),
-            ResourceKind::Pdb => ("poddisruptionbudget", "pdb", ".policy"),
+            Self::Node => ("node", "no", ""),
+            Self::Pod => ("pod", "po", ""),
+            Self::Deployment => ("deployment", "deploy", ".apps"),
+            Self::StatefulSet => ("statefulset", "sts", ".apps"),
+            Self::DaemonSet => ("daemonset", "ds", ".apps"),
+            Self::Pdb => ("poddisruptionbudget", "pdb", ".policy"),
         };
         ResourceNames { singular, short, group }
     }
@@ -67,11 +66,11 @@ impl ResourceKind {
     }
 
     /// The kind of a workload's controller. `None` for Jobs and for pods without a controller.
-    fn of_workload_controller(workload: &AppSpec) -> Option<ResourceKind> {
+    fn of_workload_controller(workload: &AppSpec) -> Option<Self> {
         (workload.keeper == PodController::Controller).then_some(match workload.kind {
-            WorkloadKind::Deployment => ResourceKind::Deployment,
-            WorkloadKind::StatefulSet { .. } => ResourceKind::StatefulSet,
-            WorkloadKind::DaemonSet { .. } => ResourceKind::DaemonSet,
+            WorkloadKind::Deployment => Self::Deployment,
+            WorkloadKind::StatefulSet { .. } => Self::StatefulSet,
+            WorkloadKind::DaemonSet { .. } => Self::DaemonSet,
         })
     }
 }
@@ -94,22 +93,16 @@ impl ObjectSelection {
         arguments: &mut CommandArguments,
         namespace: String,
         supported: &[ResourceKind],
-    ) -> Result<ObjectSelection, UsageError> {
+    ) -> Result<Self, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
-        let workload = arguments
-            .take_flag_value(&["--selector", "-l"])?
-            .as_deref()
-            .map(workload_name_from_label_selector)
-            .transpose()?;
+        let selector = arguments.take_flag_value(&["--selector", "-l"])?;
+        let workload = selector.as_deref().map(workload_name_from_label_selector).transpose()?;
         let mut operands = arguments.take_operands(1.., "a resource type")?;
         let kind = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
         let Some(&resource) = supported.iter().find(|resource| resource.matches_name(&kind)) else {
             let supported = supported.iter().map(|resource| resource.singular()).collect_vec();
-            return Err(UsageError::unsupported_argument(
-                &format!("{} {kind}", arguments.command_name),
-                &kind,
-                &supported,
-            ));
+            let command_text = format!("{} {kind}", arguments.command_name);
+            return Err(UsageError::unsupported_argument(&command_text, &kind, &supported));
         };
         let name = |word: &String| match word.split_once('/') {
             Some((kind, name)) if resource.matches_name(kind) => Ok(name.to_owned()),
@@ -120,22 +113,18 @@ impl ObjectSelection {
         };
         let names: Vec<String> = operands.iter().map(name).collect::<Result<_, _>>()?;
         if workload.is_some() && (!names.is_empty() || matches!(resource, ResourceKind::Node | ResourceKind::Pdb)) {
-            return Err(UsageError::new(
-                "a selector works only for pods and workloads, and without names",
-                "use names only",
-            ));
+            let message = "a selector works only for pods and workloads, and without names";
+            return Err(UsageError::new(message, "use names only"));
         }
-        Ok(ObjectSelection { resource, names, namespace, workload })
+        Ok(Self { resource, names, namespace, workload })
     }
 
     /// Checks that the command has an object name, a label selector or the flag `--all`.
-    pub(super) fn require_object_name_or_all_flag(self, has_all_flag: bool) -> Result<ObjectSelection, UsageError> {
-        match has_all_flag || !self.names.is_empty() || self.workload.is_some() {
-            true => Ok(self),
-            false => {
-                Err(UsageError::new(format!("no {} is named", self.resource.singular()), "add a name, or -l app=NAME"))
-            }
+    pub(super) fn require_object_name_or_all_flag(self, has_all_flag: bool) -> Result<Self, UsageError> {
+        if has_all_flag || !self.names.is_empty() || self.workload.is_some() {
+            return Ok(self);
         }
+        Err(UsageError::new(format!("no {} is named", self.resource.singular()), "add a name, or -l app=NAME"))
     }
 
     pub(super) fn includes_namespace(&self, namespace: &str) -> bool {
@@ -201,9 +190,8 @@ impl ObjectSelection {
 
     /// Returns the selected pods like [`ObjectSelection::pods`], but skips the names that no pod has.
     pub(super) fn existing_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        let named = |name: &String| {
-            ObjectSelection { names: vec![name.clone()], ..self.clone() }.pods(context).unwrap_or_default()
-        };
+        let named =
+            |name: &String| Self { names: vec![name.clone()], ..self.clone() }.pods(context).unwrap_or_default();
         if self.names.is_empty() { self.pods(context) } else { Ok(self.names.iter().flat_map(named).collect_vec()) }
     }
 }

@@ -16,6 +16,7 @@ use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::ReportedState;
 use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
+use KubectlWaitObject::*;
 
 const KUBECTL_WAIT_DEFAULT_TIMEOUT: Span = Span::secs(30);
 
@@ -61,27 +62,17 @@ impl WaitCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (selection, condition) = (&self.selection, self.condition);
         let objects: VecDeque<KubectlWaitObject> = match (condition, selection.resource) {
-            (WaitCondition::Deleted, _) => {
-                selection.existing_pods(context)?.into_iter().map(KubectlWaitObject::Pod).collect()
-            }
-            (WaitCondition::Available, _) => {
-                selection.workloads(context)?.into_iter().map(KubectlWaitObject::Deployment).collect()
-            }
-            (WaitCondition::Ready(_), ResourceKind::Node) => {
-                selection.nodes(context)?.into_iter().map(KubectlWaitObject::Node).collect()
-            }
-            (WaitCondition::Ready(_), _) => selection.pods(context)?.into_iter().map(KubectlWaitObject::Pod).collect(),
+            (WaitCondition::Deleted, _) => selection.existing_pods(context)?.into_iter().map(Pod).collect(),
+            (WaitCondition::Available, _) => selection.workloads(context)?.into_iter().map(Deployment).collect(),
+            (WaitCondition::Ready(_), ResourceKind::Node) => selection.nodes(context)?.into_iter().map(Node).collect(),
+            (WaitCondition::Ready(_), _) => selection.pods(context)?.into_iter().map(Pod).collect(),
         };
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
         }
         let poll_schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
-        running_command_as_start_result(RunningKubectlWait {
-            resource: selection.resource,
-            objects,
-            condition,
-            poll_schedule,
-        })
+        let resource = selection.resource;
+        running_command_as_start_result(RunningKubectlWait { resource, objects, condition, poll_schedule })
     }
 }
 
@@ -95,27 +86,24 @@ enum KubectlWaitObject {
 impl KubectlWaitObject {
     fn name(self, context: &CommandContext<'_, '_, '_>) -> String {
         match self {
-            KubectlWaitObject::Node(node) => context.node_name(node).to_owned(),
-            KubectlWaitObject::Pod(pod) => context.pod_name(pod),
-            KubectlWaitObject::Deployment(app) => context.workload_name(app),
+            Node(node) => context.node_name(node).to_owned(),
+            Pod(pod) => context.pod_name(pod),
+            Deployment(app) => context.workload_name(app),
         }
     }
 
     /// Whether the object meets `condition`. `None` if it no longer exists.
     fn meets_condition(self, condition: WaitCondition, cluster_view: &ReportedState<'_>) -> Option<bool> {
         Some(match self {
-            KubectlWaitObject::Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
-            KubectlWaitObject::Pod(pod) => {
+            Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
+            Pod(pod) => {
                 let ready = if cluster_view.pod(pod)?.ready { NodeReady::True } else { NodeReady::False };
                 condition == WaitCondition::Ready(ready)
             }
-            KubectlWaitObject::Deployment(app) => {
+            Deployment(app) => {
                 let (rollout, wanted) = (&cluster_view.spec.apps[app].rollout, cluster_view.pods_wanted(app));
-                let spare = if rollout.kind == RolloutKind::Recreate {
-                    0
-                } else {
-                    rollout.max_unavailable.of_rounding_down(wanted)
-                };
+                let recreates = rollout.kind == RolloutKind::Recreate;
+                let spare = if recreates { 0 } else { rollout.max_unavailable.of_rounding_down(wanted) };
                 WorkloadRolloutPodCounts::count_pods_of(app, cluster_view).available + spare >= wanted
             }
         })
@@ -148,7 +136,7 @@ impl RunningCommand for RunningKubectlWait {
                         let error = CommandError::new(format!("error: {why}"));
                         return Some(Err(error.with_suggested_fix("wait with a longer --timeout")));
                     }
-                    if let KubectlWaitObject::Deployment(app) = object {
+                    if let Deployment(app) = object {
                         context.turn.until(WorkloadRolloutPodCounts::count_pods_of(app, seen).next_available_at);
                     }
                     return None;
