@@ -93,9 +93,8 @@ pub(super) fn build_scenario(
     let node_count = node_count(&cluster);
     let cluster_table = build_cluster_table(&cluster, request, &inventory, general);
     let mut tables = vec![upgrade_plan::top_level_scenario_table(&cluster), cluster_table];
-    tables.extend(
-        cluster.pools.iter().map(|pool| build_node_pool_table(pool, &inventory, !cluster.actor_tables.is_empty())),
-    );
+    let has_autoscaler = !cluster.actor_tables.is_empty();
+    tables.extend(cluster.pools.iter().map(|pool| build_node_pool_table(pool, &inventory, has_autoscaler)));
     tables.extend(needs_pool.then(client_node_pool_table));
     tables.extend(cluster::build_subnet_toml_tables(&cluster));
     inspect(&ImportedObjects {
@@ -214,7 +213,7 @@ fn add_custom_resource_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads
 
 fn write_workload_kind(app: &mut App<'_>) {
     if app.workload_kind != WorkloadKind::Deployment {
-        let location = app.object.yaml.get("kind").unwrap_or(app.object.yaml).location();
+        let location = app.object.yaml.location_of("kind");
         app.table.add_from_input("kind", toml_string(app.workload_kind.as_str()), location);
     }
 }
@@ -257,11 +256,8 @@ fn build_cluster_table(
         }
     }
     inventory.write_control_plane_names_and_taints(cluster, &mut table);
-    table.add_line_with_assumed_value(
-        "allow_pending_pods",
-        true,
-        "a pod that fits on no node stays Pending, as in Kubernetes",
-    );
+    let reason = "a pod that fits on no node stays Pending, as in Kubernetes";
+    table.add_line_with_assumed_value("allow_pending_pods", true, reason);
     table.lines.extend(cluster.settings.iter().cloned());
     table
 }

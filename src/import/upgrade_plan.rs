@@ -4,7 +4,7 @@ use super::cluster::pool_tools::{self, DetectedAndChosenUpgradeStrategy};
 use super::cluster::{Cluster, UpgradeTool, are_same_upgrade_tool_family};
 use super::facts::FactsFile;
 use super::message::{Message, code};
-use super::output::tables::{Origin, ScenarioTable, ValueWithOrigin, toml_string};
+use super::output::tables::{Origin, ScenarioTable, TomlLine, ValueWithOrigin, toml_string};
 use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_with_optional_patch};
 use crate::base::Version;
@@ -98,10 +98,8 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
         let reason = "the input names no provider or upgrade tool; change with --strategy";
         UpgradeTool { name: ValueWithOrigin::assumed(FALLBACK_UPGRADE_STRATEGY, reason), setting_lines: Vec::new() }
     });
-    let tools = DetectedAndChosenUpgradeStrategy {
-        detected: found.name.value,
-        chosen: request.strategy.unwrap_or(found.name.value),
-    };
+    let detected = found.name.value;
+    let tools = DetectedAndChosenUpgradeStrategy { detected, chosen: request.strategy.unwrap_or(detected) };
     let origin = match found.name.origin {
         _ if request.strategy.is_some() => Origin::Asked("--strategy"),
         Origin::Guessed(evidence) => Origin::assumed(format!("this upgrade tool, because {evidence}")),
@@ -110,9 +108,8 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
     table.add_line("name", toml_string(tools.chosen), origin);
     if are_same_upgrade_tool_family(tools.detected, tools.chosen) {
         let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
-        table.lines.extend(
-            found.setting_lines.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)),
-        );
+        let is_supported = |row: &TomlLine| settings.iter().any(|setting| setting.key == row.key);
+        table.lines.extend(found.setting_lines.into_iter().filter(is_supported));
     }
     pool_tools::assign_pool_upgrade_settings(&mut cluster.pools, tools, &mut table);
     let from = start_version(cluster, request).value;

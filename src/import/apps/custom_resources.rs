@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::App;
+use super::operator_workloads::is_custom_resource_with_pods;
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -25,20 +26,16 @@ const API_GROUPS_WHOSE_REPLICAS_ARE_NODES: [&str; 3] =
 pub(crate) fn report_missing_operator_pods(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<UnsimulatedInput> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
-        let at =
-            find_field_declaring_pods(object.yaml.field("spec")?, CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH).or_else(|| {
-                (super::operator_workloads::is_custom_resource_with_pods(object) || is_flagger_canary(object))
-                    .then_some(object.yaml)
-            })?;
+        let is_known_to_run_pods = || is_custom_resource_with_pods(object) || is_flagger_canary(object);
+        let field = find_field_declaring_pods(object.yaml.field("spec")?, CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH);
+        let at = field.or_else(|| is_known_to_run_pods().then_some(object.yaml))?;
         let message = format!(
             "an operator runs pods for {}, but its pods, Services and PodDisruptionBudgets are not in the input",
             object.display_name()
         );
         let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
-        Some(
-            UnsimulatedInput::for_object(UnsimulatedInputKind::OperatorPods, object, message, fix)
-                .with_location(at.location()),
-        )
+        let gap = UnsimulatedInput::for_object(UnsimulatedInputKind::OperatorPods, object, message, fix);
+        Some(gap.with_location(at.location()))
     };
     let is_unknown = |it: &&Object<'_>| {
         it.kind == Kind::Other
@@ -57,22 +54,19 @@ fn is_flagger_canary(object: &Object<'_>) -> bool {
 /// Finds a field at most `max_depth` levels below `yaml` that declares at least one pod.
 fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<YamlRef<'_>> {
     let max_depth = max_depth.checked_sub(1)?;
+    let is_count_field = |key: &str| CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key);
+    if yaml.map_entries().any(|(key, value)| is_count_field(key) && value.as_int() == Some(0)) {
+        return None;
+    }
     let mut fields = yaml.map_entries().chain(yaml.list_items().flat_map(YamlRef::map_entries));
-    let is_stopped = yaml
-        .map_entries()
-        .any(|(key, value)| CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0));
-    fields
-        .find_map(|(key, value)| {
-            // A field named `count` is a pod count only directly below a field of `spec`, as in Rook's
-            // `spec.mon.count`.
-            let is_count = CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key)
-                || key == "count" && max_depth == CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH - 2;
-            let declares = is_count && value.as_int() > Some(0)
-                || OPERATOR_POD_TEMPLATE_FIELDS.contains(&key)
-                || key == "containers" && value.list_items().any(|container| container.field("image").is_some());
-            if declares { Some(value) } else { find_field_declaring_pods(value, max_depth) }
-        })
-        .filter(|_| !is_stopped)
+    fields.find_map(|(key, value)| {
+        // A field named `count` is a pod count only directly below a field of `spec`, as in Rook's `spec.mon.count`.
+        let is_count = is_count_field(key) || key == "count" && max_depth == CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH - 2;
+        let declares = is_count && value.as_int() > Some(0)
+            || OPERATOR_POD_TEMPLATE_FIELDS.contains(&key)
+            || key == "containers" && value.list_items().any(|container| container.field("image").is_some());
+        if declares { Some(value) } else { find_field_declaring_pods(value, max_depth) }
+    })
 }
 
 /// Identifies the target of an owner reference. A cluster-scoped object has no namespace.

@@ -16,9 +16,8 @@ pub(crate) fn import_eviction_annotations(app: &mut App<'_>) {
         "true" => Some(("true".to_owned(), at.location())),
         text => span(text).ok().filter(|span| !span.is_zero()).map(|_| (toml_string(text), at.location())),
     };
-    if let Some((value, location)) =
-        pod_annotation_values(app, DO_NOT_DISRUPT_ANNOTATION).into_iter().find_map(valid_value)
-    {
+    let do_not_disrupt = pod_annotation_values(app, DO_NOT_DISRUPT_ANNOTATION).into_iter().find_map(valid_value);
+    if let Some((value, location)) = do_not_disrupt {
         app.table.add_from_input("do_not_disrupt", value, location);
     }
     let given = pod_annotation_values(app, SAFE_TO_EVICT_ANNOTATION);

@@ -48,19 +48,14 @@ pub(crate) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a
         let of_it = |app: &App<'_>| {
             app.object.name.contains(object.name) && app.object.namespace == object.namespace && !app.labels.is_empty()
         };
-        let owned = |app: &App<'_>| {
-            app.object.owner_kind_and_name().is_some_and(|(kind, name)| kind == object.kind_name && name == object.name)
-        };
+        let owned = |app: &App<'_>| app.object.owner_kind_and_name() == Some((object.kind_name, object.name));
         apps.iter().any(|app| owned(app) || app.object.kind_name == object.kind_name && of_it(app))
     };
     let app = |object: &Object<'a>| {
         Some(App::new(*object, WorkloadKind::StatefulSet, object.yaml.field("spec")?, declared_pod_count(object)?))
     };
-    objects
-        .iter()
-        .filter(|object| is_custom_resource_with_pods(object) && !is_run(object))
-        .filter_map(app)
-        .collect_vec()
+    let without_pods = objects.iter().filter(|object| is_custom_resource_with_pods(object) && !is_run(object));
+    without_pods.filter_map(app).collect_vec()
 }
 
 /// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's

@@ -103,12 +103,10 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
                 .then(|| InferredWorkloadRole::new(WorkloadRole::AddOn, "it runs in kube-system"))
         }
     };
+    let singleton = |reason| InferredWorkloadRole::new(WorkloadRole::Singleton, reason);
     role_from_known_stateful_software(app)
         .or_else(|| role_from_pod_storage(app, lookup))
-        .or_else(|| {
-            reason_cannot_run_two_replicas(app, is_served)
-                .map(|reason| InferredWorkloadRole::new(WorkloadRole::Singleton, reason))
-        })
+        .or_else(|| reason_cannot_run_two_replicas(app, is_served).map(singleton))
         .or_else(infrastructure)
 }
 
@@ -128,11 +126,9 @@ fn role_from_known_stateful_software(app: &App<'_>) -> Option<InferredWorkloadRo
         KNOWN_STATEFUL_SOFTWARE.iter().find_map(|products| role_from_port_or_env(container, products))
     };
     let by_kind = || {
-        let is_custom = app.object.kind == Kind::Other;
-        is_custom.then(|| {
-            role_from_software_name(app.object.kind_name, "the kind")
-                .or_else(|| role_from_software_name(app.object.api_group(), "the API group"))
-        })?
+        let custom = Some(app.object).filter(|object| object.kind == Kind::Other)?;
+        role_from_software_name(custom.kind_name, "the kind")
+            .or_else(|| role_from_software_name(custom.api_group(), "the API group"))
     };
     let by_name = || containers.clone().next().and_then(|_| role_from_software_name(app.object.name, "the name"));
     (containers.clone().find_map(by_image))

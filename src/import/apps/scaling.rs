@@ -73,7 +73,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     // Simulate at least one replica: a workload that can scale to zero has one as soon as it has work.
     let min = count(min_path).unwrap_or(1).max(1);
     let max = count(max_path).unwrap_or(KEDA_DEFAULT_MAX_REPLICAS).max(min);
-    let at_min = ValueWithOrigin::from_input(min, scaler.yaml.get(min_path).unwrap_or(scaler.yaml).location());
+    let at_min = ValueWithOrigin::from_input(min, scaler.yaml.location_of(min_path));
     let is_live = app.object.is_exported_from_cluster() || app.object.yaml.get("status.replicas").is_some();
     let target = cpu_and_rps_targets(scaler);
     let has_no_cpu = app.table.lines.iter().any(|row| row.key == "cpu" && row.value == "0");
@@ -126,16 +126,13 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
 /// rate. `None` if the scaling metric is not supported.
 fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(String, Option<u32>)> {
     let share = |at: YamlRef<'_>| {
-        at.as_int()
-            .filter(|percent| (1..=100).contains(percent))
-            .map(|percent| format!("{:.2}", percent as f64 / 100.0))
+        let percent = at.as_int().filter(|percent| (1..=100).contains(percent))?;
+        Some(format!("{:.2}", percent as f64 / 100.0))
     };
     if let Some(at) = autoscaler.yaml.get("spec.targetCPUUtilizationPercentage") {
         return Some((share(at)?, None));
     }
-    if let Some(trigger) =
-        autoscaler.yaml.items_at("spec.triggers").find(|trigger| trigger.text_at("type") == Some("cpu"))
-    {
+    if let Some(trigger) = autoscaler.yaml.items_at("spec.triggers").find(|it| it.text_at("type") == Some("cpu")) {
         let kind = trigger.text_at("metricType").or(trigger.text_at("metadata.type"));
         return Some((share(trigger.get("metadata.value").filter(|_| kind == Some("Utilization"))?)?, None));
     }

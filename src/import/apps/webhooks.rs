@@ -53,22 +53,18 @@ pub(crate) fn build_webhook_tables(
             if rules.is_empty() {
                 continue;
             }
-            let (service, namespace) =
-                (webhook.text_at("clientConfig.service.name"), webhook.text_at("clientConfig.service.namespace"));
-            let behind = services.iter().find(|found| {
-                Some(found.object.name) == service && found.object.namespace == namespace.unwrap_or("default")
-            });
+            let service = webhook.text_at("clientConfig.service.name");
+            let namespace = webhook.text_at("clientConfig.service.namespace").unwrap_or("default");
+            let behind = services.iter().find(|it| Some(it.object.name) == service && it.object.namespace == namespace);
             let Some(app) = behind.and_then(|found| found.apps.first()) else {
                 report_unsupported("the workload that serves this webhook is not in the input");
                 continue;
             };
             let mut table = ScenarioTable::new("[[webhook]]");
             table.add_from_input("name", toml_string(&names.allocate_first_unused(&[name])), webhook.location());
-            let config_location = webhook.get("clientConfig").map_or(webhook.location(), YamlRef::location);
-            table.add_from_input("app", toml_string(&apps[*app].name), config_location);
+            table.add_from_input("app", toml_string(&apps[*app].name), webhook.location_of("clientConfig"));
             let list = rules.iter().map(|rule| toml_string(rule)).collect_vec();
-            let rules_location = webhook.get("rules").map_or(webhook.location(), YamlRef::location);
-            table.add_from_input("rules", format!("[{}]", list.join(", ")), rules_location);
+            table.add_from_input("rules", format!("[{}]", list.join(", ")), webhook.location_of("rules"));
             if mutating {
                 table.add_from_input("type", "\"mutating\"", object.yaml.location());
             }

@@ -64,21 +64,18 @@ fn has_pdb(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
 }
 
 fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Result<App<'a>, &'static str> {
-    let template = object.yaml.get("spec.template");
-    let pod = template
-        .and_then(|template| template.field("spec"))
-        .ok_or("it has no pod template and may be a Kustomize patch")?;
+    let pod = object.yaml.get("spec.template.spec").ok_or("it has no pod template and may be a Kustomize patch")?;
     if template_lacks_containers(object) {
         return Err("its pod template has no containers, so it may be a Kustomize patch");
     }
-    let labels = template.map(|template| labels_at(template, "metadata.labels")).unwrap_or_default();
+    let labels = labels_at(object.yaml, "spec.template.metadata.labels");
     Ok(App { labels, ..App::new(*object, workload_kind, pod, declared_replicas(object, workload_kind)) })
 }
 
 fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> ValueWithOrigin<u32> {
     let path = if workload_kind == WorkloadKind::Job { "spec.parallelism" } else { "spec.replicas" };
     let Some(given) = object.yaml.get(path) else {
-        return ValueWithOrigin::from_input(1, object.yaml.get("spec").unwrap_or(object.yaml).location());
+        return ValueWithOrigin::from_input(1, object.yaml.location_of("spec"));
     };
     let Some(count) = given.as_u32() else {
         return ValueWithOrigin::assumed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));

@@ -36,7 +36,7 @@ enum ExpectedFieldType {
 
 impl ExpectedFieldType {
     /// Returns the value type expected for a Kubernetes field name such as `replicas`, or `None` if it is unchecked.
-    fn for_field_name(key: &str) -> Option<ExpectedFieldType> {
+    fn for_field_name(key: &str) -> Option<Self> {
         Some(match key {
             "replicas"
             | "minReplicas"
@@ -52,15 +52,15 @@ impl ExpectedFieldType {
             | "timeoutSeconds"
             | "seconds"
             | "successThreshold"
-            | "failureThreshold" => ExpectedFieldType::Count,
-            "terminationGracePeriodSeconds" | "tolerationSeconds" | "priority" => ExpectedFieldType::Integer,
-            "minAvailable" | "maxUnavailable" => ExpectedFieldType::CountOrPercent(100),
-            "maxSurge" => ExpectedFieldType::CountOrPercent(u32::MAX),
+            | "failureThreshold" => Self::Count,
+            "terminationGracePeriodSeconds" | "tolerationSeconds" | "priority" => Self::Integer,
+            "minAvailable" | "maxUnavailable" => Self::CountOrPercent(100),
+            "maxSurge" => Self::CountOrPercent(u32::MAX),
             "requests" | "limits" | "overhead" | "default" | "defaultRequest" | "hard" | "allocatable" | "capacity" => {
-                ExpectedFieldType::QuantityMap
+                Self::QuantityMap
             }
             "labels" | "annotations" | "matchLabels" | "nodeSelector" | "volumeAttributes" | "options" | "plugins" => {
-                ExpectedFieldType::FreeFormMap
+                Self::FreeFormMap
             }
             "spec"
             | "template"
@@ -83,54 +83,49 @@ impl ExpectedFieldType {
             | "exec"
             | "sleep"
             | "strategy"
-            | "rollingUpdate" => ExpectedFieldType::Collection,
+            | "rollingUpdate" => Self::Collection,
             _ => return None,
         })
     }
 
-    fn for_resource_name(name: &str) -> ExpectedFieldType {
+    fn for_resource_name(name: &str) -> Self {
         match name {
-            "cpu" => ExpectedFieldType::Cpu,
-            "memory" => ExpectedFieldType::Memory,
-            _ => ExpectedFieldType::Quantity,
+            "cpu" => Self::Cpu,
+            "memory" => Self::Memory,
+            _ => Self::Quantity,
         }
     }
 
     fn accepts_value(self, yaml: YamlRef<'_>) -> bool {
         let Some(text) = yaml.text() else {
-            let is_structured = matches!(
-                self,
-                ExpectedFieldType::QuantityMap | ExpectedFieldType::FreeFormMap | ExpectedFieldType::Collection
-            );
+            let is_structured = matches!(self, Self::QuantityMap | Self::FreeFormMap | Self::Collection);
             return yaml.node.is_null() || is_structured && yaml.list_items().all(|item| item.text().is_none());
         };
         let is_count = || yaml.as_int().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
         match self {
-            ExpectedFieldType::Count => is_count(),
-            ExpectedFieldType::Integer => yaml.as_int().is_some(),
-            ExpectedFieldType::CountOrPercent(max) => {
+            Self::Count => is_count(),
+            Self::Integer => yaml.as_int().is_some(),
+            Self::CountOrPercent(max) => {
                 let percent = text.strip_suffix('%').and_then(|number| number.parse::<u32>().ok());
                 is_count() || percent.is_some_and(|percent| percent <= max)
             }
-            ExpectedFieldType::Duration => is_count() || span(text).is_ok(),
-            ExpectedFieldType::Cpu => parse_millicores(text).is_some(),
-            ExpectedFieldType::Memory => parse_mebibytes(text).is_some(),
-            ExpectedFieldType::Quantity => Resource::Memory.read(text).is_some(),
-            ExpectedFieldType::QuantityMap | ExpectedFieldType::FreeFormMap | ExpectedFieldType::Collection => false,
+            Self::Duration => is_count() || span(text).is_ok(),
+            Self::Cpu => parse_millicores(text).is_some(),
+            Self::Memory => parse_mebibytes(text).is_some(),
+            Self::Quantity => Resource::Memory.read(text).is_some(),
+            Self::QuantityMap | Self::FreeFormMap | Self::Collection => false,
         }
     }
 
     const fn description(self) -> &'static str {
         match self {
-            ExpectedFieldType::Count => "a non-negative integer without a unit",
-            ExpectedFieldType::Integer => "an integer without a unit",
-            ExpectedFieldType::CountOrPercent(_) => "a non-negative integer or a percentage such as 25%",
-            ExpectedFieldType::Duration => "a duration such as 90s or 10m",
-            ExpectedFieldType::Cpu => "a CPU quantity such as 500m or 2",
-            ExpectedFieldType::Memory | ExpectedFieldType::Quantity => "a quantity such as 256Mi or 1G",
-            ExpectedFieldType::QuantityMap | ExpectedFieldType::FreeFormMap | ExpectedFieldType::Collection => {
-                "a mapping or a list of mappings"
-            }
+            Self::Count => "a non-negative integer without a unit",
+            Self::Integer => "an integer without a unit",
+            Self::CountOrPercent(_) => "a non-negative integer or a percentage such as 25%",
+            Self::Duration => "a duration such as 90s or 10m",
+            Self::Cpu => "a CPU quantity such as 500m or 2",
+            Self::Memory | Self::Quantity => "a quantity such as 256Mi or 1G",
+            Self::QuantityMap | Self::FreeFormMap | Self::Collection => "a mapping or a list of mappings",
         }
     }
 }
@@ -223,9 +218,9 @@ fn collect_invalid_values<'a>(
             invalid_values.push(InvalidValue { key, value: yaml, expected })
         }
         Some(ExpectedFieldType::QuantityMap) if is_map => {
-            let all = yaml.map_entries().map(|(key, yaml)| InvalidValue {
+            let all = yaml.map_entries().map(|(key, value)| InvalidValue {
                 key,
-                value: yaml,
+                value,
                 expected: ExpectedFieldType::for_resource_name(key),
             });
             invalid_values.extend(all.filter(|value| !value.expected.accepts_value(value.value)));

@@ -18,8 +18,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut rows: Vec<TomlLine> = Vec::new();
     if let Some(object) = definition {
         let at = object.yaml;
-        cluster.name =
-            Some(ValueWithOrigin::from_input(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).location()));
+        cluster.name = Some(ValueWithOrigin::from_input(object.name.to_owned(), at.location_of("metadata.name")));
         if let Some(topology) = at.get("spec.topology") {
             record_lowest_k8s_version(&mut cluster, topology.field("version"));
             cluster.control_plane = read_control_plane_nodes(topology.get("controlPlane"));
@@ -100,33 +99,24 @@ fn read_capi_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNam
         None => ValueWithOrigin::assumed(1, "Cluster API defaults to 1 replica"),
     });
     let domains = pool_spec.items_at("failureDomains").count().max(1) as u32;
-    pool.zone_count = pool_spec
-        .field("failureDomains")
-        .or(pool_spec.get("template.spec.failureDomain"))
-        .map(|pool_spec| ValueWithOrigin::from_input(domains, pool_spec.location()));
+    let failure_domains = pool_spec.field("failureDomains").or(pool_spec.get("template.spec.failureDomain"));
+    pool.zone_count = failure_domains.map(|at| ValueWithOrigin::from_input(domains, at.location()));
     let template = pool_spec.get("template.metadata.labels").or(pool_spec.get("metadata.labels"));
-    pool.labels = template.map(|_| {
-        let own =
-            labels_at(pool_spec, "template.metadata.labels").into_iter().chain(labels_at(pool_spec, "metadata.labels"));
-        // Cluster API copies only node-role and `node.cluster.x-k8s.io` labels to the Node. Source: cluster-api
-        // proposal 20220927-label-sync-between-machine-and-nodes.
-        to_owned_pairs(
-            own.filter(|(key, _)| key.starts_with("node-role.kubernetes.io/") || key.contains("node.cluster.x-k8s.io")),
-        )
-    });
+    let own = [labels_at(pool_spec, "template.metadata.labels"), labels_at(pool_spec, "metadata.labels")].concat();
+    // Cluster API copies only node-role and `node.cluster.x-k8s.io` labels to the Node. Source: cluster-api
+    // proposal 20220927-label-sync-between-machine-and-nodes.
+    let is_copied = |key: &str| key.starts_with("node-role.kubernetes.io/") || key.contains("node.cluster.x-k8s.io");
+    pool.labels = template.map(|_| to_owned_pairs(own.into_iter().filter(|(key, _)| is_copied(key))));
     pool.taints = Taint::read_list(pool_spec, "template.spec.taints");
     pool
 }
 
 /// Sets the node pool's size from the instance type in the infrastructure template that `group` refers to.
 fn read_instance_type(pool: &mut NodePool, group: &Object<'_>, objects: &[Object<'_>]) {
-    let reference = group.yaml.get("spec.template.spec.infrastructureRef");
-    let named = |template: &&Object<'_>| {
-        template.kind == Kind::MachineTemplate
-            && reference.is_some_and(|at| {
-                at.text_at("name") == Some(template.name) && at.text_at("kind") == Some(template.kind_name)
-            })
-    };
+    let reference = |key| group.yaml.get("spec.template.spec.infrastructureRef")?.text_at(key);
+    let (kind, name) = (reference("kind"), reference("name"));
+    let named =
+        |it: &&Object<'_>| it.kind == Kind::MachineTemplate && (Some(it.kind_name), Some(it.name)) == (kind, name);
     let Some(template) = objects.iter().find(named) else { return };
     const INSTANCE_TYPE_PATHS: [&str; 6] = [
         "spec.template.spec.instanceType",
@@ -149,9 +139,7 @@ fn read_capi_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     pool.add_upgrade_tool_setting("min_ready_seconds", of_machine("minReadySeconds"), toml_duration);
     let timeout = of_machine("deletion.nodeDrainTimeoutSeconds").or(of_machine("nodeDrainTimeout"));
     pool.add_upgrade_tool_setting("node_drain_timeout", timeout, toml_duration);
-    if let Some(kind) =
-        strategy.and_then(|strategy| strategy.field("type")).filter(|yaml| yaml.text() == Some("OnDelete"))
-    {
+    if let Some(kind) = strategy.and_then(|it| it.field("type")).filter(|at| at.text() == Some("OnDelete")) {
         let reason = "with OnDelete you choose the order and pace, but a rolling update is simulated";
         pool.unsupported_fields.push(UnsupportedField::new("rolling update type OnDelete", reason, kind.location()));
     }

@@ -64,9 +64,8 @@ fn record_duration_flag(cluster: &mut Cluster, name: &str, value: &str, location
     let Some((_, key, unit)) = CONTROL_PLANE_DURATION_FLAGS.iter().find(|(flag, ..)| *flag == name) else { return };
     let plain = !value.is_empty() && value.bytes().all(|b| b.is_ascii_digit());
     let written = if plain { format!("{value}{unit}") } else { value.to_owned() };
-    if crate::config::quantity::span(&written)
-        .is_ok_and(|span| !span.is_zero() || *key == "control_plane.api_server.shutdown_delay")
-    {
+    let may_be_zero = *key == "control_plane.api_server.shutdown_delay";
+    if crate::config::quantity::span(&written).is_ok_and(|span| may_be_zero || !span.is_zero()) {
         cluster.add_cluster_table_key(key, toml_string(&written), location);
     }
 }

@@ -60,7 +60,7 @@ fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
         let is_live = is_static || matches!(pod.yaml.text_at("status.phase"), Some("Running" | "Pending"));
         let name = pod.yaml.text_at("spec.nodeName").filter(|name| !name.is_empty() && !name.starts_with("fargate-"));
         let Some(name) = name.filter(|_| is_live) else { continue };
-        let location = pod.yaml.get("spec.nodeName").unwrap_or(pod.yaml).location();
+        let location = pod.yaml.location_of("spec.nodeName");
         let empty = InferredNode {
             name,
             location,

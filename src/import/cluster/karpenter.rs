@@ -48,19 +48,16 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
     let definitions = objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool);
     let definitions = definitions.map(|object| (object.name, object.yaml)).collect_map();
     let mut by_name: BTreeMap<String, Vec<&mut NodePool>> = BTreeMap::new();
-    for pool in pools
-        .iter_mut()
-        .filter(|pool| matches!(pool.upgrade_tool_name(), Some(KARPENTER_STRATEGY_NAME | EKS_AUTO_STRATEGY_NAME)))
-    {
+    let is_karpenter = |tool: Option<&str>| matches!(tool, Some(KARPENTER_STRATEGY_NAME | EKS_AUTO_STRATEGY_NAME));
+    for pool in pools.iter_mut().filter(|pool| is_karpenter(pool.upgrade_tool_name())) {
         by_name.entry(pool.node_group_name.clone().unwrap_or_default()).or_default().push(pool);
     }
     for (name, mut parts) in by_name {
         let definition = definitions.get(name.as_str()).copied();
         let nodes = parts.iter().filter_map(|pool| pool.count.as_ref()).map(|count| count.value).sum();
         let budgets = karpenter_budgets::read_disruption_budgets(definition, nodes, parts.len() > 1);
-        let limits = definition
-            .and_then(|at| at.get("spec.limits"))
-            .filter(|limits| karpenter_limits_may_block_new_node(*limits, &parts));
+        let limits = definition.and_then(|at| at.get("spec.limits"));
+        let limits = limits.filter(|limits| karpenter_limits_may_block_new_node(*limits, &parts));
         for pool in &mut parts {
             pool.upgrade_tool.iter_mut().for_each(|tool| tool.setting_lines.clone_from(&budgets.lines));
             let grace = definition.and_then(|at| at.get("spec.template.spec.terminationGracePeriod"));

@@ -78,7 +78,7 @@ pub(super) fn read_disruption_budgets(
 
 impl DisruptionSettings {
     fn add_toml_line(&mut self, key: &str, value: String, origin: Origin) {
-        self.lines.push(TomlLine { key: key.to_owned(), value, origin });
+        self.lines.push(TomlLine::new(key, value, origin));
     }
 
     fn report_ignored_budget(&mut self, why: &str, location: Location) {

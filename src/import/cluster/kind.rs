@@ -19,7 +19,7 @@ pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let of =
         |role: &str| nodes.iter().filter(|node| node.text_at("role").unwrap_or("control-plane") == role).count() as u32;
     let (masters, workers) = (of("control-plane").max(1), of("worker"));
-    let location = object.yaml.get("nodes").unwrap_or(object.yaml).location();
+    let location = object.yaml.location_of("nodes");
     let reason = "kind nodes share one host, whose size is not in the input";
     let allocatable = (workers == 0).then(|| ControlPlaneAllocatable {
         location,

@@ -212,19 +212,13 @@ impl Cluster {
         // Merge the upgrade strategies. If only `other` names one, compare it with the upgrade tool of this cluster's
         // largest node pool. Live Nodes determine which pools exist; a cluster definition adds only how they are
         // upgraded.
-        let known = self
-            .strategy
-            .take()
-            .or_else(|| other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools)));
+        let of_largest_pool = || other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools));
+        let known = self.strategy.take().or_else(of_largest_pool);
+        let yields_to = |known: &str, other: &str| {
+            known == upgrade_tools::KARPENTER_STRATEGY_NAME || upgrade_tools::are_same_upgrade_tool_family(known, other)
+        };
         self.strategy = match (known, other.strategy) {
-            (Some(known), Some(other_tool))
-                if upgrade_tools::are_same_upgrade_tool_family(known.name.value, other_tool.name.value) =>
-            {
-                Some(other_tool)
-            }
-            (Some(known), Some(other_tool)) if known.name.value == upgrade_tools::KARPENTER_STRATEGY_NAME => {
-                Some(other_tool)
-            }
+            (Some(known), Some(other_tool)) if yields_to(known.name.value, other_tool.name.value) => Some(other_tool),
             (known, other_tool) => known.or(other_tool),
         };
         if self.pools.is_empty() {
@@ -249,7 +243,7 @@ impl Cluster {
     }
 
     fn add_cluster_table_key(&mut self, key: &str, value: impl std::fmt::Display, location: Location) {
-        self.settings.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin: Origin::Taken(location) });
+        self.settings.push(TomlLine::new(key, value, Origin::Taken(location)));
     }
 }
 

@@ -112,38 +112,31 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
     let fargate_label = ("eks.amazonaws.com/compute-type", "fargate");
     let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate_label);
     let mut static_pods = static_pod_requests(objects);
-    let nodes = objects
-        .iter()
-        .filter(is_machine)
-        .map(|object| NodeObject {
-            labels: object.labels(),
-            taints: node_taints(object),
-            static_pod_requests: static_pods.remove(object.name).unwrap_or_default(),
-            object: *object,
-        })
-        .collect_vec();
+    let nodes = objects.iter().filter(is_machine).map(|object| NodeObject {
+        labels: object.labels(),
+        taints: node_taints(object),
+        static_pod_requests: static_pods.remove(object.name).unwrap_or_default(),
+        object: *object,
+    });
     let api_servers = api_server_nodes(objects);
     let is_master = |node: &NodeObject<'_>| node.is_control_plane() || api_servers.contains(node.object.name);
-    let (masters, workers): (Vec<NodeObject<'_>>, Vec<NodeObject<'_>>) = nodes.into_iter().partition(is_master);
-    let mut cluster = Cluster {
+    let (masters, workers): (Vec<NodeObject<'_>>, Vec<NodeObject<'_>>) = nodes.partition(is_master);
+    Cluster {
         control_plane: control_plane_nodes(&masters),
         pools: group_into_pools(&workers, &node_labels_selected_by_pods(objects)),
+        control_plane_nodes: masters.iter().map(NodeObject::to_live_node).collect_vec(),
+        version: masters.iter().chain(&workers).filter_map(kubelet_version).max_by_key(|known| known.value),
+        strategy: masters.iter().find_map(|node| provider::detect_upgrade_tool(&node.object)),
         ..Cluster::default()
-    };
-    cluster.control_plane_nodes = masters.iter().map(NodeObject::to_live_node).collect_vec();
-    let all = || masters.iter().chain(&workers);
-    cluster.version = all().filter_map(kubelet_version).max_by_key(|known| known.value);
-    cluster.strategy = masters.iter().find_map(|node| provider::detect_upgrade_tool(&node.object));
-    cluster
+    }
 }
 
 /// A Node's taints, including the one that the node lifecycle controller gives to a node that is not Ready.
 fn node_taints(node: &Object<'_>) -> Vec<Taint> {
     let mut taints = Taint::read_list(node.yaml, "spec.taints");
     let is_not_ready = |at: YamlRef<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
-    if node.yaml.items_at("status.conditions").any(is_not_ready)
-        && !taints.iter().any(|it| NOT_READY_TAINTS.contains(&&*it.key))
-    {
+    let has_taint = taints.iter().any(|it| NOT_READY_TAINTS.contains(&&*it.key));
+    if !has_taint && node.yaml.items_at("status.conditions").any(is_not_ready) {
         taints.push(Taint::new(NOT_READY_TAINTS[0], "NoSchedule"));
     }
     taints
@@ -230,10 +223,8 @@ fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<Str
         groups.entry(key).or_default().push(node);
     }
     let mut names = UniqueNameAllocator::with_reserved(RESERVED_NODE_POOL_NAMES);
-    groups
-        .into_iter()
-        .map(|(key, nodes)| pool_from_nodes(&names.allocate_first_unused(&[key.name.unwrap_or("workers")]), &nodes))
-        .collect_vec()
+    let mut allocate_name = |name: Option<&str>| names.allocate_first_unused(&[name.unwrap_or("workers")]);
+    groups.into_iter().map(|(key, nodes)| pool_from_nodes(&allocate_name(key.name), &nodes)).collect_vec()
 }
 
 fn is_karpenter_node(node: &NodeObject<'_>) -> bool {

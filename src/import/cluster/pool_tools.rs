@@ -30,8 +30,7 @@ pub(crate) fn assign_pool_upgrade_settings(
         let settings = settings_supported_by_strategy(pool, name);
         match pool.upgrade_tool.as_ref().filter(|_| own.is_some()) {
             Some(tool) => {
-                let name =
-                    TomlLine { key: "name".to_owned(), value: toml_string(name), origin: tool.name.origin.clone() };
+                let name = TomlLine::new("name", toml_string(name), tool.name.origin.clone());
                 pool.lines.extend(std::iter::once(name).chain(settings).map(nest_line_under_strategy_key));
             }
             None => followers.push((pool, settings)),
@@ -62,18 +61,17 @@ fn node_pool_upgrade_tool_override(
     pool: &mut NodePool,
     cluster_strategy: DetectedAndChosenUpgradeStrategy<'_>,
 ) -> Option<&'static str> {
-    let is_other_kops_release =
-        |name: &str| name.starts_with("kops") && are_same_upgrade_tool_family(name, cluster_strategy.detected);
-    let own = pool.upgrade_tool_name().filter(|own| {
-        *own != cluster_strategy.detected && *own != cluster_strategy.chosen && !is_other_kops_release(own)
-    })?;
-    if is_pool_strategy_allowed_in_cluster(cluster_strategy.chosen, own) {
+    let DetectedAndChosenUpgradeStrategy { detected, chosen } = cluster_strategy;
+    let is_other_kops_release = |name: &str| name.starts_with("kops") && are_same_upgrade_tool_family(name, detected);
+    let own =
+        pool.upgrade_tool_name().filter(|own| *own != detected && *own != chosen && !is_other_kops_release(own))?;
+    if is_pool_strategy_allowed_in_cluster(chosen, own) {
         return Some(own);
     }
     let reason = format!(
         "node pool {} is upgraded by `{own}`, which cannot be simulated together with `{}`; the scenario uses the \
          latter for every pool",
-        pool.name, cluster_strategy.chosen
+        pool.name, chosen
     );
     if let Some(location) = pool.defined_at {
         let setting = UnsupportedField::new("upgrade tool", reason, location);
@@ -84,11 +82,8 @@ fn node_pool_upgrade_tool_override(
 
 /// Returns the node pool's settings that the strategy `strategy_name` supports, and lists the others as not simulated.
 fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
-    let Some(tool) =
-        pool.upgrade_tool.as_ref().filter(|tool| are_same_upgrade_tool_family(tool.name.value, strategy_name))
-    else {
-        return Vec::new();
-    };
+    let tool = pool.upgrade_tool.as_ref().filter(|tool| are_same_upgrade_tool_family(tool.name.value, strategy_name));
+    let Some(tool) = tool else { return Vec::new() };
     let keys = StrategyWithNodePoolOverrides::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
         tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));

@@ -53,34 +53,25 @@ fn find_upgrade_tool_by_prefix(
     tools_by_prefix: &[(&str, &'static str, &str)],
     has_prefix: &dyn Fn(&str) -> bool,
 ) -> Option<UpgradeTool> {
-    tools_by_prefix
-        .iter()
-        .find(|(prefix, ..)| has_prefix(prefix))
-        .map(|(_, name, reason)| UpgradeTool::from_assumed_name(name, reason))
-}
-
-fn node_label_value<'a>(node: &Object<'a>, key: &str) -> Option<&'a str> {
-    node.yaml.get("metadata.labels")?.field(key)?.text()
+    let (_, name, reason) = tools_by_prefix.iter().find(|(prefix, ..)| has_prefix(prefix))?;
+    Some(UpgradeTool::from_assumed_name(name, reason))
 }
 
 /// The provider's name for the node's pool.
 pub(super) fn pool_name<'a>(node: &Object<'a>) -> Option<&'a str> {
-    NODE_POOL_NAME_LABELS
-        .iter()
-        .find_map(|(key, ..)| node_label_value(node, key))
-        .or_else(|| node.annotation("cluster.x-k8s.io/owner-name"))
+    let labelled = NODE_POOL_NAME_LABELS.iter().find_map(|(key, ..)| node.label(key));
+    labelled.or_else(|| node.annotation("cluster.x-k8s.io/owner-name"))
 }
 
 pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
-    let by_pool =
-        NODE_POOL_NAME_LABELS.iter().find(|(key, name, _)| !name.is_empty() && node_label_value(node, key).is_some());
+    let by_pool = NODE_POOL_NAME_LABELS.iter().find(|(key, name, _)| !name.is_empty() && node.label(key).is_some());
     let has = |prefix: &str| {
         let maps = ["metadata.labels", "metadata.annotations"].into_iter().filter_map(|path| node.yaml.get(path));
         maps.flat_map(YamlRef::map_entries).any(|(key, _)| key.starts_with(prefix))
     };
     let kubelet = node.yaml.text_at("status.nodeInfo.kubeletVersion").unwrap_or_default();
     let image = node.yaml.text_at("status.nodeInfo.osImage").unwrap_or_default();
-    if node_label_value(node, "eks.amazonaws.com/compute-type") == Some("auto") {
+    if node.label("eks.amazonaws.com/compute-type") == Some("auto") {
         Some(UpgradeTool::from_assumed_name(EKS_AUTO_STRATEGY_NAME, "the nodes have EKS Auto Mode labels"))
     } else if let Some((_, name, reason)) = by_pool {
         let autopilot = upgrade_tool_from_node_name(node.name).filter(|tool| tool.name.value == "gke-autopilot");

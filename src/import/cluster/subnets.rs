@@ -25,7 +25,7 @@ pub(super) struct AddressRange {
 
 impl AddressRange {
     /// Reads one CIDR block or a list of them. Returns `None` if there is no IPv4 block.
-    pub(super) fn from_cidr_blocks(name: &str, cidr_field: YamlRef<'_>) -> Option<AddressRange> {
+    pub(super) fn from_cidr_blocks(name: &str, cidr_field: YamlRef<'_>) -> Option<Self> {
         let blocks =
             cidr_field.text().into_iter().chain(cidr_field.list_items().filter_map(YamlRef::text)).collect_vec();
         let size = |block: &&str| {
@@ -33,20 +33,16 @@ impl AddressRange {
             let host_bits = u32::BITS.checked_sub(prefix.parse().ok()?)?;
             (!address.contains(':')).then_some(1_u64 << host_bits)
         };
-        let usable = blocks.iter().filter_map(size).sum();
-        (usable > 0).then(|| AddressRange {
-            cidr: blocks.join(","),
-            name: name.to_owned(),
-            usable_addresses: usable,
-            location: cidr_field.location(),
-        })
+        let usable_addresses = blocks.iter().filter_map(size).sum();
+        let (cidr, location) = (blocks.join(","), cidr_field.location());
+        (usable_addresses > 0).then(|| Self { cidr, name: name.to_owned(), usable_addresses, location })
     }
 
     /// Reads an Azure subnet, in which some addresses are reserved.
-    pub(super) fn from_azure_subnet(name: Option<&str>, cidr_field: YamlRef<'_>) -> Option<AddressRange> {
-        let range = AddressRange::from_cidr_blocks(name.unwrap_or("nodes"), cidr_field)?;
+    pub(super) fn from_azure_subnet(name: Option<&str>, cidr_field: YamlRef<'_>) -> Option<Self> {
+        let range = Self::from_cidr_blocks(name.unwrap_or("nodes"), cidr_field)?;
         let usable_addresses = range.usable_addresses.saturating_sub(AZURE_RESERVED_ADDRESSES);
-        Some(AddressRange { usable_addresses, ..range })
+        Some(Self { usable_addresses, ..range })
     }
 }
 

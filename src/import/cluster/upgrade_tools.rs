@@ -28,9 +28,7 @@ impl NodePool {
     ) {
         let (Some(yaml), Some(tool)) = (yaml, &mut self.upgrade_tool) else { return };
         match to_toml(yaml) {
-            Some(value) => {
-                tool.setting_lines.push(TomlLine { key: key.to_owned(), value, origin: Origin::Taken(yaml.location()) })
-            }
+            Some(value) => tool.setting_lines.push(TomlLine::new(key, value, Origin::Taken(yaml.location()))),
             None => self.unsupported_fields.push(UnsupportedField::new(
                 &format!("rolling update setting for `{key}`"),
                 format!("the value is invalid or too large, so the default is used; set this pool's `strategy.{key}`"),
@@ -57,11 +55,9 @@ pub(crate) fn are_same_upgrade_tool_family(strategy: &str, other_strategy: &str)
     let are_kops = strategy.starts_with("kops") && other_strategy.starts_with("kops");
     let are_karpenter =
         [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);
-    strategy == other_strategy
-        || are_kops
-        || are_karpenter
-        || is_pool_strategy_allowed_in_cluster(strategy, other_strategy)
-            && is_pool_strategy_allowed_in_cluster(other_strategy, strategy)
+    let can_be_mixed = is_pool_strategy_allowed_in_cluster(strategy, other_strategy)
+        && is_pool_strategy_allowed_in_cluster(other_strategy, strategy);
+    strategy == other_strategy || are_kops || are_karpenter || can_be_mixed
 }
 
 /// Copies the upgrade tool and settings from node group definitions (such as kOps InstanceGroups) to the matching pools
@@ -81,9 +77,8 @@ pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodeP
         match candidates.max_by_key(|(_, definition)| definition.node_group_name.as_ref().map(String::len)) {
             Some((index, definition)) => {
                 live.upgrade_tool.clone_from(&definition.upgrade_tool);
-                live.unsupported_fields.extend(
-                    definition.unsupported_fields.iter().filter(|lost| lost.field.starts_with("rolling")).cloned(),
-                );
+                let rolling = definition.unsupported_fields.iter().filter(|lost| lost.field.starts_with("rolling"));
+                live.unsupported_fields.extend(rolling.cloned());
                 is_adopted[index] = true;
             }
             None => undefined.push(position),

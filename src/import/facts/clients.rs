@@ -26,11 +26,8 @@ impl ClientGroup {
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut group = ClientGroup { name, lines: Vec::new() };
         group.set_toml_key("from", toml_string(client_location), origin);
-        group.set_key_to_assumed_value(
-            "rps",
-            clients::ASSUMED_CLIENT_RPS.to_string(),
-            "the facts file gives no request rate",
-        );
+        let reason = "the facts file gives no request rate";
+        group.set_key_to_assumed_value("rps", clients::ASSUMED_CLIENT_RPS.to_string(), reason);
         group
     }
 
@@ -55,7 +52,7 @@ impl ClientGroup {
 
     fn set_toml_key(&mut self, key: &str, value: String, origin: Origin) {
         self.lines.retain(|row| row.key != key);
-        self.lines.push(TomlLine { key: key.to_owned(), value, origin });
+        self.lines.push(TomlLine::new(key, value, origin));
     }
 
     fn set_key_to_assumed_value(&mut self, key: &str, value: String, reason: &str) {
@@ -81,17 +78,11 @@ impl ClientGroup {
             Some(row) => {
                 self.lines.retain(|row| row.key != "dns_queries");
                 self.set_toml_key("connections", toml_string("kept-alive"), row.origin);
-                self.set_key_to_assumed_value(
-                    "pool",
-                    toml_string("last-used"),
-                    "the connection pool of most HTTP clients",
-                );
+                let reason = "the connection pool of most HTTP clients";
+                self.set_key_to_assumed_value("pool", toml_string("last-used"), reason);
                 if self.line_with_key("idempotent").is_none() {
-                    self.set_key_to_assumed_value(
-                        "idempotent",
-                        false.to_string(),
-                        "some requests, such as POST, are not resent",
-                    );
+                    let reason = "some requests, such as POST, are not resent";
+                    self.set_key_to_assumed_value("idempotent", false.to_string(), reason);
                 }
             }
         }
@@ -132,9 +123,8 @@ impl UserOverridesByWorkload<'_> {
             let sends =
                 |group: &ClientGroup| group.line_with_key("rps").is_some_and(|row| row.value.parse() != Ok(0.0));
             for group in groups.into_iter().filter(sends) {
-                needs_pool |= group
-                    .line_with_key("from")
-                    .is_some_and(|row| row.value == toml_string(CLIENT_ORIGIN_DEDICATED_NODE_POOL));
+                let from = group.line_with_key("from");
+                needs_pool |= from.is_some_and(|row| row.value == toml_string(CLIENT_ORIGIN_DEDICATED_NODE_POOL));
                 app.table.lines.extend(group.into_toml_lines());
                 app.table.hint = None;
             }
@@ -171,9 +161,8 @@ fn client_groups_with_overrides(
         }
     }
     for group in &mut groups {
-        let own = callers()
-            .find(|(caller, _)| group.calling_workload_name() == Some(&caller.name))
-            .map_or(&[][..], |(_, rows)| rows);
+        let own = callers().find(|(caller, _)| group.calling_workload_name() == Some(&caller.name));
+        let own = own.map_or(&[][..], |(_, rows)| rows);
         behaviour.iter().copied().chain(own).for_each(|fact| group.override_with_line(fact));
     }
     groups

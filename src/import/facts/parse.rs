@@ -133,15 +133,10 @@ impl FactsParser<'_> {
         let (workloads, accept) = (reader.optional("workload").entries(), reader.optional("accept").entries());
         let objective = reader.optional("objective").table().map(|reader| self.parse_upgrade_limits(reader));
         reader.finish();
-        FactsFile {
-            file: String::new(),
-            workloads: workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect_vec(),
-            objective: objective.unwrap_or_default(),
-            accepted_issues: accept
-                .iter()
-                .filter_map(|(key, item)| self.parse_accepted_problem(key, item))
-                .collect_vec(),
-        }
+        let workloads = workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect_vec();
+        let accepted_issues =
+            accept.iter().filter_map(|(key, item)| self.parse_accepted_problem(key, item)).collect_vec();
+        FactsFile { file: String::new(), workloads, objective: objective.unwrap_or_default(), accepted_issues }
     }
 
     /// Validates each of `keys` that the table has, and returns it as a scenario `key = value` line.
@@ -154,16 +149,14 @@ impl FactsParser<'_> {
             let item = reader.optional(key);
             kind.report_type_mismatch(&item);
             let origin = Origin::Taken(self.location(item.place()));
-            Some(TomlLine { key: (*key).to_owned(), value: printed_value(item.value()?), origin })
+            Some(TomlLine::new(key, printed_value(item.value()?), origin))
         };
         keys.iter().filter_map(row).collect_vec()
     }
 
     fn parse_workload_ref(&self, key: &Key) -> Option<WorkloadRef> {
-        let is_valid = key
-            .name
-            .split_once('/')
-            .is_some_and(|(namespace, name)| !namespace.is_empty() && !name.is_empty() && !name.contains('/'));
+        let (namespace, name) = key.name.split_once('/').unwrap_or_default();
+        let is_valid = !namespace.is_empty() && !name.is_empty() && !name.contains('/');
         if !is_valid {
             let help = "write \"NAMESPACE/NAME\" or \"KIND NAMESPACE/NAME\" in quotes, as in \
                         [workload.\"shop/web\"]; a manifest without a namespace is in `default`";
@@ -195,10 +188,8 @@ impl FactsParser<'_> {
     /// Reads a workload's `replication` table, which has the same settings as in a scenario.
     fn parse_replication_settings(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
         let values = crate::config::read(&REPLICATION_SETTINGS_SCHEMA, &mut reader);
-        let row = |(key, value): (&str, &str)| TomlLine {
-            key: format!("replication.{key}"),
-            value: value.to_owned(),
-            origin: Origin::Taken(self.location(reader.place_of(key))),
+        let row = |(key, value): (&str, &str)| {
+            TomlLine::new(&format!("replication.{key}"), value, Origin::Taken(self.location(reader.place_of(key))))
         };
         let rows = values.changed().map(row).collect_vec();
         reader.finish();
@@ -211,11 +202,8 @@ impl FactsParser<'_> {
         let has = |rows: &[TomlLine], key: &str| rows.iter().any(|row| row.key == key);
         if has(&rows, "idempotent") && !has(&rows, "connections") && !has(inherited, "connections") {
             let text = "`idempotent` needs `connections`, because it concerns keep-alive connections".to_owned();
-            self.report_error(
-                reader.place_of("idempotent"),
-                text,
-                "add connections = \"keep-alive\" or connections = \"new\"",
-            );
+            let help = "add connections = \"keep-alive\" or connections = \"new\"";
+            self.report_error(reader.place_of("idempotent"), text, help);
         }
         rows
     }
@@ -243,10 +231,7 @@ impl FactsParser<'_> {
             let help = "write \"ID\" = \"REASON\", with both in quotes";
             self.report_error(key.place, format!("accepting `{}` needs a reason", key.name), help);
         }
-        Some(UserAcceptedFinding {
-            id: key.name.clone(),
-            reason: reason?.to_owned(),
-            location: self.location(key.place),
-        })
+        let location = self.location(key.place);
+        Some(UserAcceptedFinding { id: key.name.clone(), reason: reason?.to_owned(), location })
     }
 }

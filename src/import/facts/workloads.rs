@@ -67,11 +67,7 @@ impl WorkloadNameResolver<'_> {
 }
 
 impl<'f> UserOverridesByWorkload<'f> {
-    pub(crate) fn new(
-        facts: &'f FactsFile,
-        apps: &[App<'_>],
-        messages: &mut Vec<Message>,
-    ) -> UserOverridesByWorkload<'f> {
+    pub(crate) fn new(facts: &'f FactsFile, apps: &[App<'_>], messages: &mut Vec<Message>) -> Self {
         let mut resolver = WorkloadNameResolver { facts, indexes: BTreeMap::new(), messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), app.kind_and_namespaced_name()] {
@@ -88,7 +84,7 @@ impl<'f> UserOverridesByWorkload<'f> {
             }
             entries.insert(index, ResolvedWorkloadOverrides { overrides: own, callers });
         }
-        UserOverridesByWorkload { facts, entries }
+        Self { facts, entries }
     }
 
     /// Applies the facts file's values for each workload's own process: start-up, shutdown, role, latency, replication

@@ -286,9 +286,8 @@ const KINDS_IRRELEVANT_TO_UPGRADES: [(&str, &str); 35] = [
 ];
 
 fn is_kind_irrelevant_to_upgrades(group: &str, kind: &str) -> bool {
-    KINDS_IRRELEVANT_TO_UPGRADES
-        .iter()
-        .any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
+    let is_listed_in = |kinds: &str| kinds.split(' ').any(|it| it == "*" || it == kind);
+    KINDS_IRRELEVANT_TO_UPGRADES.iter().any(|(name, kinds)| *name == group && is_listed_in(kinds))
 }
 
 #[cfg(test)]

@@ -17,10 +17,9 @@ impl<'a> ObjectIndex<'a> {
         for object in objects {
             by_kind.entry(object.kind_name).or_default().entry(object.name).or_default().push(*object);
         }
-        by_kind
-            .values_mut()
-            .flat_map(BTreeMap::values_mut)
-            .for_each(|all| all.dyn_sort_by_key(|object| object.namespace));
+        for same_name in by_kind.values_mut().flat_map(BTreeMap::values_mut) {
+            same_name.dyn_sort_by_key(|object| object.namespace);
+        }
         ObjectIndex { by_kind }
     }
 

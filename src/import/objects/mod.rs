@@ -41,24 +41,17 @@ impl<'a> Object<'a> {
 
     /// The key that two definitions of the same object share.
     pub(super) fn identity(&self) -> ObjectId<'a> {
-        let kops_cluster = || self.yaml.get("metadata.labels")?.field("kops.k8s.io/cluster")?.text();
-        let scope = if self.kind == Kind::KopsInstanceGroup {
+        let Object { namespace, kind, kind_name, name, .. } = *self;
+        let api_group_or_kops_cluster = if kind == Kind::KopsInstanceGroup {
             // Include the kOps cluster in the identity, because different clusters reuse instance group names.
-            kops_cluster().unwrap_or_default()
-        } else if matches!(self.kind, Kind::Other | Kind::KnownCustomResource | Kind::Irrelevant | Kind::RoutingConfig)
-        {
+            self.label("kops.k8s.io/cluster").unwrap_or_default()
+        } else if matches!(kind, Kind::Other | Kind::KnownCustomResource | Kind::Irrelevant | Kind::RoutingConfig) {
             // Include the API group in the identity, because unrelated groups reuse kind names such as `Cluster`.
             self.api_group()
         } else {
             ""
         };
-        ObjectId {
-            namespace: self.namespace,
-            kind: self.kind,
-            kind_name: self.kind_name,
-            name: self.name,
-            api_group_or_kops_cluster: scope,
-        }
+        ObjectId { namespace, kind, kind_name, name, api_group_or_kops_cluster }
     }
 
     pub(super) fn is_exported_from_cluster(&self) -> bool {
@@ -67,6 +60,10 @@ impl<'a> Object<'a> {
 
     pub(super) fn labels(&self) -> Labels<'a> {
         labels_at(self.yaml, "metadata.labels")
+    }
+
+    pub(super) fn label(&self, key: &str) -> Option<&'a str> {
+        self.yaml.get("metadata.labels")?.field(key)?.text()
     }
 
     pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
@@ -179,10 +176,8 @@ impl<'a> FlattenedObjects<'a> {
 
     fn add_object_or_list(&mut self, yaml: YamlRef<'a>, list_item_type: ListItemType<'a>) {
         if let YamlValue::List(_) = yaml.node.value {
-            return yaml
-                .list_items()
-                .filter(|item| item.text().is_none())
-                .for_each(|item| self.add_object_or_list(item, list_item_type));
+            let items = yaml.list_items().filter(|item| item.text().is_none());
+            return items.for_each(|item| self.add_object_or_list(item, list_item_type));
         }
         let (api_version, kind_name) = (yaml.text_at("apiVersion"), yaml.text_at("kind"));
         if let Some(item_kind) = kind_name.and_then(|kind_name| kind_name.strip_suffix("List"))
@@ -193,9 +188,8 @@ impl<'a> FlattenedObjects<'a> {
                 api_version.filter(|_| !item_kind.is_empty()).map(|api_version| (api_version, item_kind));
             return yaml.items_at("items").for_each(|item| self.add_object_or_list(item, list_item_type));
         }
-        let header = api_version
-            .or(list_item_type.map(|(api_version, _)| api_version))
-            .zip(kind_name.or(list_item_type.map(|(_, kind_name)| kind_name)));
+        let (item_api_version, item_kind_name) = list_item_type.unzip();
+        let header = api_version.or(item_api_version).zip(kind_name.or(item_kind_name));
         let Some((api_version, kind_name)) = header.or_else(|| type_from_self_link(yaml)) else {
             // Old kubectl versions print a list as `items` without `apiVersion` and `kind`. A list that lacks only
             // `kind` is truncated, because kubectl prints `kind: List` last.
@@ -208,14 +202,8 @@ impl<'a> FlattenedObjects<'a> {
         let group = api_version.rsplit_once('/').map_or("", |(group, _)| group);
         let name = yaml.text_at("metadata.name").unwrap_or_default();
         let namespace = yaml.text_at("metadata.namespace").unwrap_or("default");
-        self.objects.push(Object {
-            kind: Kind::classify(group, kind_name),
-            api_version,
-            kind_name,
-            name,
-            namespace,
-            yaml,
-        });
+        let kind = Kind::classify(group, kind_name);
+        self.objects.push(Object { kind, api_version, kind_name, name, namespace, yaml });
     }
 }
 
@@ -234,12 +222,8 @@ fn type_from_self_link<'a>(yaml: YamlRef<'a>) -> Option<(&'a str, &'a str)> {
     ];
     let link = yaml.text_at("metadata.selfLink")?;
     let path = link.strip_prefix("/apis/").or_else(|| link.strip_prefix("/api/"))?;
-    let kind = path
-        .split('/')
-        .rev()
-        .nth(1)
-        .and_then(|plural| KIND_BY_PLURAL_RESOURCE_NAME.iter().find(|(name, _)| *name == plural))?
-        .1;
+    let plural = path.rsplit('/').nth(1)?;
+    let &(_, kind) = KIND_BY_PLURAL_RESOURCE_NAME.iter().find(|(name, _)| *name == plural)?;
     let end = path.find("/namespaces/").or_else(|| path.match_indices('/').rev().nth(1).map(|(yaml, _)| yaml))?;
     Some((&path[..end], kind))
 }

@@ -52,7 +52,7 @@ impl UnsimulatedInput {
         object: &Object<'_>,
         message: String,
         fix: &str,
-    ) -> UnsimulatedInput {
+    ) -> Self {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
         } else if matches!(object.kind, Kind::Namespace | Kind::WebhookConfig) {
@@ -68,36 +68,23 @@ impl UnsimulatedInput {
                 format!("{SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX}:{namespace}/{service}")
             }
         };
-        UnsimulatedInput {
-            id: replace_shell_special_chars(&id),
-            message,
-            fix: fix.to_owned(),
-            location: object.yaml.location(),
-        }
+        let id = replace_shell_special_chars(&id);
+        Self { id, message, fix: fix.to_owned(), location: object.yaml.location() }
     }
 
     /// Creates a gap (unsimulated input) for `field` of `object`, located at the start of the object.
-    pub(crate) fn for_unsupported_field(
-        field: &str,
-        object: &Object<'_>,
-        message: String,
-        fix: &str,
-    ) -> UnsimulatedInput {
-        UnsimulatedInput::for_object(UnsimulatedInputKind::Field(field), object, message, fix)
+    pub(crate) fn for_unsupported_field(field: &str, object: &Object<'_>, message: String, fix: &str) -> Self {
+        Self::for_object(UnsimulatedInputKind::Field(field), object, message, fix)
     }
 
-    pub(crate) fn for_unsupported_node_pool_setting(
-        pool: &str,
-        setting: &UnsupportedField,
-        fix: &str,
-    ) -> UnsimulatedInput {
+    pub(crate) fn for_unsupported_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Self {
         let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
-        UnsimulatedInput { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location }
+        Self { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location }
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.
-    pub(crate) fn with_location(self, location: Location) -> UnsimulatedInput {
-        UnsimulatedInput { location, ..self }
+    pub(crate) fn with_location(self, location: Location) -> Self {
+        Self { location, ..self }
     }
 }
 

@@ -51,6 +51,12 @@ pub(crate) struct TomlLine {
     pub(crate) origin: Origin,
 }
 
+impl TomlLine {
+    pub(crate) fn new(key: &str, value: impl Display, origin: Origin) -> Self {
+        Self { key: key.to_owned(), value: value.to_string(), origin }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct UnsupportedField {
     pub(crate) field: String,
@@ -86,7 +92,7 @@ impl ScenarioTable {
 
     /// Appends a `key = value` line. `value` must format as valid TOML.
     pub(crate) fn add_line(&mut self, key: &str, value: impl Display, origin: Origin) {
-        self.lines.push(TomlLine { key: key.to_owned(), value: value.to_string(), origin });
+        self.lines.push(TomlLine::new(key, value, origin));
     }
 
     pub(crate) fn add_from_input(&mut self, key: &str, value: impl Display, location: Location) {
@@ -140,9 +146,6 @@ pub(crate) fn toml_int_or_percent(yaml: YamlRef<'_>) -> Option<String> {
     let text = yaml.text()?;
     match yaml.as_int() {
         Some(count) => u32::try_from(count).ok().map(|count| count.to_string()),
-        None => text
-            .strip_suffix('%')
-            .filter(|share| share.parse::<u8>().is_ok_and(|share| share <= 100))
-            .map(|_| toml_string(text)),
+        None => (text.strip_suffix('%')?.parse::<u8>().ok()? <= 100).then(|| toml_string(text)),
     }
 }

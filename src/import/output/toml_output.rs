@@ -71,10 +71,6 @@ fn toml_value_with_unit(row: &TomlLine) -> String {
 }
 
 pub(crate) fn unsupported_field_comment(field: &UnsupportedField, file_names: &[String]) -> String {
-    format!(
-        "not simulated: {} ({}): {}",
-        escaped(&field.field),
-        field.location.format(file_names),
-        escaped(&field.reason)
-    )
+    let place = field.location.format(file_names);
+    format!("not simulated: {} ({place}): {}", escaped(&field.field), escaped(&field.reason))
 }

@@ -52,9 +52,8 @@ impl<'a> PatchPlanner<'_, 'a> {
     /// Finds the workload's autoscaler. KEDA generates an HPA from its ScaledObject, so a ScaledObject takes
     /// precedence.
     fn find_autoscaler(&self, app: &App<'a>) -> Option<Object<'a>> {
-        let mut all = [Kind::ScaledObject, Kind::Hpa]
-            .into_iter()
-            .flat_map(|kind| self.objects_of_kind(kind, app.object.namespace));
+        let kinds = [Kind::ScaledObject, Kind::Hpa];
+        let mut all = kinds.into_iter().flat_map(|kind| self.objects_of_kind(kind, app.object.namespace));
         all.find(|it| it.yaml.text_at("spec.scaleTargetRef.name") == Some(app.object.name)).copied()
     }
 
@@ -71,10 +70,8 @@ impl<'a> PatchPlanner<'_, 'a> {
             return PlannedEdits::for_object(app.object, edit);
         };
         let [min, max] = min_max_replicas_paths(&autoscaler);
-        let max = autoscaler
-            .yaml
-            .get(max)
-            .and_then(|_| self.edit_raising_replica_count(&autoscaler, max, count, "Must not be below the minimum."));
+        let raise_max = |_| self.edit_raising_replica_count(&autoscaler, max, count, "Must not be below the minimum.");
+        let max = autoscaler.yaml.get(max).and_then(raise_max);
         let resets = !app.object.is_exported_from_cluster()
             && app.object.yaml.u64_at("spec.replicas").is_some_and(|it| it < count);
         let note = "remove spec.replicas from the manifest. Each `kubectl apply` scales the workload down to it until \
@@ -106,10 +103,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         let may_meet =
             |it: &&Object<'_>| it.namespace == app.object.namespace || has_namespace(it) != has_namespace(&app.object);
         if let Some(shared) = self.pdbs.iter().filter(may_meet).find(selects) {
-            return Err(format!(
-                "A pod must not have two, so change {} or exclude these pods from it.",
-                shared.display_name()
-            ));
+            let shared = shared.display_name();
+            return Err(format!("A pod must not have two, so change {shared} or exclude these pods from it."));
         }
         check_template_patchable(app)?;
         self.check_cluster_supports_fields(fields)?;
@@ -191,7 +186,8 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedMapEntry::new("topologyKey", key),
             CommentedMapEntry::new("whenUnsatisfiable", "DoNotSchedule"),
         ];
-        if self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR) {
+        let has_taints_policy = self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR);
+        if has_taints_policy {
             fields.push(CommentedMapEntry::new("nodeTaintsPolicy", "Honor").with_comment(TAINTS_POLICY_PATCH_COMMENT));
         }
         let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_SINCE_K8S_MINOR);
@@ -223,9 +219,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         };
         let note = "before Kubernetes 1.26, a topology spread constraint counts cordoned and tainted nodes, which can \
                     keep pods Pending.";
-        Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer(
-            (!self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR)).then_some(note),
-        ))
+        Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer((!has_taints_policy).then_some(note)))
     }
 
     /// Sets fields of all hard topology spread constraints.

@@ -91,9 +91,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         let mut backends = Vec::new();
         for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
             let mut names = BTreeSet::new();
-            if let Some(spec) =
-                ingress.yaml.field("spec").filter(|_| origin == Some(&Origin::Taken(ingress.yaml.location())))
-            {
+            let creates_balancer = origin == Some(&Origin::Taken(ingress.yaml.location()));
+            if creates_balancer && let Some(spec) = ingress.yaml.field("spec") {
                 collect_backend_service_names(spec, ingress.namespace, &mut names);
             }
             let routed = services.clone().filter(|it| names.contains(&(it.object.namespace, it.object.name)));
@@ -135,10 +134,8 @@ impl<'a> PatchPlanner<'_, 'a> {
             return None;
         }
         let path = annotation_path(prefix, "target-group-attributes");
-        let existing = path
-            .find_value_in(self.object_with_planned_edits(&service))
-            .or_else(|| path.find_value_in(ingress?.yaml))
-            .and_then(|at| at.text());
+        let on_service = path.find_value_in(self.object_with_planned_edits(&service));
+        let existing = on_service.or_else(|| path.find_value_in(ingress?.yaml)).and_then(|at| at.text());
         let others = existing.unwrap_or_default().split(',').map(str::trim);
         let others = others.filter(|it| it.split_once('=').is_some_and(|(key, _)| key.trim() != name));
         let attributes = others.map(str::to_owned).chain([format!("{name}={value}")]).collect_vec();
@@ -191,9 +188,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         let reason = "A new pod becomes Ready only once the load balancer sends requests to it.";
         let path = FieldPath::new("metadata.labels").with_key_appended(label);
         let plan = PlannedEdits::for_object(*namespace, [Edit::set(path, "enabled", reason)]);
-        Ok(plan.with_note_for_reviewer(Some(
-            "only pods that are created after the Namespace is labeled get a readiness gate.",
-        )))
+        let note = "only pods that are created after the Namespace is labeled get a readiness gate.";
+        Ok(plan.with_note_for_reviewer(Some(note)))
     }
 }
 

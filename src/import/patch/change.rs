@@ -52,16 +52,14 @@ pub(super) enum NumberOrText {
 }
 
 impl NumberOrText {
-    fn from_toml(value: &Value) -> Option<NumberOrText> {
-        toml_value_as_u64(value)
-            .map(NumberOrText::Number)
-            .or_else(|| Some(NumberOrText::Text(value.as_str()?.to_owned())))
+    fn from_toml(value: &Value) -> Option<Self> {
+        toml_value_as_u64(value).map(Self::Number).or_else(|| Some(Self::Text(value.as_str()?.to_owned())))
     }
 
     pub(super) fn to_yaml(&self) -> Yaml {
         match self {
-            NumberOrText::Number(number) => Yaml::from(*number),
-            NumberOrText::Text(text) => Yaml::from(text.as_str()),
+            Self::Number(number) => Yaml::from(*number),
+            Self::Text(text) => Yaml::from(text.as_str()),
         }
     }
 }
@@ -99,36 +97,32 @@ fn duration_to_ceil_seconds(value: &Value) -> Option<u64> {
 
 impl WorkloadChange {
     /// Returns the change that corresponds to setting `key` of an `[app.NAME]` table to `value`.
-    pub(super) fn from_setting(key: &str, value: &str) -> Option<WorkloadChange> {
+    pub(super) fn from_setting(key: &str, value: &str) -> Option<Self> {
         let value = format!("value = {value}").parse::<Table>().ok()?.remove("value")?;
         let only = |key: &str| Table::from_iter([(key.to_owned(), value.clone())]);
         Some(match key.split_once('.').unwrap_or((key, "")) {
-            ("replicas", "") | ("hpa", "min") => WorkloadChange::Replicas(toml_value_as_u64(&value)?),
-            ("hpa", "max") => WorkloadChange::MaxReplicas(toml_value_as_u64(&value)?),
-            ("pdb", "") => WorkloadChange::Pdb(pdb_fields_from_toml(value.as_table()?)?),
-            ("pdb", key) => WorkloadChange::Pdb(pdb_fields_from_toml(&only(key))?),
-            ("grace", "") => WorkloadChange::GracePeriod(duration_to_ceil_seconds(&value)?),
-            ("pre_stop", "") => {
-                WorkloadChange::PreStopSleep(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?)
-            }
-            ("lameduck", "") => {
-                WorkloadChange::CoreDnsLameduck(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?)
-            }
-            ("pre_stop_kind", "") => WorkloadChange::PreStopHandlerType,
-            ("readiness", "") => WorkloadChange::ReadinessProbe(probe_fields_from_toml(value.as_table()?)?),
-            ("readiness", key) => WorkloadChange::ReadinessProbe(probe_fields_from_toml(&only(key))?),
-            ("startup", "") => WorkloadChange::StartupProbe(probe_fields_from_toml(value.as_table()?)?),
-            ("spread", "") if value.as_str()? == "hosts" => WorkloadChange::Spread(SpreadTopology::Hosts),
-            ("spread", "") if value.as_str()? == "zones" => WorkloadChange::Spread(SpreadTopology::Zones),
-            ("spread", "") if value.as_str()? == "one-per-host" => WorkloadChange::HostAntiAffinity,
-            ("max_skew", "") => WorkloadChange::SpreadField(vec![("maxSkew", NumberOrText::from_toml(&value)?)]),
+            ("replicas", "") | ("hpa", "min") => Self::Replicas(toml_value_as_u64(&value)?),
+            ("hpa", "max") => Self::MaxReplicas(toml_value_as_u64(&value)?),
+            ("pdb", "") => Self::Pdb(pdb_fields_from_toml(value.as_table()?)?),
+            ("pdb", key) => Self::Pdb(pdb_fields_from_toml(&only(key))?),
+            ("grace", "") => Self::GracePeriod(duration_to_ceil_seconds(&value)?),
+            ("pre_stop", "") => Self::PreStopSleep(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?),
+            ("lameduck", "") => Self::CoreDnsLameduck(duration_to_ceil_seconds(&value).filter(|seconds| *seconds > 0)?),
+            ("pre_stop_kind", "") => Self::PreStopHandlerType,
+            ("readiness", "") => Self::ReadinessProbe(probe_fields_from_toml(value.as_table()?)?),
+            ("readiness", key) => Self::ReadinessProbe(probe_fields_from_toml(&only(key))?),
+            ("startup", "") => Self::StartupProbe(probe_fields_from_toml(value.as_table()?)?),
+            ("spread", "") if value.as_str()? == "hosts" => Self::Spread(SpreadTopology::Hosts),
+            ("spread", "") if value.as_str()? == "zones" => Self::Spread(SpreadTopology::Zones),
+            ("spread", "") if value.as_str()? == "one-per-host" => Self::HostAntiAffinity,
+            ("max_skew", "") => Self::SpreadField(vec![("maxSkew", NumberOrText::from_toml(&value)?)]),
             ("node_taints_policy", "") => {
-                WorkloadChange::SpreadField(vec![("nodeTaintsPolicy", NumberOrText::from_toml(&value)?)])
+                Self::SpreadField(vec![("nodeTaintsPolicy", NumberOrText::from_toml(&value)?)])
             }
-            ("sidecar", "native") if value.as_bool()? => WorkloadChange::NativeSidecar,
-            ("sidecar", "pre_stop") => WorkloadChange::SidecarDrain(duration_to_ceil_seconds(&value)?),
-            ("do_not_disrupt", "") if !value.as_bool()? => WorkloadChange::RemoveDoNotDisrupt,
-            ("load_balancer", key) => WorkloadChange::Balancer(BalancerChange::from_setting(key, &value)?),
+            ("sidecar", "native") if value.as_bool()? => Self::NativeSidecar,
+            ("sidecar", "pre_stop") => Self::SidecarDrain(duration_to_ceil_seconds(&value)?),
+            ("do_not_disrupt", "") if !value.as_bool()? => Self::RemoveDoNotDisrupt,
+            ("load_balancer", key) => Self::Balancer(BalancerChange::from_setting(key, &value)?),
             _ => return None,
         })
     }
@@ -136,65 +130,61 @@ impl WorkloadChange {
     /// The change as an instruction to the owner of the workload.
     pub(super) fn manual_instruction_text(&self) -> String {
         match self {
-            WorkloadChange::Replicas(count) => format!("run at least {count} replicas"),
-            WorkloadChange::MaxReplicas(count) => format!("let the autoscaler scale up to {count} replicas"),
-            WorkloadChange::Pdb(fields) => {
+            Self::Replicas(count) => format!("run at least {count} replicas"),
+            Self::MaxReplicas(count) => format!("let the autoscaler scale up to {count} replicas"),
+            Self::Pdb(fields) => {
                 format!("give the pods a PodDisruptionBudget with {}", format_field_values(fields))
             }
-            WorkloadChange::GracePeriod(seconds) => format!("set terminationGracePeriodSeconds: {seconds}"),
-            WorkloadChange::PreStopSleep(seconds) => {
+            Self::GracePeriod(seconds) => format!("set terminationGracePeriodSeconds: {seconds}"),
+            Self::PreStopSleep(seconds) => {
                 format!("make the preStop hook sleep for {seconds} s before the server stops")
             }
-            WorkloadChange::CoreDnsLameduck(seconds) => {
+            Self::CoreDnsLameduck(seconds) => {
                 format!("set `lameduck {seconds}s` in the `health` block of the Corefile")
             }
-            WorkloadChange::PreStopHandlerType => {
+            Self::PreStopHandlerType => {
                 "use the `sleep` action in the preStop hook (Kubernetes 1.30 or later)".to_owned()
             }
-            WorkloadChange::ReadinessProbe(fields) if fields.is_empty() => {
-                "add a readinessProbe to the server".to_owned()
-            }
-            WorkloadChange::ReadinessProbe(fields) => {
+            Self::ReadinessProbe(fields) if fields.is_empty() => "add a readinessProbe to the server".to_owned(),
+            Self::ReadinessProbe(fields) => {
                 format!("give the server a readinessProbe with {}", format_field_values(fields))
             }
-            WorkloadChange::StartupProbe(fields) => {
+            Self::StartupProbe(fields) => {
                 format!("give the server a startupProbe with {}", format_field_values(fields))
             }
-            WorkloadChange::Spread(SpreadTopology::Hosts) => {
+            Self::Spread(SpreadTopology::Hosts) => {
                 "spread the pods over nodes with topologySpreadConstraints".to_owned()
             }
-            WorkloadChange::Spread(SpreadTopology::Zones) => {
+            Self::Spread(SpreadTopology::Zones) => {
                 "spread the pods over zones with topologySpreadConstraints".to_owned()
             }
-            WorkloadChange::HostAntiAffinity => {
-                "keep the pods on different nodes with a required podAntiAffinity".to_owned()
-            }
-            WorkloadChange::SpreadField(fields) => {
+            Self::HostAntiAffinity => "keep the pods on different nodes with a required podAntiAffinity".to_owned(),
+            Self::SpreadField(fields) => {
                 format!("set {} in topologySpreadConstraints", format_field_values(fields))
             }
-            WorkloadChange::NativeSidecar => {
+            Self::NativeSidecar => {
                 "run the proxy as a native sidecar (in initContainers, with restartPolicy: Always)".to_owned()
             }
-            WorkloadChange::SidecarDrain(seconds) => {
+            Self::SidecarDrain(seconds) => {
                 format!("keep the proxy running for {seconds} s after the pod starts to terminate")
             }
-            WorkloadChange::RemoveDoNotDisrupt => "remove the pod annotation karpenter.sh/do-not-disrupt".to_owned(),
-            WorkloadChange::Balancer(change) => change.manual_instruction_text(),
+            Self::RemoveDoNotDisrupt => "remove the pod annotation karpenter.sh/do-not-disrupt".to_owned(),
+            Self::Balancer(change) => change.manual_instruction_text(),
         }
     }
 }
 
 impl BalancerChange {
-    fn from_setting(key: &str, value: &Value) -> Option<BalancerChange> {
+    fn from_setting(key: &str, value: &Value) -> Option<Self> {
         Some(match key {
-            "external_traffic_policy" => BalancerChange::TrafficPolicy(value.as_str()?.to_owned()),
-            "draining" => BalancerChange::DrainingTimeout(duration_to_ceil_seconds(value)?),
-            "on_deregistered" => BalancerChange::CloseOnDeregistration(value.as_str()? == "cut"),
-            "on_down" if value.as_str()? == "keep" => BalancerChange::KeepUnhealthyConnections,
-            "readiness_gate" if value.as_bool()? => BalancerChange::ReadinessGate,
-            "to_pods" if value.as_bool()? => BalancerChange::PodTargets,
-            "preset" if value.as_str()?.ends_with("-ip") => BalancerChange::PodTargets,
-            _ => BalancerChange::HealthCheck {
+            "external_traffic_policy" => Self::TrafficPolicy(value.as_str()?.to_owned()),
+            "draining" => Self::DrainingTimeout(duration_to_ceil_seconds(value)?),
+            "on_deregistered" => Self::CloseOnDeregistration(value.as_str()? == "cut"),
+            "on_down" if value.as_str()? == "keep" => Self::KeepUnhealthyConnections,
+            "readiness_gate" if value.as_bool()? => Self::ReadinessGate,
+            "to_pods" if value.as_bool()? => Self::PodTargets,
+            "preset" if value.as_str()?.ends_with("-ip") => Self::PodTargets,
+            _ => Self::HealthCheck {
                 index: HEALTH_CHECK_SETTING_KEYS.iter().position(|known| *known == key)?,
                 value: toml_value_as_u64(value).or_else(|| duration_to_ceil_seconds(value))?,
             },
@@ -205,25 +195,23 @@ impl BalancerChange {
         const HEALTH_CHECK_SETTING_NAMES_AND_UNITS: [(&str, &str); 4] =
             [("interval", " s"), ("timeout", " s"), ("unhealthy threshold", ""), ("healthy threshold", "")];
         match self {
-            BalancerChange::TrafficPolicy(policy) => format!("set externalTrafficPolicy: {policy} on its Service"),
-            BalancerChange::DrainingTimeout(seconds) => {
+            Self::TrafficPolicy(policy) => format!("set externalTrafficPolicy: {policy} on its Service"),
+            Self::DrainingTimeout(seconds) => {
                 format!(
                     "set the connection draining timeout (deregistration delay) of its load balancer to {seconds} s"
                 )
             }
-            BalancerChange::CloseOnDeregistration(cut) => {
+            Self::CloseOnDeregistration(cut) => {
                 let verb = if *cut { "close" } else { "keep" };
                 format!("make its load balancer {verb} connections to deregistered targets")
             }
-            BalancerChange::KeepUnhealthyConnections => {
-                "make its load balancer keep connections to unhealthy targets".to_owned()
-            }
-            BalancerChange::ReadinessGate => "enable the pod readiness gates of its load balancer".to_owned(),
-            BalancerChange::HealthCheck { index, value } => {
+            Self::KeepUnhealthyConnections => "make its load balancer keep connections to unhealthy targets".to_owned(),
+            Self::ReadinessGate => "enable the pod readiness gates of its load balancer".to_owned(),
+            Self::HealthCheck { index, value } => {
                 let (name, unit) = HEALTH_CHECK_SETTING_NAMES_AND_UNITS[*index];
                 format!("set the health check {name} of its load balancer to {value}{unit}")
             }
-            BalancerChange::PodTargets => "make its load balancer send requests to pods (target type `ip`)".to_owned(),
+            Self::PodTargets => "make its load balancer send requests to pods (target type `ip`)".to_owned(),
         }
     }
 }

@@ -157,10 +157,8 @@ fn render_kustomize_component(objects: &[PatchFile], manual_instructions: &[&str
         fields.push(CommentedMapEntry::new("resources", Yaml::string_list(resources)));
     }
     fields.extend((!patches.is_empty()).then(|| CommentedMapEntry::new("patches", Yaml::List(patches))));
-    let manual_instructions: String = manual_instructions
-        .iter()
-        .map(|it| format!("#\n{}", format_yaml_comment(&format!("By hand: {it}"), 0)))
-        .collect();
+    let comment = |instruction| format!("#\n{}", format_yaml_comment(&format!("By hand: {instruction}"), 0));
+    let manual_instructions: String = manual_instructions.iter().map(comment).collect();
     format!("{PATCH_KUSTOMIZATION_HEADER}\n{manual_instructions}{}", Yaml::Map(fields).render())
 }
 

@@ -200,15 +200,10 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         };
         planned.review_notes.iter().for_each(|note| self.add_note(subject, note));
         for (object, edit) in planned.edits {
-            let notes = [
-                deploy_tool_note(&object),
-                rollout_behavior_warning(&object).filter(|_| edit.path.is_in_pod_template()),
-            ];
-            notes.into_iter().flatten().for_each(|note| self.add_note(&object, note));
-            self.edited_objects
-                .entry(object.identity())
-                .or_insert_with(|| EditedObject::new(object))
-                .apply_and_record(edit);
+            let rollout_note = rollout_behavior_warning(&object).filter(|_| edit.path.is_in_pod_template());
+            deploy_tool_note(&object).into_iter().chain(rollout_note).for_each(|note| self.add_note(&object, note));
+            let edited = self.edited_objects.entry(object.identity()).or_insert_with(|| EditedObject::new(object));
+            edited.apply_and_record(edit);
         }
         self.new_pdbs.extend(planned.new_pdb);
         PatchOutcome::Patched

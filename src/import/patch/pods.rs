@@ -168,11 +168,8 @@ impl<'a> PatchPlanner<'_, 'a> {
         let others = existing.into_iter().flat_map(YamlRef::map_entries).filter(|(key, _)| *key != handler);
         let removals =
             others.map(|(key, _)| Edit::remove(path.with_key_appended(key), "A hook can have only one handler."));
-        Ok(PreStopHookEdits {
-            edits: [edit].into_iter().chain(removals).collect_vec(),
-            inserted_sleep_seconds: 0,
-            needs_sleep_binary: !is_native,
-        })
+        let edits = [edit].into_iter().chain(removals).collect_vec();
+        Ok(PreStopHookEdits { edits, inserted_sleep_seconds: 0, needs_sleep_binary: !is_native })
     }
 
     pub(super) fn plan_readiness_probe(
@@ -182,9 +179,8 @@ impl<'a> PatchPlanner<'_, 'a> {
     ) -> PlanResult<'a> {
         let (object, servers) = (subject.app.object, subject.serving_containers());
         let path = |server: &ServingContainer<'_>| FieldPath::in_container(server.index, "readinessProbe");
-        if let Some(probed) =
-            servers.iter().find(|server| path(server).find_value_in(self.object_with_planned_edits(&object)).is_some())
-        {
+        let edited = self.object_with_planned_edits(&object);
+        if let Some(probed) = servers.iter().find(|server| path(server).find_value_in(edited).is_some()) {
             let reason = "Changes how quickly the pod becomes Ready or not Ready.";
             return Ok(PlannedEdits::for_object(object, probe_timing_edits(&path(probed), timing, reason)));
         }
@@ -194,11 +190,8 @@ impl<'a> PatchPlanner<'_, 'a> {
             || servers.iter().find_map(|server| Some((server, tcp_probe(subject.serving_tcp_port(server.yaml)?))));
         let (server, NewReadinessProbe { fields, caveat, review_note: note }) =
             health_probe.or_else(tcp).ok_or("The manifests show no TCP port or health endpoint to probe.")?;
-        let edit = Edit::set(
-            path(server),
-            probe_yaml_with_timing_fields(fields, timing),
-            &format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}"),
-        );
+        let reason = format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}");
+        let edit = Edit::set(path(server), probe_yaml_with_timing_fields(fields, timing), &reason);
         Ok(PlannedEdits::for_object(object, [edit]).with_note_for_reviewer(note))
     }
 
@@ -282,11 +275,8 @@ fn prepend_sleep_to_hook(server: ServingContainer<'_>, hook: YamlRef<'_>, second
     let [shell, flag, script] = command[..] else { return (slept >= seconds).then(PreStopHookEdits::default) };
     // Give up unless the hook is a shell script without secrets, in an image that has `sleep`. Also give up on an empty
     // script, because the YAML parser replaces very long strings with empty ones.
-    if !hooks::is_shell_script_flag(shell, flag)
-        || script.is_empty()
-        || may_hold_secret(script)
-        || image_lacks_sleep_binary(server.yaml)
-    {
+    let is_script = hooks::is_shell_script_flag(shell, flag) && !script.is_empty();
+    if !is_script || may_hold_secret(script) || image_lacks_sleep_binary(server.yaml) {
         return None;
     }
     let Some(inserted @ 1..) = seconds.checked_sub(slept) else { return Some(PreStopHookEdits::default()) };

@@ -157,9 +157,8 @@ impl ProductProfiles {
         for rule in self.iter().flat_map(|profile| &profile.creation_rules) {
             let queries = rule.owner_queries.iter();
             let owners = queries.flat_map(|query| query.find_matching_objects(&index, None, &ExprVariables::default()));
-            documents.extend(
-                owners.filter(|owner| !is_exported(owner)).flat_map(|owner| rule.build_owned_objects(&owner, &index)),
-            );
+            let owners = owners.filter(|owner| !is_exported(owner));
+            documents.extend(owners.flat_map(|owner| rule.build_owned_objects(&owner, &index)));
         }
         documents
     }

@@ -126,21 +126,16 @@ impl Operand {
     fn parse(words: &[&str], variables: &[&str]) -> Result<Operand, String> {
         let path = |word: &&str| {
             let steps = word.split('.').map(str::to_owned).collect_vec();
-            match variables.iter().chain(&OBJECT_TOP_LEVEL_FIELDS).any(|name| *name == steps[0]) {
-                true => Ok(steps),
-                false => Err(format!(
-                    "`{word}` must start with one of {}",
-                    [&OBJECT_TOP_LEVEL_FIELDS, variables].concat().join(", ")
-                )),
+            if variables.iter().chain(&OBJECT_TOP_LEVEL_FIELDS).any(|name| *name == steps[0]) {
+                return Ok(steps);
             }
+            let names = [&OBJECT_TOP_LEVEL_FIELDS, variables].concat().join(", ");
+            Err(format!("`{word}` must start with one of {names}"))
         };
+        let parse_paths = |paths: &[&str]| paths.iter().map(path).collect::<Result<_, _>>();
         match words {
-            ["min", paths @ ..] if !paths.is_empty() => {
-                paths.iter().map(path).collect::<Result<_, _>>().map(Operand::Min)
-            }
-            ["max", paths @ ..] if !paths.is_empty() => {
-                paths.iter().map(path).collect::<Result<_, _>>().map(Operand::Max)
-            }
+            ["min", paths @ ..] if !paths.is_empty() => parse_paths(paths).map(Operand::Min),
+            ["max", paths @ ..] if !paths.is_empty() => parse_paths(paths).map(Operand::Max),
             [word] if word.starts_with('\'') => Ok(Operand::Literal(word.trim_matches('\'').to_owned())),
             [word] if word.parse::<i64>().is_ok() || word.parse::<bool>().is_ok() => {
                 Ok(Operand::Literal((*word).to_owned()))
@@ -223,12 +218,10 @@ impl Expression {
 
     /// The expression's value. `None` if the input does not have it.
     pub(super) fn evaluate<'a>(&self, scope: &ExprVariables<'a>) -> Option<ExprValue<'a>> {
+        use BinaryOperator::{Contains, Equals, GreaterThan, Plus};
         let first_that_exists = |terms: &[Operand]| {
-            terms
-                .iter()
-                .map(|term| term.evaluate_to_all_values(scope))
-                .find(|values| !values.is_empty())
-                .unwrap_or_default()
+            let mut alternatives = terms.iter().map(|term| term.evaluate_to_all_values(scope));
+            alternatives.find(|values| !values.is_empty()).unwrap_or_default()
         };
         let left = first_that_exists(&self.left);
         let source = left.first().and_then(ExprValue::input_location);
@@ -241,14 +234,10 @@ impl Expression {
                 let numbers = left.first().and_then(ExprValue::number).zip(right.as_ref().and_then(ExprValue::number));
                 let truth = |holds: bool| Some(computed(holds.to_string()));
                 match operator {
-                    BinaryOperator::Equals => truth(text.is_some() && left.iter().any(|value| value.text() == text)),
-                    BinaryOperator::GreaterThan => truth(numbers.is_some_and(|(left, right)| left > right)),
-                    BinaryOperator::Contains => {
-                        truth(text.is_some_and(|part| left.iter().any(|value| value.contains(part))))
-                    }
-                    BinaryOperator::Plus => {
-                        numbers.map(|(left, right)| computed(left.saturating_add(right).to_string()))
-                    }
+                    Equals => truth(text.is_some() && left.iter().any(|value| value.text() == text)),
+                    GreaterThan => truth(numbers.is_some_and(|(left, right)| left > right)),
+                    Contains => truth(text.is_some_and(|part| left.iter().any(|value| value.contains(part)))),
+                    Plus => numbers.map(|(left, right)| computed(left.saturating_add(right).to_string())),
                 }
             }
         };

@@ -30,19 +30,19 @@ pub(super) fn parse_manifest_template(
     errors: &mut Vec<ManifestTemplateError>,
 ) -> Vec<YamlTemplate> {
     let line_of = |place: &str| place.split(':').nth(1).and_then(|line| line.parse().ok()).unwrap_or(1);
-    let documents =
-        parse::parse_manifest_file("manifest", text).map(|parsed| parsed.documents).unwrap_or_else(|failure| {
-            errors.push(match failure {
-                FileParseFailure::Invalid(message) => {
-                    ManifestTemplateError { line: line_of(&message.place), message: message.text }
+    let documents = match parse::parse_manifest_file("manifest", text) {
+        Ok(parsed) => parsed.documents,
+        Err(failure) => {
+            let (place, message) = match failure {
+                FileParseFailure::Invalid(message) => (message.place, message.text),
+                FileParseFailure::UnrenderedTemplate { location } => {
+                    (location, "write an expression as `$(...)`, not `{{ ... }}`".to_owned())
                 }
-                FileParseFailure::UnrenderedTemplate { location: place } => ManifestTemplateError {
-                    line: line_of(&place),
-                    message: "write an expression as `$(...)`, not `{{ ... }}`".to_owned(),
-                },
-            });
-            Vec::new()
-        });
+            };
+            errors.push(ManifestTemplateError { line: line_of(&place), message });
+            return Vec::new();
+        }
+    };
     let parse = |node: &YamlNode| {
         let at = node.root();
         if let Some(field) = ["apiVersion", "kind", "metadata.name"].into_iter().find(|it| at.text_at(it).is_none()) {
@@ -54,16 +54,16 @@ pub(super) fn parse_manifest_template(
 }
 
 impl YamlTemplate {
-    fn parse(yaml: YamlRef<'_>, variables: &[&str], errors: &mut Vec<ManifestTemplateError>) -> YamlTemplate {
+    fn parse(yaml: YamlRef<'_>, variables: &[&str], errors: &mut Vec<ManifestTemplateError>) -> Self {
         match &yaml.node.value {
             YamlValue::Scalar { text, .. } => {
-                ExpressionTemplate::parse(text, variables).map(YamlTemplate::Scalar).unwrap_or_else(|text| {
+                ExpressionTemplate::parse(text, variables).map(Self::Scalar).unwrap_or_else(|text| {
                     errors.push(ManifestTemplateError { line: yaml.node.line, message: text });
-                    YamlTemplate::List(Vec::new())
+                    Self::List(Vec::new())
                 })
             }
             YamlValue::List(_) => {
-                YamlTemplate::List(yaml.list_items().map(|it| YamlTemplate::parse(it, variables, errors)).collect_vec())
+                Self::List(yaml.list_items().map(|it| Self::parse(it, variables, errors)).collect_vec())
             }
             YamlValue::Map(_) => {
                 let mut conditions = Vec::new();
@@ -75,8 +75,8 @@ impl YamlTemplate {
                     }
                 }
                 let entries = yaml.map_entries().filter(|(key, _)| *key != YAML_TEMPLATE_IF_KEY);
-                let entries = entries.map(|(key, value)| (key.into(), YamlTemplate::parse(value, variables, errors)));
-                YamlTemplate::Map { conditions, entries: entries.collect_vec() }
+                let entries = entries.map(|(key, value)| (key.into(), Self::parse(value, variables, errors)));
+                Self::Map { conditions, entries: entries.collect_vec() }
             }
         }
     }
@@ -85,7 +85,7 @@ impl YamlTemplate {
     /// expression has no value. List items and mapping entries that yield `None` are omitted.
     pub(super) fn evaluate_to_yaml(&self, scope: &ExprVariables<'_>, origin: Location) -> Option<YamlNode> {
         let value = match self {
-            YamlTemplate::Scalar(template) => match template.evaluate(scope)? {
+            Self::Scalar(template) => match template.evaluate(scope)? {
                 ExprValue::Node(at) if at.file_index == origin.file => return Some(at.node.clone()),
                 ExprValue::Node(at) => {
                     let mut copy = at.node.clone();
@@ -94,18 +94,15 @@ impl YamlTemplate {
                 }
                 ExprValue::Text { text, .. } => YamlValue::Scalar { text: text.into(), quoted: false },
             },
-            YamlTemplate::List(items) => {
+            Self::List(items) => {
                 YamlValue::List(items.iter().filter_map(|it| it.evaluate_to_yaml(scope, origin)).collect_vec())
             }
-            YamlTemplate::Map { conditions, .. }
-                if !conditions.iter().all(|condition| condition.evaluates_to_true(scope)) =>
-            {
+            Self::Map { conditions, .. } if !conditions.iter().all(|it| it.evaluates_to_true(scope)) => {
                 return None;
             }
-            YamlTemplate::Map { entries, .. } => {
-                let entry = |(key, value): &(Box<str>, YamlTemplate)| {
-                    Some((key.clone(), value.evaluate_to_yaml(scope, origin)?))
-                };
+            Self::Map { entries, .. } => {
+                let entry =
+                    |(key, value): &(Box<str>, Self)| Some((key.clone(), value.evaluate_to_yaml(scope, origin)?));
                 YamlValue::Map(entries.iter().filter_map(entry).collect_vec())
             }
         };

@@ -214,7 +214,7 @@ impl ConditionalScenarioSettings {
         conditions: Vec<Expression>,
         variables: &[&str],
         evictions_of: Option<&mut Option<LabelPatterns>>,
-    ) -> ConditionalScenarioSettings {
+    ) -> Self {
         let mut assignments = Vec::new();
         if let Some(table) = reader.optional("replication").table() {
             assignments.extend(parse_assignments(&REPLICATION_SETTINGS_SCHEMA, table, variables));
@@ -222,8 +222,8 @@ impl ConditionalScenarioSettings {
         if let Some(mut table) = reader.optional("operator").table() {
             for (key, field) in table.optional("fields").entries() {
                 let value = LiteralOrComputedValue::Literal(toml_string(field.string().unwrap_or_default()));
-                assignments
-                    .push(ScenarioKeyAssignment { key: format!("operator.fields.{}", printed_key(&key.name)), value });
+                let key = format!("operator.fields.{}", printed_key(&key.name));
+                assignments.push(ScenarioKeyAssignment { key, value });
             }
             assignments.extend(parse_assignments(&OPERATOR_SETTINGS_SCHEMA, table, variables));
         }
@@ -233,7 +233,7 @@ impl ConditionalScenarioSettings {
             }
             assignments.extend(parse_assignments(&EVICTION_WEBHOOK_SCHEMA, table, variables));
         }
-        let certain_replication_keys = parse_string_or_list(&reader.optional("known"), |key| {
+        let replication_keys_not_guessed = parse_string_or_list(&reader.optional("known"), |key| {
             let is_setting = REPLICATION_SETTINGS_SCHEMA.settings.iter().any(|setting| setting.key == key);
             is_setting.then(|| format!("replication.{key}")).ok_or_else(|| format!("`replication` has no key `{key}`"))
         });
@@ -243,12 +243,7 @@ impl ConditionalScenarioSettings {
             let [field, message, fix] = texts.map(str::to_owned);
             UnsimulatedFeatureNote { field, message, fix }
         });
-        ConditionalScenarioSettings {
-            conditions,
-            assignments,
-            replication_keys_not_guessed: certain_replication_keys,
-            unsimulated_feature,
-        }
+        Self { conditions, assignments, replication_keys_not_guessed, unsimulated_feature }
     }
 }
 

@@ -125,11 +125,9 @@ impl SoftwareInstallation<'_> {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
         let pods =
             |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
+        let InstallationDetectionInput { services, apps: all_apps, .. } = context;
         let has_leader_service = |app: &App<'_>| {
-            !context
-                .services
-                .services_selecting_leader_or_follower(&self.rule.leader_labels, app, context.apps)
-                .is_empty()
+            !services.services_selecting_leader_or_follower(&self.rule.leader_labels, app, all_apps).is_empty()
         };
         apps().map(pods).fold(0, u32::saturating_add) >= self.rule.min_members
             && (!self.rule.needs_leader_service || apps().any(has_leader_service))
@@ -169,12 +167,9 @@ impl SoftwareInstallation<'_> {
                 if settings.setting_value("replication.min_in_sync").is_none() {
                     let message = format!("`voters` of the profile `{}` matches no workload", self.profile.name);
                     let fix = "correct `voters`, or add the voting workloads";
-                    settings.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field(
-                        "replication.voters",
-                        &apps[first].object,
-                        message,
-                        fix,
-                    ));
+                    let object = &apps[first].object;
+                    let gap = UnsimulatedInput::for_unsupported_field("replication.voters", object, message, fix);
+                    settings.unsimulated_inputs.push(gap);
                 }
             }
             Some(voters) if voters != members => {
@@ -208,16 +203,10 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             settings.set_from_input("operator.resource", toml_string(&resource), object.yaml.location());
         }
         if let Some(location) = claims.example_location.filter(|_| workload_kind == WorkloadKind::DaemonSet) {
-            settings.set_from_input(
-                "replication.volumes",
-                claims.count.clamp(1, MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT),
-                location,
-            );
-            settings.set_from_input(
-                "replication.used_by",
-                workload_names_as_toml(&claims.mounting_workloads, apps),
-                location,
-            );
+            let volumes = claims.count.clamp(1, MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT);
+            settings.set_from_input("replication.volumes", volumes, location);
+            let users = workload_names_as_toml(&claims.mounting_workloads, apps);
+            settings.set_from_input("replication.used_by", users, location);
         }
         if rule.is_replicated {
             installation.record_data_and_voting_workloads(&mut settings, apps);
@@ -262,12 +251,10 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         settings: &mut InstallationSettings,
         context: &InstallationDetectionInput<'_, 'a>,
     ) {
-        let rule = installation.rule;
+        let (rule, apps) = (installation.rule, context.apps);
         for (labels, role) in [(&rule.leader_labels, "\"leader\""), (&rule.follower_labels, "\"followers\"")] {
             for index in &installation.workload_indices {
-                for service in
-                    context.services.services_selecting_leader_or_follower(labels, &context.apps[*index], context.apps)
-                {
+                for service in context.services.services_selecting_leader_or_follower(labels, &apps[*index], apps) {
                     self.workloads_by_role_service.entry(service.identity()).or_default().insert(*index);
                     if settings.setting_value("replication.service").is_none()
                         && settings.setting_value("replication.leader") == Some("true")
@@ -288,24 +275,16 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         scope: &ExprVariables<'_>,
         context: &InstallationDetectionInput<'_, 'a>,
     ) {
-        let rule = installation.rule;
-        if rule.pdb_name_patterns.is_empty()
-            || settings.setting_value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"")
-        {
+        let (rule, indices) = (installation.rule, &installation.workload_indices);
+        let manages_no_pdb = settings.setting_value("operator.pdb").is_none_or(|pdb| pdb == "\"none\"");
+        if rule.pdb_name_patterns.is_empty() || manages_no_pdb {
             return;
         }
-        let names = rule
-            .pdb_name_patterns
-            .iter()
-            .filter_map(|it| it.render(scope))
-            .map(|it| GlobPattern::new(&it))
-            .collect_vec();
+        let patterns = rule.pdb_name_patterns.iter().filter_map(|it| it.render(scope));
+        let names = patterns.map(|it| GlobPattern::new(&it)).collect_vec();
         let is_own = |pdb: &Object<'_>| {
             names.iter().any(|name| name.fits(pdb.name))
-                && installation
-                    .workload_indices
-                    .iter()
-                    .any(|index| rule.pdb_selects_ignoring_leader_labels(pdb, &context.apps[*index]))
+                && indices.iter().any(|index| rule.pdb_selects_ignoring_leader_labels(pdb, &context.apps[*index]))
         };
         let own = context.index.all_of_kind("PodDisruptionBudget").filter(is_own).collect_vec();
         if own.is_empty() {
@@ -334,26 +313,17 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                 let object = apps[first].object;
                 let message = format!("{} is autoscaled, so its replication is not simulated", object.display_name());
                 let fix = "remove its autoscaler from the input, to simulate a fixed number of members";
-                apps[first].table.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field(
-                    "replication",
-                    &object,
-                    message,
-                    fix,
-                ));
+                let gap = UnsimulatedInput::for_unsupported_field("replication", &object, message, fix);
+                apps[first].table.unsimulated_inputs.push(gap);
                 continue;
             }
             for &index in &installation.workload_indices {
                 let app = &mut apps[index];
                 app.table.lines.extend(settings.workload_toml_lines(index == first));
-                if app.object.kind == Kind::Pod
-                    && app.workload_kind == WorkloadKind::StatefulSet
-                    && !app.table.has_key("pod_management")
-                {
-                    app.table.add_line_with_assumed_value(
-                        "pod_management",
-                        "\"Parallel\"",
-                        "an operator replaces each pod on its own",
-                    );
+                let has_bare_pods = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::StatefulSet;
+                if has_bare_pods && !app.table.has_key("pod_management") {
+                    let reason = "an operator replaces each pod on its own";
+                    app.table.add_line_with_assumed_value("pod_management", "\"Parallel\"", reason);
                 }
             }
         }
@@ -362,9 +332,8 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
     /// Sets `replication.leader_node` for each replicated installation whose leader pod is in the input and has a
     /// leader label.
     pub(crate) fn add_initial_leader_nodes(&self, apps: &mut [App<'_>], inventory: &NodeInventory) {
-        for SoftwareInstallationWithSettings { installation, settings } in
-            self.products.iter().filter(|it| it.installation.rule.is_replicated)
-        {
+        let replicated = self.products.iter().filter(|it| it.installation.rule.is_replicated);
+        for SoftwareInstallationWithSettings { installation, settings } in replicated {
             let leader =
                 installation.workload_indices.iter().find_map(|index| installation.rule.leader_pod(&apps[*index]));
             let node = leader.and_then(|pod| pod.yaml.get("spec.nodeName"));
@@ -372,10 +341,8 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             let is_open = settings.setting_value("replication.leader") == Some("true")
                 && table.has_key("replication.leader")
                 && !table.has_key("replication.leader_node");
-            if let Some((at, name)) = node
-                .and_then(|at| Some((at, at.text()?)))
-                .filter(|(_, name)| is_open && inventory.names.contains(*name))
-            {
+            let Some((at, name)) = node.and_then(|at| Some((at, at.text()?))) else { continue };
+            if is_open && inventory.names.contains(name) {
                 table.add_from_input("replication.leader_node", toml_string(name), at.location());
             }
         }
@@ -405,12 +372,8 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
             if own.is_empty() && !of.is_empty() {
                 let message = format!("the eviction webhook of {} is not in the input", server.object.display_name());
                 let fix = "add its ValidatingWebhookConfiguration and Service";
-                server.table.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field(
-                    "evictions",
-                    &server.object,
-                    message,
-                    fix,
-                ));
+                let gap = UnsimulatedInput::for_unsupported_field("evictions", &server.object, message, fix);
+                server.table.unsimulated_inputs.push(gap);
             }
             for table in own {
                 let rules = table.find_line_by_key("rules").map(|row| &row.origin);

@@ -60,8 +60,7 @@ impl ObjectQuery {
         let (label, pattern) = filter.split_once('=').map_or((None, &*filter), |(label, value)| (Some(label), value));
         let pattern = GlobPattern::new(pattern);
         let matches = |object: &Object<'_>| {
-            let text =
-                label.map_or(Some(object.name), |label| object.yaml.get("metadata.labels")?.field(label)?.text());
+            let text = label.map_or(Some(object.name), |label| object.label(label));
             let own = object.yaml.text_at("metadata.namespace");
             self.matches_group_and_kind(object)
                 && namespace.zip(own).is_none_or(|(wanted, own)| wanted == own)

@@ -36,23 +36,18 @@ impl InstallationSettings {
         let holds = |condition: &Expression| condition.evaluates_to_true(scope);
         for case in rule.conditional_settings.iter().filter(|case| case.conditions.iter().all(holds)) {
             for ScenarioKeyAssignment { key, value } in &case.assignments {
-                let origin = if case.replication_keys_not_guessed.contains(key) {
-                    Origin::Taken(workload.yaml.location())
-                } else {
-                    assumed.clone()
-                };
+                let is_known = case.replication_keys_not_guessed.contains(key);
+                let origin = if is_known { Origin::Taken(workload.yaml.location()) } else { assumed.clone() };
                 match value {
                     LiteralOrComputedValue::Literal(value) => settings.set_setting(key, value.clone(), origin),
                     LiteralOrComputedValue::Computed(entry, setting, template) => {
                         let Some(found) = template.evaluate(scope) else { continue };
-                        match setting_value_as_toml_if_valid(entry, setting, &found) {
-                            Some(value) => {
-                                settings.set_setting(key, value, found.input_location().map_or(origin, Origin::Taken))
-                            }
-                            None => settings
-                                .unsimulated_inputs
-                                .push(report_invalid_computed_setting(key, &found, profile, workload)),
-                        }
+                        let Some(value) = setting_value_as_toml_if_valid(entry, setting, &found) else {
+                            let gap = report_invalid_computed_setting(key, &found, profile, workload);
+                            settings.unsimulated_inputs.push(gap);
+                            continue;
+                        };
+                        settings.set_setting(key, value, found.input_location().map_or(origin, Origin::Taken));
                     }
                 }
             }
@@ -83,7 +78,7 @@ impl InstallationSettings {
     }
 
     fn set_setting(&mut self, key: &str, value: String, origin: Origin) {
-        let row = TomlLine { key: key.to_owned(), value, origin };
+        let row = TomlLine::new(key, value, origin);
         match self.lines.iter_mut().find(|known| known.key == key) {
             Some(known) => *known = row,
             None => self.lines.push(row),
@@ -149,11 +144,7 @@ fn report_invalid_computed_setting(
     workload: &Object<'_>,
 ) -> UnsimulatedInput {
     let message = format!("the value that the profile `{}` reads for `{key}` is not valid", profile.name);
-    let gap = UnsimulatedInput::for_unsupported_field(
-        key,
-        workload,
-        message,
-        "correct the value, or the profile's expression",
-    );
+    let fix = "correct the value, or the profile's expression";
+    let gap = UnsimulatedInput::for_unsupported_field(key, workload, message, fix);
     gap.with_location(found.input_location().unwrap_or(workload.yaml.location()))
 }

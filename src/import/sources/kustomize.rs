@@ -56,14 +56,13 @@ impl Kustomization {
         };
         let is_neutral = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "resources");
         let line = document.node.line;
+        let generated_headers = [PATCH_KUSTOMIZATION_HEADER, LEGACY_GENERATED_KUSTOMIZATION_HEADER];
         Some(Kustomization {
             file,
             resources: paths(&KUSTOMIZE_RESOURCE_LIST_FIELDS),
             patches: paths(&KUSTOMIZE_PATCH_LIST_FIELDS),
             only_lists_resources: document.map_entries().all(|(key, _)| is_neutral(key)),
-            is_written_by_advise: [PATCH_KUSTOMIZATION_HEADER, LEGACY_GENERATED_KUSTOMIZATION_HEADER]
-                .iter()
-                .any(|header| text.starts_with(header)),
+            is_written_by_advise: generated_headers.iter().any(|header| text.starts_with(header)),
             warning: unrendered::kustomization_warning(&format!("{name}:{line}"), &folder.display().to_string()),
         })
     }

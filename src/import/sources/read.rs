@@ -36,7 +36,7 @@ impl InputFiles {
     /// # Errors
     /// Lists every file that is unreadable or damaged.
     pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<InputFiles, UnusableInput> {
-        InputFiles::read_without_cross_file_checks(paths, stdin, &[]).run_cross_file_checks()
+        Self::read_without_cross_file_checks(paths, stdin, &[]).run_cross_file_checks()
     }
 
     /// Like [`InputFiles::read`], but skips paths that match `exclude` and does not validate. Call
@@ -45,8 +45,8 @@ impl InputFiles {
         paths: &[PathBuf],
         stdin: &mut dyn Read,
         exclude: &[GlobPattern],
-    ) -> InputFiles {
-        let mut files = InputFiles::default();
+    ) -> Self {
+        let mut files = Self::default();
         let mut asked = BTreeSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
             match path.to_str() {
@@ -64,20 +64,18 @@ impl InputFiles {
     /// # Errors
     /// Lists every problem that makes the text unreadable.
     pub fn of_text(name: &str, text: &str) -> Result<InputFiles, UnusableInput> {
-        InputFiles::from_named_texts([(name.to_owned(), text)].into_iter())
+        Self::from_named_texts([(name.to_owned(), text)].into_iter())
     }
 
     /// Parses several texts in memory, by file name.
-    pub(crate) fn from_named_texts<'a>(
-        texts: impl Iterator<Item = (String, &'a str)>,
-    ) -> Result<InputFiles, UnusableInput> {
-        let mut files = InputFiles::default();
+    pub(crate) fn from_named_texts<'a>(texts: impl Iterator<Item = (String, &'a str)>) -> Result<Self, UnusableInput> {
+        let mut files = Self::default();
         texts.for_each(|(name, text)| files.parse_file_contents(name, text.as_bytes().to_vec(), true));
         files.run_cross_file_checks()
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
-    pub(crate) fn run_cross_file_checks(mut self) -> Result<InputFiles, UnusableInput> {
+    pub(crate) fn run_cross_file_checks(mut self) -> Result<Self, UnusableInput> {
         self.remove_kustomize_patches();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
@@ -284,9 +282,8 @@ impl InputFiles {
             self.documents.push(Document { file_index: file, node });
         }
         let documents = &self.documents[first..];
-        if !FlattenedObjects::from_documents(documents).has_object_or_list()
-            && known_kustomizations == self.kustomizations.len()
-        {
+        let has_objects = FlattenedObjects::from_documents(documents).has_object_or_list();
+        if !has_objects && known_kustomizations == self.kustomizations.len() {
             if !named_by_user && !is_empty {
                 return self.skip_non_manifest(name);
             }

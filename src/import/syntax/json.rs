@@ -74,12 +74,8 @@ struct JsonTreeVisitor<'b, 't> {
 
 impl<'t> JsonTreeVisitor<'_, 't> {
     fn child_visitor(&mut self) -> JsonTreeVisitor<'_, 't> {
-        JsonTreeVisitor {
-            builder: self.builder,
-            builder_error: self.builder_error,
-            position: self.position,
-            line: self.line,
-        }
+        let Self { position, line, .. } = *self;
+        JsonTreeVisitor { builder: self.builder, builder_error: self.builder_error, position, line }
     }
 
     #[inline]

@@ -122,11 +122,10 @@ fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &Yaml
         {
             return FileParseFailure::UnrenderedTemplate { location: place };
         }
-        YamlParseError::UnrenderedTemplate { .. } => Message::error(
-            config_code::SYNTAX,
-            place,
-            "invalid manifest: expected a key, but found a YAML mapping or list",
-        ),
+        YamlParseError::UnrenderedTemplate { .. } => {
+            let text = "invalid manifest: expected a key, but found a YAML mapping or list";
+            Message::error(config_code::SYNTAX, place, text)
+        }
         YamlParseError::Syntax { message, .. } => {
             // Text copied from a web page often contains no-break spaces, which look like indentation.
             let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {

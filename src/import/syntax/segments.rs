@@ -58,11 +58,8 @@ impl SegmentSplitter<'_> {
     }
 
     fn take_segment(&mut self, length: usize) {
-        self.segments.push(FileSegment {
-            text: &self.text[self.offset..self.offset + length],
-            byte_offset: self.offset,
-            first_line: self.line,
-        });
+        let text = &self.text[self.offset..self.offset + length];
+        self.segments.push(FileSegment { text, byte_offset: self.offset, first_line: self.line });
         self.skip_bytes(length);
     }
 
@@ -131,9 +128,8 @@ fn end_of_yaml(text: &str) -> usize {
     let (mut at, mut seen) = (0, [false; 2]);
     while at < text.len() {
         let rest = &text[at..];
-        if at > 0
-            && (rest.starts_with('{') || rest.starts_with(CONTAINER_LOG_START_END_MARKERS.0) || is_helm_notes(rest))
-        {
+        let starts_logs = rest.starts_with(CONTAINER_LOG_START_END_MARKERS.0);
+        if at > 0 && (rest.starts_with('{') || starts_logs || is_helm_notes(rest)) {
             return at;
         }
         if rest.starts_with("---") {

@@ -94,6 +94,11 @@ impl<'a> YamlRef<'a> {
         Location { file: self.file_index, line: self.node.line }
     }
 
+    /// The location of the value at a dotted path, or of this value if there is none.
+    pub(crate) fn location_of(self, path: &str) -> Location {
+        self.get(path).unwrap_or(self).location()
+    }
+
     /// Looks up one mapping key, which may contain dots. Returns `None` if it is missing or null.
     #[inline]
     pub(crate) fn field(self, key: &str) -> Option<YamlRef<'a>> {

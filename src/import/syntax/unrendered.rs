@@ -43,25 +43,17 @@ pub(crate) fn unrendered_helm_chart_warning(folder: &str) -> Message {
 
 /// The warning for a kustomization in `folder` that does more than list files.
 pub(crate) fn kustomization_warning(place: &str, folder: &str) -> Message {
-    let help = format!(
-        "pass its directory with --render, or run `kubectl kustomize {} | rollproof import -`",
-        shell_quote(folder)
-    );
-    unrendered_template_warning(
-        place,
-        "rollproof does not apply the patches, bases or generators of this kustomization",
-        help,
-    )
+    let folder = shell_quote(folder);
+    let help = format!("pass its directory with --render, or run `kubectl kustomize {folder} | rollproof import -`");
+    let text = "rollproof does not apply the patches, bases or generators of this kustomization";
+    unrendered_template_warning(place, text, help)
 }
 
 /// The warning for a partial object that no kustomization in the input lists as a patch.
 pub(crate) fn stray_kustomize_patch_warning(place: &str) -> Message {
     let help = "build the kustomization that uses it first: `kubectl kustomize DIRECTORY | rollproof import -`";
-    unrendered_template_warning(
-        place,
-        "this partial object looks like a kustomize patch, which rollproof does not apply",
-        help,
-    )
+    let text = "this partial object looks like a kustomize patch, which rollproof does not apply";
+    unrendered_template_warning(place, text, help)
 }
 
 pub(crate) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<Message> {
@@ -93,11 +85,8 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
         }
         _ => return None,
     };
-    Some(unrendered_template_warning(
-        place,
-        &format!("rollproof cannot read the objects that this {resource} deploys"),
-        help,
-    ))
+    let text = format!("rollproof cannot read the objects that this {resource} deploys");
+    Some(unrendered_template_warning(place, &text, help))
 }
 
 /// Whether the kind deploys other objects from a template, chart or repository, as an OpenShift Template does. Flux and

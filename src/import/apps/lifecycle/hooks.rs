@@ -115,13 +115,11 @@ pub(crate) fn is_shell_script_flag(program: &str, flag: &str) -> bool {
 /// Returns the effect of each command in an `exec` preStop hook. A shell runs only the first argument after `-c`.
 fn exec_command_effects(command: &[&str]) -> Vec<HookCommandEffect> {
     let command = skip_leading_words(command, &SHELL_WRAPPER_COMMANDS);
-    match command.iter().position(|flag| is_shell_script_flag(command[0], flag)) {
-        Some(flag) => command[flag + 1..]
-            .iter()
-            .find(|word| !word.starts_with('-'))
-            .map_or(Vec::new(), |it| shell_script_effects(it)),
-        None => vec![classify_hook_command(command)],
-    }
+    let Some(flag) = command.iter().position(|flag| is_shell_script_flag(command[0], flag)) else {
+        return vec![classify_hook_command(command)];
+    };
+    let script = command[flag + 1..].iter().find(|word| !word.starts_with('-'));
+    script.map_or(Vec::new(), |script| shell_script_effects(script))
 }
 
 /// Returns the effect of each command in a preStop hook's shell script. Quoting is ignored.
@@ -155,32 +153,28 @@ fn shell_script_effects(text: &str) -> Vec<HookCommandEffect> {
 }
 
 fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
-    let Some((program, arguments)) = command.split_first() else { return HookCommandEffect::ReturnsImmediately };
+    use HookCommandEffect::{EstimatedWork, ReturnsImmediately, Sleep, StopsServer};
+    let Some((program, arguments)) = command.split_first() else { return ReturnsImmediately };
     let has = |words: &[&str]| arguments.iter().any(|argument| words.contains(argument));
-    let work = |millis, reason| HookCommandEffect::EstimatedWork(PreStopEffect::Estimated { millis, reason });
+    let work = |millis, reason| EstimatedWork(PreStopEffect::Estimated { millis, reason });
     match path_base_name(program) {
         "sleep" => match arguments.first() {
-            Some(duration) if duration.contains('$') => HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK),
-            duration => duration
-                .and_then(|it| parse_sleep_operand_millis(it))
-                .map_or(HookCommandEffect::ReturnsImmediately, HookCommandEffect::Sleep),
+            Some(duration) if duration.contains('$') => EstimatedWork(UNKNOWN_DURATION_HOOK),
+            duration => duration.and_then(|it| parse_sleep_operand_millis(it)).map_or(ReturnsImmediately, Sleep),
         },
-        "kill" | "pkill" | "killall" if has(&["-0"]) => HookCommandEffect::ReturnsImmediately,
-        "kill" | "pkill" | "killall" | "wait-shutdown" => HookCommandEffect::StopsServer,
+        "kill" | "pkill" | "killall" if has(&["-0"]) => ReturnsImmediately,
+        "kill" | "pkill" | "killall" | "wait-shutdown" => StopsServer,
         "nginx" | "openresty" | "apachectl" | "apache2ctl" | "httpd" if has(&["quit", "stop", "graceful-stop"]) => {
-            HookCommandEffect::StopsServer
+            StopsServer
         }
-        "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => {
-            HookCommandEffect::StopsServer
-        }
-        "nodetool" if has(&["drain"]) => HookCommandEffect::StopsServer,
+        "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => StopsServer,
+        "nodetool" if has(&["drain"]) => StopsServer,
         "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
         "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
         "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
-        "curl" | "wget" => HookCommandEffect::EstimatedWork(HTTP_CALL_PRE_STOP_DURATION_ESTIMATE),
-        name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => HookCommandEffect::ReturnsImmediately,
-        _ => sleep_call_millis(command)
-            .map_or(HookCommandEffect::EstimatedWork(UNKNOWN_DURATION_HOOK), HookCommandEffect::Sleep),
+        "curl" | "wget" => EstimatedWork(HTTP_CALL_PRE_STOP_DURATION_ESTIMATE),
+        name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => ReturnsImmediately,
+        _ => sleep_call_millis(command).map_or(EstimatedWork(UNKNOWN_DURATION_HOOK), Sleep),
     }
 }
 

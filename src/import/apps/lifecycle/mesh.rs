@@ -57,19 +57,15 @@ pub(crate) fn import_mesh_sidecar<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a
         matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet | WorkloadKind::DaemonSet);
     // Skip workloads that have no sidecar: a mesh gateway consists only of the proxy, and pods on the host network get
     // no proxy.
-    if !is_long_running
-        || app.containers().all(|container| is_mesh_proxy(&container))
-        || app.pod_spec.is_true_at("hostNetwork")
-    {
+    let is_gateway = app.containers().all(|container| is_mesh_proxy(&container));
+    if !is_long_running || is_gateway || app.pod_spec.is_true_at("hostNetwork") {
         return;
     }
-    for mesh in &KNOWN_SERVICE_MESHES {
-        if let Some((value, origin)) =
-            existing_sidecar_toml_value(app, mesh).or_else(|| injected_sidecar_toml_value(app, lookup, mesh, version))
-        {
-            app.table.add_line("sidecar", value, origin);
-            return;
-        }
+    let sidecar = KNOWN_SERVICE_MESHES.iter().find_map(|mesh| {
+        existing_sidecar_toml_value(app, mesh).or_else(|| injected_sidecar_toml_value(app, lookup, mesh, version))
+    });
+    if let Some((value, origin)) = sidecar {
+        app.table.add_line("sidecar", value, origin);
     }
 }
 
@@ -121,13 +117,11 @@ fn injected_sidecar_toml_value<'a>(
     let mark = label_or_annotation_injecting_sidecar(app, lookup, mesh)?;
     let by_version =
         || mesh.native_since_k8s_minor.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
-    let native = mesh
-        .native_sidecar_annotations
-        .iter()
-        .find_map(|name| pod_or_namespace_metadata_value(app, lookup, name))
-        .map_or_else(by_version, |it| it == "true");
+    let metadata = |name: &str| pod_or_namespace_metadata_value(app, lookup, name);
+    let annotated = mesh.native_sidecar_annotations.iter().find_map(|name| metadata(name));
+    let native = annotated.map_or_else(by_version, |it| it == "true");
     let configured = match mesh.exit_delay_annotation {
-        Some(name) => pod_or_namespace_metadata_value(app, lookup, name).and_then(|seconds| seconds.parse().ok()),
+        Some(name) => metadata(name).and_then(|seconds| seconds.parse().ok()),
         None => istio_drain_seconds(app),
     };
     let kind = if native { "a native sidecar" } else { "a regular container" };

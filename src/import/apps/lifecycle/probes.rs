@@ -124,8 +124,8 @@ fn undefined_probe_port_report(app: &App<'_>) -> Option<UnsimulatedInput> {
         "startupProbe.httpGet.port",
         "startupProbe.tcpSocket.port",
     ];
-    if !app.pods.is_empty() && app.pods.iter().all(|pod| pod.yaml.field("status").is_some()) || app.replicas.value == 0
-    {
+    let has_live_pods = !app.pods.is_empty() && app.pods.iter().all(|pod| pod.yaml.field("status").is_some());
+    if has_live_pods || app.replicas.value == 0 {
         return None;
     }
     let port = app.containers().find_map(|container| {

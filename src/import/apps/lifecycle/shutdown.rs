@@ -29,18 +29,16 @@ pub(crate) fn import_known_shutdown_settings<'a>(
             .filter_map(|volume| lookup.get("ConfigMap", app.object.namespace, volume.text_at("configMap.name")?))
             .all(|config| nonempty_config_map_values(&config).next().is_none())
     };
-    let (duration, origin) =
-        match (configured_shutdown_duration(app, shutdown, lookup), shutdown.duration_without_config_map) {
-            (Some((duration, location)), _) => (duration, Origin::Taken(location)),
-            (None, Some(assumed)) if lacks_config() => {
-                let reason = format!(
-                    "{}'s configuration is not in the input, and this is the usual value",
-                    profile.product_name
-                );
-                (assumed, Origin::assumed(reason))
-            }
-            (None, _) => (shutdown.default_duration, Origin::Taken(location)),
-        };
+    let configured = configured_shutdown_duration(app, shutdown, lookup);
+    let (duration, origin) = match (configured, shutdown.duration_without_config_map) {
+        (Some((duration, location)), _) => (duration, Origin::Taken(location)),
+        (None, Some(assumed)) if lacks_config() => {
+            let product = &profile.product_name;
+            let reason = format!("{product}'s configuration is not in the input, and this is the usual value");
+            (assumed, Origin::assumed(reason))
+        }
+        (None, _) => (shutdown.default_duration, Origin::Taken(location)),
+    };
     if duration.is_zero() {
         return false;
     }
@@ -83,9 +81,8 @@ fn configured_shutdown_duration<'a>(
         texts.extend(container.items_at("env").filter_map(|it| Some((it.text_at("name")?, it.field("value")?))));
     }
     texts.extend(app.object.yaml.entries_at("spec.template.metadata.annotations"));
-    texts.extend(
-        mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config)).map(|text| ("", text)),
-    );
+    let config_values = mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config));
+    texts.extend(config_values.map(|text| ("", text)));
     let duration = |(name, at): (&str, YamlRef<'a>)| {
         Some((shortest_duration_in_config_text(&format!("{name} {}", at.text()?), setting)?, at.location()))
     };

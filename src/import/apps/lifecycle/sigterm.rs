@@ -97,9 +97,10 @@ impl ContainerProcess<'_> {
             return SigtermReaction::Exit.assumed_with_reason("`lifecycle.stopSignal` is SIGKILL");
         }
         while let [first, rest @ ..] = command {
-            let (is_init, is_option) =
-                (PID_1_INIT_PROGRAMS.contains(&path_base_name(first)), first.starts_with('-') || first.contains('='));
-            if !is_init && !is_option && !EXEC_WRAPPER_PROGRAMS.contains(&path_base_name(first)) {
+            let name = path_base_name(first);
+            let is_init = PID_1_INIT_PROGRAMS.contains(&name);
+            let is_option = first.starts_with('-') || first.contains('=');
+            if !is_init && !is_option && !EXEC_WRAPPER_PROGRAMS.contains(&name) {
                 break;
             }
             self.is_pid_1 &= !is_init;
@@ -146,13 +147,10 @@ impl ContainerProcess<'_> {
     fn shell_sigterm_reaction(self, shell: &str, arguments: &[&str]) -> AssumedSigtermReaction {
         let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
         let script = arguments.iter().skip_while(|word| !takes_script(word)).find(|word| !word.starts_with('-'));
+        let Some(script) = script else { return DEFAULT_SIGTERM_REACTION };
         // Normalize the script so that it can be split into commands at semicolons. Remove the semicolon from nginx's
         // `daemon off;` argument, because it does not end a command.
-        let Some(script) =
-            script.map(|it| it.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off"))
-        else {
-            return DEFAULT_SIGTERM_REACTION;
-        };
+        let script = script.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off");
         let commands: Vec<Vec<&str>> = (script.lines().filter(|line| !line.trim_start().starts_with('#')))
             .flat_map(|line| line.split(';'))
             .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect_vec())

@@ -34,14 +34,12 @@ pub(crate) fn mark_network_addon_workloads<'a>(
     lookup: &ObjectIndex<'a>,
     profiles: &ProductProfiles,
 ) {
-    let replacement = apps
-        .iter()
-        .position(|app| is_cni_plugin(app) && locate_enabled_kube_proxy_replacement(app, lookup, profiles).is_some());
+    let kube_proxy_setting = |app: &App<'_>| locate_enabled_kube_proxy_replacement(app, lookup, profiles);
+    let replacement = apps.iter().position(|app| is_cni_plugin(app) && kube_proxy_setting(app).is_some());
     for (index, app) in apps.iter_mut().enumerate() {
-        let location = app.object.yaml.get("metadata.name").unwrap_or(app.object.yaml).location();
+        let location = app.object.yaml.location_of("metadata.name");
         if replacement == Some(index) {
-            let setting = locate_enabled_kube_proxy_replacement(app, lookup, profiles);
-            app.table.add_from_input("addon", "\"cni-proxy\"", setting.unwrap_or(location));
+            app.table.add_from_input("addon", "\"cni-proxy\"", kube_proxy_setting(app).unwrap_or(location));
         } else if is_cni_plugin(app) {
             app.table.add_from_input("addon", "\"cni\"", location);
         } else if is_host_network_daemon_set(app) && app.object.name == "kube-proxy" && replacement.is_none() {

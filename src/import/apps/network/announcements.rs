@@ -30,15 +30,10 @@ struct ActiveL2Announcer<'p, 'a> {
 pub(crate) struct L2Announcers<'p, 'a>(Vec<ActiveL2Announcer<'p, 'a>>);
 
 impl<'p, 'a> L2Announcers<'p, 'a> {
-    pub(crate) fn new(
-        apps: &[App<'a>],
-        lookup: &ObjectIndex<'a>,
-        profiles: &'p ProductProfiles,
-    ) -> L2Announcers<'p, 'a> {
+    pub(crate) fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, profiles: &'p ProductProfiles) -> Self {
         let activate = |(profile, announcer): (&ProductProfile, &'p L2Announcer)| {
-            let speaker = profile
-                .find_workload_with_network_role(apps, NetworkRole::L2Speaker)
-                .filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
+            let speaker = profile.find_workload_with_network_role(apps, NetworkRole::L2Speaker);
+            let speaker = speaker.filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
             let is_enabled =
                 |it: &Object<'_>| announcer.enabled_field_path.as_ref().is_none_or(|path| it.yaml.is_true_at(path));
             let mut policies = lookup.all_of_kind(&announcer.policy_kind).filter(is_enabled).collect_vec();
@@ -78,10 +73,7 @@ fn config_map_enabling_l2<'a>(
 ) -> Option<Object<'a>> {
     let wanted = announcer.enabling_config_text.as_deref()?;
     let mut configs = lookup.all_of_kind("ConfigMap").filter(|config| config.namespace == speaker.object.namespace);
-    configs.find(|config| {
-        let mut values = config.yaml.entries_at("data");
-        values.any(|(_, value)| value.text().is_some_and(|text| text.contains(wanted)))
-    })
+    configs.find(|config| config.yaml.entries_at("data").filter_map(|(_, at)| at.text()).any(|it| it.contains(wanted)))
 }
 
 fn l2_policy_selects_service(announcer: &L2Announcer, policy: &Object<'_>, service: &Object<'_>) -> bool {

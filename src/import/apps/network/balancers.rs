@@ -67,39 +67,36 @@ pub(crate) struct LoadBalancer {
 }
 
 impl LoadBalancer {
-    fn new(preset: &'static str, targets: BalancerTargetType, origin: Origin, location: Location) -> LoadBalancer {
+    fn new(preset: &'static str, targets: BalancerTargetType, origin: Origin, location: Location) -> Self {
         let mut table = ScenarioTable::default();
         let service = if targets == BalancerTargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
         table.add_line("service", toml_string("LoadBalancer"), service);
         table.add_line("load_balancer.preset", toml_string(preset), origin);
-        LoadBalancer { preset, targets, location, table }
+        Self { preset, targets, location, table }
     }
 
-    pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> LoadBalancer {
-        LoadBalancer::new("generic", BalancerTargetType::Unknown, Origin::assumed(reason), source_location)
+    pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> Self {
+        Self::new("generic", BalancerTargetType::Unknown, Origin::assumed(reason), source_location)
     }
 
-    pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&ValueWithOrigin<Cloud>>) -> LoadBalancer {
+    pub(crate) fn for_service(service: &Service<'_>, cloud: Option<&ValueWithOrigin<Cloud>>) -> Self {
         let object = &service.object;
-        let location = object.yaml.get("spec.type").unwrap_or(object.yaml).location();
+        let location = object.yaml.location_of("spec.type");
+        let unknown = |reason| Self::assumed_of_unknown_type(reason, location);
         let mut balancer = match cloud_of_service(object, cloud) {
-            _ if service.service_type() == "NodePort" => LoadBalancer::assumed_of_unknown_type(
-                "external clients reach this NodePort Service through a load balancer",
-                location,
-            ),
-            None => LoadBalancer::assumed_of_unknown_type(
-                "the input does not show which load balancer implements this Service",
-                location,
-            ),
+            _ if service.service_type() == "NodePort" => {
+                unknown("external clients reach this NodePort Service through a load balancer")
+            }
+            None => unknown("the input does not show which load balancer implements this Service"),
             Some(cloud @ ValueWithOrigin { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
-                LoadBalancer::aws_for_service(service, cloud, location)
+                Self::aws_for_service(service, cloud, location)
             }
             Some(ValueWithOrigin { value: Cloud::Google, origin }) => {
                 let preset = if local_traffic_policy(service).is_some() { "google-local" } else { "google" };
-                LoadBalancer::new(preset, BalancerTargetType::Nodes, origin, location)
+                Self::new(preset, BalancerTargetType::Nodes, origin, location)
             }
             Some(ValueWithOrigin { value: Cloud::Azure, origin }) => {
-                let mut balancer = LoadBalancer::new("azure", BalancerTargetType::Nodes, origin, location);
+                let mut balancer = Self::new("azure", BalancerTargetType::Nodes, origin, location);
                 let probes = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-num-of-probe");
                 let interval = prefixed_annotation(object, AZURE_LB_ANNOTATION_PREFIX, "health-probe-interval");
                 balancer.set_health_check_settings([interval, None, probes, probes]);
@@ -112,11 +109,7 @@ impl LoadBalancer {
 
     /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
     /// aws-load-balancer-controller `pkg/service`.
-    fn aws_for_service(
-        service: &Service<'_>,
-        cloud: ValueWithOrigin<Cloud>,
-        source_location: Location,
-    ) -> LoadBalancer {
+    fn aws_for_service(service: &Service<'_>, cloud: ValueWithOrigin<Cloud>, location: Location) -> Self {
         let find = |name: &str| prefixed_annotation(&service.object, AWS_LB_ANNOTATION_PREFIX, name);
         let (class, kind) = (service.object.yaml.get("spec.loadBalancerClass"), find("type"));
         let kind_text = kind.and_then(YamlRef::text);
@@ -131,14 +124,12 @@ impl LoadBalancer {
             false => ("elb-classic", BalancerTargetType::Nodes),
         };
         let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.location()));
-        let mut balancer = LoadBalancer::new(preset, targets, origin, source_location);
+        let mut balancer = Self::new(preset, targets, origin, location);
         // The NLB presets have the health check defaults of the legacy AWS cloud provider. For an NLB of the AWS Load
         // Balancer Controller, override the defaults that differ.
         match preset {
-            "nlb" if by_controller => balancer.set_setting_from_manifest("interval", toml_seconds(10), source_location),
-            "nlb-local" if by_controller => {
-                balancer.set_setting_from_manifest("timeout", toml_seconds(6), source_location)
-            }
+            "nlb" if by_controller => balancer.set_setting_from_manifest("interval", toml_seconds(10), location),
+            "nlb-local" if by_controller => balancer.set_setting_from_manifest("timeout", toml_seconds(6), location),
             _ => {}
         }
         balancer.set_health_check_settings(AWS_HEALTH_CHECK_ANNOTATIONS.map(find));
@@ -154,34 +145,33 @@ impl LoadBalancer {
 
     /// Creates the load balancer of a Service whose address one node announces on layer 2. `table` holds the
     /// announcement settings.
-    pub(crate) fn for_l2_announced_service(service: &Service<'_>, mut table: ScenarioTable) -> LoadBalancer {
-        let location = service.object.yaml.get("spec.type").unwrap_or(service.object.yaml).location();
+    pub(crate) fn for_l2_announced_service(service: &Service<'_>, mut table: ScenarioTable) -> Self {
+        let location = service.object.yaml.location_of("spec.type");
         table.add_from_input("service", toml_string("LoadBalancer"), location);
-        let mut balancer =
-            LoadBalancer { preset: "l2_announcement", targets: BalancerTargetType::Nodes, location, table };
+        let mut balancer = Self { preset: "l2_announcement", targets: BalancerTargetType::Nodes, location, table };
         balancer.apply_traffic_policy(service);
         balancer
     }
 
     /// Ignores the Service's `externalTrafficPolicy`: every node runs a proxy, so every node can accept requests.
-    pub(crate) fn with_proxy_on_every_node(mut self) -> LoadBalancer {
+    pub(crate) fn with_proxy_on_every_node(mut self) -> Self {
         self.table.lines.retain(|row| row.key != "load_balancer.external_traffic_policy");
         self
     }
 
     /// The AWS NLB that serves a Gateway's route. It targets pod IPs if the backend is a ClusterIP Service, which has
     /// no node port, and nodes otherwise.
-    pub(crate) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> LoadBalancer {
+    pub(crate) fn gateway_nlb(route: &Object<'_>, backend: &Service<'_>) -> Self {
         let (location, to_pods) = (route.yaml.location(), backend.service_type() == "ClusterIP");
         let (preset, targets) =
             if to_pods { ("nlb-ip", BalancerTargetType::Pods) } else { ("nlb", BalancerTargetType::Nodes) };
-        let mut balancer = LoadBalancer::new(preset, targets, Origin::Taken(location), location);
+        let mut balancer = Self::new(preset, targets, Origin::Taken(location), location);
         balancer.apply_traffic_policy(backend);
         balancer
     }
 
     /// The ALB of an Ingress. An annotation on the backend Service overrides the same one on the Ingress.
-    pub(crate) fn alb_for_ingress(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> LoadBalancer {
+    pub(crate) fn alb_for_ingress(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> Self {
         let find = |name: &str| {
             prefixed_annotation(&backend.object, ALB_ANNOTATION_PREFIX, name)
                 .or_else(|| prefixed_annotation(ingress, ALB_ANNOTATION_PREFIX, name))
@@ -193,7 +183,7 @@ impl LoadBalancer {
         let (preset, targets) =
             if to_pods { ("alb-ip", BalancerTargetType::Pods) } else { ("alb", BalancerTargetType::Nodes) };
         let origin = Origin::Taken(target_type.unwrap_or(ingress.yaml).location());
-        let mut balancer = LoadBalancer::new(preset, targets, origin, ingress.yaml.location());
+        let mut balancer = Self::new(preset, targets, origin, ingress.yaml.location());
         balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
         balancer.apply_target_group_attributes(find("target-group-attributes"));
         balancer.apply_traffic_policy(backend);
@@ -204,10 +194,9 @@ impl LoadBalancer {
         route: &Object<'_>,
         backend: &Service<'_>,
         lookup: &ObjectIndex<'_>,
-    ) -> LoadBalancer {
+    ) -> Self {
         let (location, service) = (route.yaml.location(), &backend.object);
-        let mut balancer =
-            LoadBalancer::new("google-http", BalancerTargetType::Pods, Origin::Taken(location), location);
+        let mut balancer = Self::new("google-http", BalancerTargetType::Pods, Origin::Taken(location), location);
         let config = if route.kind_name == "Ingress" {
             find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"))
         } else {
@@ -292,14 +281,12 @@ pub(crate) fn write_load_balancer_settings(app: &mut App<'_>, balancers: &[LoadB
     let demands =
         |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
     let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
-    if let Some(at) =
-        find_field_enabling_aws_readiness_gate(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip"))
-    {
+    let targets_aws_pods = matches!(chosen.preset, "nlb-ip" | "alb-ip");
+    if targets_aws_pods && let Some(at) = find_field_enabling_aws_readiness_gate(app, lookup) {
         chosen.set_setting_from_manifest("readiness_gate", true.to_string(), at.location());
     }
-    if let Some(other) =
-        balancers.iter().find(|it| it.targets != BalancerTargetType::Unknown && it.preset != chosen.preset)
-    {
+    let mut identified = balancers.iter().filter(|it| it.targets != BalancerTargetType::Unknown);
+    if let Some(other) = identified.find(|it| it.preset != chosen.preset) {
         let reason =
             format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
         app.table.add_unsupported_field("second load balancer", reason, other.location);

@@ -82,12 +82,10 @@ fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'
 /// whole value of a variable such as `DB_HOST`. The name alone, as in `CACHE_TYPE=redis`, does not count.
 fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
     let (name, own) = (service.object.name, service.object.namespace);
-    let part = |c: char| c.is_ascii_alphanumeric() || c == '-';
+    let is_word_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     text.match_indices(name).any(|(at, _)| {
         let (before, after) = (&text[..at], &text[at + name.len()..]);
-        if before.ends_with(|c: char| part(c) || c == '.' || c == '_')
-            || after.starts_with(|c: char| part(c) || c == '_')
-        {
+        if before.ends_with(|c| is_word_char(c) || c == '.') || after.starts_with(is_word_char) {
             return false;
         }
         let (after, qualified) = match after.strip_prefix('.').and_then(|rest| rest.strip_prefix(own)) {
@@ -105,11 +103,8 @@ fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &
                 && after.is_empty()
                 && ADDRESS_ENV_VAR_KEYWORDS.iter().any(|word| env_var_name.contains(word))
         };
-        qualified
-            || before.ends_with("://")
-            || before.ends_with('@')
-            || port.is_some_and(|port| service.has_port(port))
-            || is_address()
+        let is_in_url = before.ends_with("://") || before.ends_with('@');
+        qualified || is_in_url || port.is_some_and(|port| service.has_port(port)) || is_address()
     })
 }
 

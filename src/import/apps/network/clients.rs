@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use super::announcements::L2Announcers;
 use super::balancers::{self, LoadBalancer};
 use super::calls::CalleeAddressing;
+use super::client_exemptions::reason_to_simulate_no_client_traffic;
 use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
-use super::{addons, calls, client_exemptions};
+use super::{addons, calls};
 use crate::base::Collect;
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
@@ -105,11 +106,8 @@ pub(crate) fn import_clients_and_balancers<'a>(
     }
     add_dns_clients(apps, services, profiles, &mut entries);
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
-    let served = pairs()
-        .filter(|(service, index)| {
-            client_exemptions::reason_to_simulate_no_client_traffic(&apps[*index], service).is_none()
-        })
-        .collect_vec();
+    let exemption = |index: usize, service| reason_to_simulate_no_client_traffic(&apps[index], service);
+    let served = pairs().filter(|&(service, index)| exemption(index, service).is_none()).collect_vec();
     // Process the most exposed Services first. Add simulated clients to a NodePort Service only if its workload has no
     // external clients yet, and to a ClusterIP Service only if its workload has no clients at all.
     for service_type in ["LoadBalancer", "NodePort", "ClusterIP"] {
@@ -126,7 +124,7 @@ pub(crate) fn import_clients_and_balancers<'a>(
         }
     }
     for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
-        if let Some(exemption) = client_exemptions::reason_to_simulate_no_client_traffic(&apps[index], service) {
+        if let Some(exemption) = reason_to_simulate_no_client_traffic(&apps[index], service) {
             let reason = format!("No clients are simulated: {}. To add a caller:", exemption.explanation());
             apps[index].table.hint =
                 Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {ASSUMED_CLIENT_RPS} }}")));

@@ -4,6 +4,7 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::{Origin, ValueWithOrigin};
+use crate::import::syntax::tree::YamlRef;
 
 /// A cloud provider for whose load balancers the simulator has built-in models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,10 +36,7 @@ const CLOUD_BY_TERRAFORM_RESOURCE_TYPE: [(&str, Cloud); 3] =
 pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> Option<ValueWithOrigin<Cloud>> {
     let of_kops = |cluster: Object<'_>| {
         let at = cluster.yaml.get("spec.cloudProvider")?;
-        Some(ValueWithOrigin::from_input(
-            find_cloud_by_matching_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?,
-            at.location(),
-        ))
+        cloud_by_prefix_at(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?, at)
     };
     let of_eksctl = |it: Object<'_>| {
         it.api_version.starts_with("eksctl.io").then(|| ValueWithOrigin::from_input(Cloud::Aws, it.yaml.location()))
@@ -67,17 +65,13 @@ fn cloud_of_node(node: Object<'_>) -> Option<ValueWithOrigin<Cloud>> {
         return Some(ValueWithOrigin::from_input(Cloud::AwsAutoMode, at.location()));
     }
     match node.yaml.get("spec.providerID") {
-        Some(at) => Some(ValueWithOrigin::from_input(
-            find_cloud_by_matching_prefix(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?)?,
-            at.location(),
-        )),
-        None => labels.find_map(|(key, at)| {
-            Some(ValueWithOrigin::from_input(
-                find_cloud_by_matching_prefix(&CLOUD_BY_NODE_LABEL_PREFIX, key)?,
-                at.location(),
-            ))
-        }),
+        Some(at) => cloud_by_prefix_at(&CLOUD_BY_PROVIDER_ID_PREFIX, at.text()?, at),
+        None => labels.find_map(|(key, at)| cloud_by_prefix_at(&CLOUD_BY_NODE_LABEL_PREFIX, key, at)),
     }
+}
+
+fn cloud_by_prefix_at(prefixes: &[(&str, Cloud)], text: &str, at: YamlRef<'_>) -> Option<ValueWithOrigin<Cloud>> {
+    Some(ValueWithOrigin::from_input(find_cloud_by_matching_prefix(prefixes, text)?, at.location()))
 }
 
 fn find_cloud_by_matching_prefix(clouds_by_prefix: &[(&str, Cloud)], text: &str) -> Option<Cloud> {

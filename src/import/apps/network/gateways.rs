@@ -116,9 +116,8 @@ impl<'p, 'a> Gateway<'p, 'a> {
             if unsupported.any(|it| it.as_bool() != Some(false)) {
                 return None;
             }
-            for (value, target) in
-                controller.parameter_mappings.iter().filter_map(|(from, to)| Some((value_at(from)?, to)))
-            {
+            for (from, target) in &controller.parameter_mappings {
+                let Some(value) = value_at(from) else { continue };
                 let (kind, path) = target.split_once('.').unwrap_or((target, ""));
                 let node = nodes.iter_mut().find(|node| manifest_kind(node) == kind)?;
                 let value = if path.is_empty() { parse_strategic_merge_patch(value)? } else { value.node.clone() };
@@ -126,10 +125,9 @@ impl<'p, 'a> Gateway<'p, 'a> {
                 configured.insert(kind);
             }
         }
-        nodes.retain(|node| {
-            !KINDS_GATEWAY_CREATES_ONLY_IF_CONFIGURED.contains(&manifest_kind(node))
-                || configured.contains(manifest_kind(node))
-        });
+        let is_wanted =
+            |kind: &str| !KINDS_GATEWAY_CREATES_ONLY_IF_CONFIGURED.contains(&kind) || configured.contains(kind);
+        nodes.retain(|node| is_wanted(manifest_kind(node)));
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {
             let reference = yaml_map_of_strings([("kind", owner.kind_name), ("name", owner.name)]);
@@ -158,17 +156,14 @@ pub(crate) fn generate_gateway_proxy_objects(objects: &[Object<'_>], profiles: &
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
         // Generate proxy manifests only for a Gateway that is not deployed yet: a live one's proxies may differ from
         // the defaults. Also skip a Gateway with a `Hostname` address, which points to an existing proxy.
-        let gets_new_proxies = at.get("metadata.uid").is_none()
+        let gets_new_proxies = !gateway.object.is_exported_from_cluster()
             && at.items_at("spec.addresses").all(|address| address.text_at("type") != Some("Hostname"));
         if !gets_new_proxies || routers.find_gateway_proxy(&gateway).is_some() {
             continue;
         }
-        let own = profile
-            .find_workload_with_network_role(&apps, NetworkRole::GatewayController)
-            .map(|app| app.object.namespace);
-        let nodes = gateway
-            .generate_data_plane_manifests(own.unwrap_or(&controller.default_namespace), &lookup)
-            .unwrap_or_default();
+        let controller_app = profile.find_workload_with_network_role(&apps, NetworkRole::GatewayController);
+        let controller_namespace = controller_app.map_or(&*controller.default_namespace, |app| app.object.namespace);
+        let nodes = gateway.generate_data_plane_manifests(controller_namespace, &lookup).unwrap_or_default();
         let is_new = |document: &Document| {
             let at = document.node.root();
             let [namespace, name] =

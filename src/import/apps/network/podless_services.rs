@@ -79,24 +79,18 @@ impl<'a> PodlessServiceReporter<'a> {
                 route.display_name()
             );
             let subject = UnsimulatedInputKind::PodlessService { namespace, service: name };
-            cluster.unsimulated_inputs.push(UnsimulatedInput::for_object(
-                subject,
-                route,
-                message,
-                MISSING_PODS_FIX_HINT,
-            ));
+            let gap = UnsimulatedInput::for_object(subject, route, message, MISSING_PODS_FIX_HINT);
+            cluster.unsimulated_inputs.push(gap);
         }
     }
 
     pub(crate) fn report_podless_services(&self, services: &[Service<'a>], cluster: &mut ScenarioTable) {
-        for Service { object, .. } in
-            services.iter().filter(|it| it.apps.is_empty() && it.purpose == PortPurpose::Clients)
-        {
+        let podless = services.iter().filter(|it| it.apps.is_empty() && it.purpose == PortPurpose::Clients);
+        for Service { object, .. } in podless {
             let selector = Selector::from_label_map(object.yaml.get("spec.selector"));
             let mut others = self.non_serving_pod_labels.get(object.namespace).into_iter().flatten();
-            if self.reported_services.contains(&(object.namespace, object.name))
-                || others.any(|labels| selector.fits(labels))
-            {
+            let is_reported = self.reported_services.contains(&(object.namespace, object.name));
+            if is_reported || others.any(|labels| selector.fits(labels)) {
                 continue;
             }
             if self.is_from_cluster_dump_that_includes_pods(object) {
@@ -106,12 +100,8 @@ impl<'a> PodlessServiceReporter<'a> {
                 let message =
                     format!("{} selects no pod in the input, so its requests are not simulated", object.display_name());
                 let topic = UnsimulatedInputKind::PodlessService { namespace: object.namespace, service: object.name };
-                cluster.unsimulated_inputs.push(UnsimulatedInput::for_object(
-                    topic,
-                    object,
-                    message,
-                    MISSING_PODS_FIX_HINT,
-                ));
+                let gap = UnsimulatedInput::for_object(topic, object, message, MISSING_PODS_FIX_HINT);
+                cluster.unsimulated_inputs.push(gap);
             }
         }
     }

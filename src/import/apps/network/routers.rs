@@ -171,17 +171,11 @@ fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     {
         return None;
     }
-    let Some(main) = app.pod_spec.items_at("containers").find(|container| !is_mesh_proxy(container)) else {
-        let is_istio = app
-            .pod_spec
-            .items_at("containers")
-            .any(|container| container.text_at("name") == Some(ISTIO_PROXY_CONTAINER));
-        return PROXY_PRODUCTS
-            .iter()
-            .find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);
+    let (containers, mut products) = (app.pod_spec.items_at("containers"), PROXY_PRODUCTS.iter());
+    let Some(main) = containers.clone().find(|container| !is_mesh_proxy(container)) else {
+        let is_istio = containers.clone().any(|container| container.text_at("name") == Some(ISTIO_PROXY_CONTAINER));
+        return products.find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);
     };
     let image = main.text_at("image").unwrap_or_default();
-    PROXY_PRODUCTS
-        .iter()
-        .find(|product| product.name_keywords.iter().any(|word| name.contains(word) || image.contains(word)))
+    products.find(|product| product.name_keywords.iter().any(|word| name.contains(word) || image.contains(word)))
 }

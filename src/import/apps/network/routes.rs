@@ -93,9 +93,8 @@ impl<'a> RouteResolver<'_, 'a> {
                 route.yaml.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
             let frontend = |reference: &str| {
                 let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
-                self.proxies
-                    .find_istio_gateway_proxy(self.object_index.get("Gateway", namespace, name))
-                    .map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
+                let gateway = self.object_index.get("Gateway", namespace, name);
+                self.proxies.find_istio_gateway_proxy(gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             };
             gateways.map(frontend).collect_vec()
         } else {
@@ -140,9 +139,8 @@ impl<'a> RouteResolver<'_, 'a> {
         let Some(gateway) = Gateway::from_route_parent_ref(parent_ref, namespace, self.object_index, self.profiles)
         else {
             let namespace = parent_ref.text_at("namespace").unwrap_or(namespace);
-            let router = parent_ref
-                .text_at("name")
-                .and_then(|name| self.proxies.find_proxy_created_for_gateway(namespace, name));
+            let name = parent_ref.text_at("name");
+            let router = name.and_then(|name| self.proxies.find_proxy_created_for_gateway(namespace, name));
             return router.map_or(RouteFrontend::Unknown, RouteFrontend::Proxy);
         };
         match gateway.data_plane() {

@@ -81,21 +81,18 @@ pub(crate) fn resolve_services<'a>(
         let for_clients = ports.clone().filter(|(purpose, _)| *purpose == PortPurpose::Clients);
         let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(PortPurpose::Clients);
         let mut selected = by_role.get(&object.identity()).into_iter().flatten().copied().collect_vec();
-        let candidates = if selected.is_empty() {
-            labels.candidate_workload_indices(object.namespace, &selector)
-        } else {
-            Vec::new()
-        };
-        for index in candidates {
-            let app = &mut apps[index];
-            match app.pods_matching_selector(object.namespace, &selector) {
-                SelectedPodCount::None => continue,
-                SelectedPodCount::Some(count) if purpose == PortPurpose::Clients => {
-                    app.table.unsimulated_inputs.push(partial_pod_selection_report(object, count))
+        if selected.is_empty() {
+            for index in labels.candidate_workload_indices(object.namespace, &selector) {
+                let app = &mut apps[index];
+                match app.pods_matching_selector(object.namespace, &selector) {
+                    SelectedPodCount::None => continue,
+                    SelectedPodCount::Some(count) if purpose == PortPurpose::Clients => {
+                        app.table.unsimulated_inputs.push(partial_pod_selection_report(object, count))
+                    }
+                    SelectedPodCount::Some(_) | SelectedPodCount::All => {}
                 }
-                SelectedPodCount::Some(_) | SelectedPodCount::All => {}
+                selected.push(index);
             }
-            selected.push(index);
         }
         let client_ports =
             for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect_vec();
@@ -140,11 +137,9 @@ fn ports_called_by_api_server<'a>(
         lookup.all_of_kind("CustomResourceDefinition").filter_map(|it| it.yaml.get("spec.conversion.webhook"));
     let webhooks =
         admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, PortPurpose::Webhook)));
-    let apis = lookup
-        .all_of_kind("APIService")
-        .filter_map(|it| Some((it.yaml.get("spec.service")?, PortPurpose::AggregatedApi)));
+    let apis = lookup.all_of_kind("APIService").filter_map(|it| it.yaml.get("spec.service"));
     let mut calls: BTreeMap<_, Vec<PortCalledByApiServer<'a>>> = BTreeMap::new();
-    for (service, purpose) in webhooks.chain(apis) {
+    for (service, purpose) in webhooks.chain(apis.map(|service| (service, PortPurpose::AggregatedApi))) {
         let key = (service.text_at("namespace").unwrap_or("default"), service.text_at("name").unwrap_or_default());
         let port = service.text_at("port").unwrap_or(DEFAULT_SERVICE_REFERENCE_PORT);
         calls.entry(key).or_default().push(PortCalledByApiServer { port, purpose });
@@ -172,9 +167,6 @@ fn classify_service_port(service: &Object<'_>, port: YamlRef<'_>, calls: &[PortC
     let is_internal = matches!(service.yaml.text_at("spec.type"), None | Some("ClusterIP"));
     let is_named_webhook =
         names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
-    if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) {
-        PortPurpose::Webhook
-    } else {
-        PortPurpose::Clients
-    }
+    let is_webhook = is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number);
+    if is_webhook { PortPurpose::Webhook } else { PortPurpose::Clients }
 }

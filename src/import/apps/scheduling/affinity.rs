@@ -89,19 +89,14 @@ impl<'a> AffinityResolver<'_, 'a> {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
         };
         let on_own_host = |term: &PodAffinityOrSpreadTerm<'_>| is_own(term) && term.topology_key == HOSTNAME_LABEL;
+        let first_item = |path| app.pod_spec.items_at(path).next();
         if let Some(at) = anti.iter().position(on_own_host) {
             table.add_from_input("spread", "\"one-per-host\"", anti.remove(at).yaml.location());
-        } else if let Some(at) =
-            spreads.iter().position(|term| is_own(term) && self.is_simple_host_or_zone_spread(term))
-        {
+        } else if let Some(at) = spreads.iter().position(|it| is_own(it) && self.is_simple_host_or_zone_spread(it)) {
             add_topology_spread_settings(&mut table, &spreads.remove(at));
         } else if affinity.len() == 1 && on_own_host(&affinity[0]) {
             table.add_from_input("spread", "\"together\"", affinity.remove(0).yaml.location());
-        } else if let Some(at) = app
-            .pod_spec
-            .items_at(PREFERRED_ANTI_AFFINITY_PATH)
-            .chain(app.pod_spec.items_at("topologySpreadConstraints"))
-            .next()
+        } else if let Some(at) = first_item(PREFERRED_ANTI_AFFINITY_PATH).or(first_item("topologySpreadConstraints"))
             && spreads.is_empty()
         {
             table.add_from_input("spread", "\"default\"", at.location());
@@ -121,11 +116,8 @@ impl<'a> AffinityResolver<'_, 'a> {
     ) -> Option<UnsimulatedInput> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
-        if self.inventory.has_real_labels
-            || app.workload_kind == WorkloadKind::DaemonSet
-            || app.replicas.value == 0
-            || is_alone
-        {
+        let is_daemon_set = app.workload_kind == WorkloadKind::DaemonSet;
+        if self.inventory.has_real_labels || is_daemon_set || app.replicas.value == 0 || is_alone {
             return None;
         }
         let problem = match term.replaced_topology_key {
@@ -151,17 +143,13 @@ impl<'a> AffinityResolver<'_, 'a> {
 
     fn resolve_topology_term(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> PodAffinityOrSpreadTerm<'a> {
         let key = term_yaml.text_at("topologyKey").unwrap_or_default();
-        let (topology, unknown_key) = match key {
+        let (topology_key, replaced_topology_key) = match key {
             _ if key == HOSTNAME_LABEL || self.inventory.has_real_labels => (key, None),
             _ if key.ends_with("/zone") => (ZONE_LABEL, None),
             _ => (HOSTNAME_LABEL, Some(key)),
         };
-        PodAffinityOrSpreadTerm {
-            yaml: term_yaml,
-            matched_workloads: self.workload_indices_matching_term(app, term_yaml),
-            topology_key: topology,
-            replaced_topology_key: unknown_key,
-        }
+        let matched_workloads = self.workload_indices_matching_term(app, term_yaml);
+        PodAffinityOrSpreadTerm { yaml: term_yaml, matched_workloads, topology_key, replaced_topology_key }
     }
 
     /// Returns the indices of the workloads that an affinity term or spread constraint matches. A term without a
@@ -204,19 +192,16 @@ impl<'a> AffinityResolver<'_, 'a> {
             for (field, key) in [("maxSkew", "max_skew"), ("minDomains", "min_domains")] {
                 text.extend(term.yaml.u64_at(field).filter(|n| *n > 1).map(|count| format!(", {key} = {count}")));
             }
-            for (field, key) in
-                [("nodeTaintsPolicy", "node_taints_policy"), ("nodeAffinityPolicy", "node_affinity_policy")]
-            {
+            let policies = [("nodeTaintsPolicy", "node_taints_policy"), ("nodeAffinityPolicy", "node_affinity_policy")];
+            for (field, key) in policies {
                 text.extend(term.yaml.text_at(field).map(|policy| format!(", {key} = {}", toml_string(policy))));
             }
             text + " }"
         };
-        let origin = terms
-            .iter()
-            .find_map(|term| term.replaced_topology_key)
-            .map_or(Origin::Taken(first.yaml.location()), |key| {
-                Origin::assumed(format!("the input has no Nodes, so each node is its own `{key}` domain"))
-            });
+        let origin = match terms.iter().find_map(|term| term.replaced_topology_key) {
+            Some(key) => Origin::assumed(format!("the input has no Nodes, so each node is its own `{key}` domain")),
+            None => Origin::Taken(first.yaml.location()),
+        };
         table.add_line(key, toml_array(terms.iter().map(inline)), origin);
     }
 }
@@ -237,11 +222,8 @@ fn may_restrict_pods_to_few_zones(app: &App<'_>) -> bool {
 
 fn add_topology_spread_settings(table: &mut ScenarioTable, term: &PodAffinityOrSpreadTerm<'_>) {
     let location = term.yaml.location();
-    table.add_from_input(
-        "spread",
-        if term.topology_key == HOSTNAME_LABEL { "\"hosts\"" } else { "\"zones\"" },
-        location,
-    );
+    let spread = if term.topology_key == HOSTNAME_LABEL { "\"hosts\"" } else { "\"zones\"" };
+    table.add_from_input("spread", spread, location);
     table.add_from_input("max_skew", term.yaml.u64_at("maxSkew").unwrap_or(1).max(1), location);
     if let Some(at) = term.yaml.field("nodeTaintsPolicy").filter(|at| at.text() == Some("Honor")) {
         table.add_from_input("node_taints_policy", "\"Honor\"", at.location());

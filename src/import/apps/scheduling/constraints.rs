@@ -14,19 +14,14 @@ pub(crate) const REQUIRED_ANTI_AFFINITY_PATH: &str =
 /// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.
 pub(crate) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
     let is_daemon_pod = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::DaemonSet;
-    node_selector_terms(app.pod_spec)
-        .into_iter()
-        .map(|term| term.without_keys(|key| is_daemon_pod && key == NODE_NAME_SELECTOR_KEY))
-        .collect_vec()
+    let is_added_by_controller = |key: &str| is_daemon_pod && key == NODE_NAME_SELECTOR_KEY;
+    node_selector_terms(app.pod_spec).into_iter().map(|term| term.without_keys(is_added_by_controller)).collect_vec()
 }
 
 /// Returns the topology keys of a pod's required affinity terms and hard topology spread constraints.
 pub(crate) fn topology_keys<'a>(pod: YamlRef<'a>) -> impl Iterator<Item = &'a str> {
-    let terms = pod
-        .items_at(REQUIRED_AFFINITY_PATH)
-        .chain(pod.items_at(REQUIRED_ANTI_AFFINITY_PATH))
-        .chain(hard_spread_constraints(pod));
-    terms.filter_map(|term| term.text_at("topologyKey"))
+    let terms = pod.items_at(REQUIRED_AFFINITY_PATH).chain(pod.items_at(REQUIRED_ANTI_AFFINITY_PATH));
+    terms.chain(hard_spread_constraints(pod)).filter_map(|term| term.text_at("topologyKey"))
 }
 
 pub(crate) fn hard_spread_constraints(pod: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>> {

@@ -42,9 +42,8 @@ impl NodeInventory {
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
         let mut taints = nodes().flat_map(|node| &node.taints).cloned().collect_set();
         taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
-        if cluster.control_plane_nodes.is_empty()
-            && cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none())
-        {
+        let is_dedicated = cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none());
+        if is_dedicated && cluster.control_plane_nodes.is_empty() {
             taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
         taints.retain(Taint::blocks_scheduling);

@@ -39,10 +39,8 @@ pub(crate) fn with_limit_range_defaults(
         let mut all = ranges.iter().flat_map(|range| limit_range_items(range, "Container"));
         all.find_map(|item| fields.iter().find_map(|field| millicores_or_mib_at(item, field, resource)))
     };
-    let (request, limit) = (
-        millicores_or_mib_at(container, "resources.requests", resource),
-        millicores_or_mib_at(container, "resources.limits", resource),
-    );
+    let request = millicores_or_mib_at(container, "resources.requests", resource);
+    let limit = millicores_or_mib_at(container, "resources.limits", resource);
     RequestAndLimit {
         request: request.or(limit).or_else(|| default(&["defaultRequest", "default", "max", "min"])),
         limit: limit.or_else(|| default(&["default", "max"])),

@@ -48,16 +48,10 @@ fn import_node_selector(
         let requirement = LabelRequirement { key: NODE_NAME_SELECTOR_KEY.to_owned(), operator };
         terms = vec![Selector { requirements: vec![requirement] }];
     }
-    let location = pinned_node_name
-        .or(app.pod_spec.field("nodeSelector"))
-        .or(app.pod_spec.get(NODE_AFFINITY_PATH))
-        .unwrap_or(app.pod_spec)
-        .location();
-    let unknown = terms
-        .iter()
-        .flat_map(Selector::keys)
-        .find(|key| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key))
-        .map(str::to_owned);
+    let selector = pinned_node_name.or(app.pod_spec.field("nodeSelector")).or(app.pod_spec.get(NODE_AFFINITY_PATH));
+    let location = selector.unwrap_or(app.pod_spec).location();
+    let is_unknown = |key: &&str| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key);
+    let unknown = terms.iter().flat_map(Selector::keys).find(is_unknown).map(str::to_owned);
     let names_nodes = |rule: &LabelRequirement| {
         matches!(rule.operator, SelectorOperator::In(_))
             && [HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY].contains(&rule.key.as_str())

@@ -44,20 +44,18 @@ fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     let set_priority = |app: &mut App<'_>, value: i64, location: Location| match u32::try_from(value) {
         Ok(0) => {}
         Ok(value) => app.table.add_from_input("priority", value.min(2_000_001_000), location),
-        Err(_) => app.table.add_unsupported_field(
-            "priorityClassName",
-            "negative priorities are not supported, so the pods get priority 0",
-            location,
-        ),
+        Err(_) => {
+            let reason = "negative priorities are not supported, so the pods get priority 0";
+            app.table.add_unsupported_field("priorityClassName", reason, location);
+        }
     };
     // Find the pod's PriorityClass, because admission copies its `preemptionPolicy` to a pod that sets none.
     let class_name = app.pod_spec.text_at("priorityClassName").filter(|name| !name.is_empty());
     let class =
         classes().find(|class| class_name.map_or(class.yaml.is_true_at("globalDefault"), |name| class.name == name));
-    let policy = class
-        .and_then(|it| it.yaml.field("preemptionPolicy"))
-        .filter(|_| app.pod_spec.field("preemptionPolicy").is_none());
-    if let Some(at) = policy.filter(|at| at.text() == Some("Never")) {
+    let has_own_policy = app.pod_spec.field("preemptionPolicy").is_some();
+    let policy = class.and_then(|it| it.yaml.field("preemptionPolicy"));
+    if let Some(at) = policy.filter(|at| !has_own_policy && at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
     }
     let Some(at) = app.pod_spec.get("priorityClassName").filter(|at| at.text() != Some("")) else {
@@ -66,17 +64,14 @@ fn import_pod_priority(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
         }
         return;
     };
-    match at.text() {
-        Some("system-cluster-critical") => app.table.add_from_input("critical", true, at.location()),
-        Some("system-node-critical") => app.table.add_from_input("priority", 2_000_001_000, at.location()),
-        Some(_) => match class {
-            Some(class) => set_priority(app, value(&class), at.location()),
-            None => app.table.add_unsupported_field(
-                "priorityClassName",
-                "the PriorityClass is not in the input, so the pods get priority 0",
-                at.location(),
-            ),
-        },
-        None => {}
+    match (at.text(), class) {
+        (Some("system-cluster-critical"), _) => app.table.add_from_input("critical", true, at.location()),
+        (Some("system-node-critical"), _) => app.table.add_from_input("priority", 2_000_001_000, at.location()),
+        (Some(_), Some(class)) => set_priority(app, value(&class), at.location()),
+        (Some(_), None) => {
+            let reason = "the PriorityClass is not in the input, so the pods get priority 0";
+            app.table.add_unsupported_field("priorityClassName", reason, at.location());
+        }
+        (None, _) => {}
     }
 }

@@ -20,13 +20,13 @@ enum QuotaResource {
 
 impl QuotaResource {
     /// Parses a key of `spec.hard`. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `podResources`.
-    fn from_key(key: &str) -> Option<QuotaResource> {
+    fn from_key(key: &str) -> Option<Self> {
         match key {
-            "pods" | "count/pods" => Some(QuotaResource::Pods),
-            "cpu" | "requests.cpu" => Some(QuotaResource::Requests("cpu")),
-            "memory" | "requests.memory" => Some(QuotaResource::Requests("memory")),
-            "limits.cpu" => Some(QuotaResource::Limits("cpu")),
-            "limits.memory" => Some(QuotaResource::Limits("memory")),
+            "pods" | "count/pods" => Some(Self::Pods),
+            "cpu" | "requests.cpu" => Some(Self::Requests("cpu")),
+            "memory" | "requests.memory" => Some(Self::Requests("memory")),
+            "limits.cpu" => Some(Self::Limits("cpu")),
+            "limits.memory" => Some(Self::Limits("memory")),
             _ => None,
         }
     }
@@ -36,16 +36,12 @@ impl QuotaResource {
         match self {
             // A pod count may have a suffix, such as `5k`. In that case parse it like a CPU quantity, which gives
             // thousandths.
-            QuotaResource::Pods => yaml
-                .as_int()
-                .and_then(|count| u64::try_from(count).ok())
-                .or_else(|| yaml.text().and_then(parse_millicores).map(|thousandths| u64::from(thousandths) / 1000)),
-            QuotaResource::Requests("cpu") | QuotaResource::Limits("cpu") => {
-                yaml.text().and_then(parse_millicores).map(u64::from)
+            Self::Pods => {
+                let count = yaml.as_int().and_then(|count| u64::try_from(count).ok());
+                count.or_else(|| parse_millicores(yaml.text()?).map(|thousandths| u64::from(thousandths) / 1000))
             }
-            QuotaResource::Requests(_) | QuotaResource::Limits(_) => {
-                yaml.text().and_then(parse_mebibytes).map(u64::from)
-            }
+            Self::Requests("cpu") | Self::Limits("cpu") => parse_millicores(yaml.text()?).map(u64::from),
+            Self::Requests(_) | Self::Limits(_) => parse_mebibytes(yaml.text()?).map(u64::from),
         }
     }
 
@@ -55,14 +51,14 @@ impl QuotaResource {
         let containers =
             |resource| app.containers().map(move |it| limit_ranges::with_limit_range_defaults(it, resource, ranges));
         match self {
-            QuotaResource::Pods => Some(1),
-            QuotaResource::Requests(resource) => {
+            Self::Pods => Some(1),
+            Self::Requests(resource) => {
                 let row = app.table.find_line_by_key(resource);
                 let is_declared =
                     app.pod_spec.field("resources").is_some() || containers(resource).all(|it| it.request.is_some());
                 is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
             }
-            QuotaResource::Limits(resource) => {
+            Self::Limits(resource) => {
                 let of_pod =
                     app.pod_spec.get("resources.limits").and_then(|limits| self.parse_amount(limits.field(resource)?));
                 of_pod.or_else(|| containers(resource).map(|it| it.limit.map(u64::from)).sum())
@@ -85,11 +81,8 @@ pub(crate) fn quota_tables_by_namespace<'a>(
         let apps =
             labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect_vec();
         let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect_vec() };
-        let mut own = namespace
-            .limit_ranges
-            .iter()
-            .filter_map(|range| namespace.limit_range_rejections_as_zero_quota(range))
-            .collect_vec();
+        let ranges = namespace.limit_ranges.iter();
+        let mut own = ranges.filter_map(|range| namespace.limit_range_rejections_as_zero_quota(range)).collect_vec();
         of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
@@ -104,10 +97,8 @@ struct NamespaceWorkloadsAndLimits<'n, 'a> {
 impl NamespaceWorkloadsAndLimits<'_, '_> {
     /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
     fn limit_range_rejections_as_zero_quota(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
-        let rejected = self
-            .apps
-            .iter()
-            .filter(|app| limit_ranges::limit_range_rejects_pod(limit_range, &self.limit_ranges, app.pod_spec));
+        let is_rejected = |pod| limit_ranges::limit_range_rejects_pod(limit_range, &self.limit_ranges, pod);
+        let rejected = self.apps.iter().filter(|app| is_rejected(app.pod_spec));
         let name = format!("{}/{}", limit_range.namespace, limit_range.name);
         let mut table = build_quota_table(limit_range, &name, 0, rejected.map(|app| (*app, 1)))?;
         table.add_from_input("kind", "\"LimitRange\"", limit_range.yaml.location());
@@ -119,26 +110,20 @@ impl NamespaceWorkloadsAndLimits<'_, '_> {
         let is_scoped =
             quota.yaml.items_at("spec.scopes").next().is_some() || quota.yaml.get("spec.scopeSelector").is_some();
         for (key, at) in quota.yaml.entries_at("spec.hard") {
-            let Some((counted, hard)) = QuotaResource::from_key(key).and_then(|it| Some((it, it.parse_amount(at)?)))
-            else {
-                continue;
-            };
+            let Some(counted) = QuotaResource::from_key(key) else { continue };
+            let Some(hard) = counted.parse_amount(at) else { continue };
             let used = quota.yaml.get("status.used").and_then(|used| counted.parse_amount(used.field(key)?));
             if !is_scoped {
                 // A quota rejects a pod that declares no amount for the limited resource, so give such a pod a usage
                 // above the limit.
-                let per_pod = self
-                    .apps
-                    .iter()
-                    .map(|app| (*app, counted.usage_per_pod(app, &self.limit_ranges).unwrap_or(hard + 1)));
+                let usage = |app: &App<'_>| counted.usage_per_pod(app, &self.limit_ranges).unwrap_or(hard + 1);
                 let name = format!("{}/{} ({key})", quota.namespace, quota.name);
-                tables.extend(build_quota_table(quota, &name, hard, per_pod));
+                tables.extend(build_quota_table(quota, &name, hard, self.apps.iter().map(|app| (*app, usage(app)))));
             } else if hard > 0 && used.is_some_and(|used| used >= hard) {
                 let message = format!("{} is used up, and quotas with scopes are not simulated", quota.display_name());
                 let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
-                gaps.push(
-                    UnsimulatedInput::for_unsupported_field("scopes", quota, message, fix).with_location(at.location()),
-                );
+                let gap = UnsimulatedInput::for_unsupported_field("scopes", quota, message, fix);
+                gaps.push(gap.with_location(at.location()));
             }
         }
         tables

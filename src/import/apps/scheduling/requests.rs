@@ -23,12 +23,10 @@ pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'
         let default = limit_range_default_request(resource, app.object.namespace, lookup);
         // Also check live pods: admission can add containers or raise requests, and will do so for a replacement pod.
         let live = app.pods.iter().filter_map(|pod| pod.yaml.field("spec"));
-        let (amount, pod) =
-            live.fold((effective_pod_request(resource, app.pod_spec, default), app.pod_spec), |largest, pod| {
-                Some((effective_pod_request(resource, pod, default), pod))
-                    .filter(|own| own.0 > largest.0)
-                    .unwrap_or(largest)
-            });
+        let with_request = |pod| (effective_pod_request(resource, pod, default), pod);
+        let (amount, pod) = live
+            .map(with_request)
+            .fold(with_request(app.pod_spec), |largest, own| if own.0 > largest.0 { own } else { largest });
         let declared =
             pod.field("resources").or_else(|| pod.items_at("containers").find_map(|it| it.field("resources")));
         app.table.add_from_input(resource, amount, declared.unwrap_or(pod).location());

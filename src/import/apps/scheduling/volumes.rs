@@ -35,9 +35,8 @@ pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_
     if app.workload_kind == WorkloadKind::DaemonSet {
         return;
     }
-    if let Some(ValueWithOrigin { value, origin }) =
-        placements_of_claims(app, lookup).into_iter().max_by_key(|binding| binding.value)
-    {
+    let strictest = placements_of_claims(app, lookup).into_iter().max_by_key(|binding| binding.value);
+    if let Some(ValueWithOrigin { value, origin }) = strictest {
         let volume = match value {
             VolumePlacement::SameNode => "{ binds = \"node\" }",
             VolumePlacement::SameZone => "{}",
@@ -70,14 +69,9 @@ fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWit
         let strictest = created.map(|claim| placement_of_claim(claim.yaml, lookup)).max_by_key(|binding| binding.value);
         found.push(strictest.unwrap_or_else(|| placement_of_claim(template, lookup)));
     }
-    for name in app.pod_spec.items_at("volumes").filter_map(|volume| volume.text_at("persistentVolumeClaim.claimName"))
-    {
-        let missing = || {
-            ValueWithOrigin::assumed(
-                VolumePlacement::SameZone,
-                "zonal disk (the PersistentVolumeClaim is not in the input)",
-            )
-        };
+    for name in app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName")) {
+        let reason = "zonal disk (the PersistentVolumeClaim is not in the input)";
+        let missing = || ValueWithOrigin::assumed(VolumePlacement::SameZone, reason);
         found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.yaml, lookup)));
     }
     found
@@ -86,9 +80,8 @@ fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWit
 fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWithOrigin<VolumePlacement> {
     let is_many = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
     let is_shared = claim.items_at("spec.accessModes").any(is_many);
-    if let Some(volume) =
-        claim.text_at("spec.volumeName").and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name))
-    {
+    let volume_name = claim.text_at("spec.volumeName");
+    if let Some(volume) = volume_name.and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name)) {
         return ValueWithOrigin::from_input(placement_of_bound_volume(&volume, is_shared), volume.yaml.location());
     }
     let (name, class) = storage_class_of(claim, lookup);

@@ -21,7 +21,7 @@ pub(super) fn read_terraform_aks_cluster(cluster: &mut Cluster, resource: Terraf
     let strategy = cluster.strategy.get_or_insert(resource.upgrade_tool(AKS_UPGRADE_STRATEGY_NAME));
     if resource.is_true_at("upgrade_override.force_upgrade_enabled") {
         let origin = Origin::Taken(resource.0.yaml.location());
-        strategy.setting_lines.push(TomlLine { key: "force_upgrade".to_owned(), value: "true".to_owned(), origin });
+        strategy.setting_lines.push(TomlLine::new("force_upgrade", true, origin));
     }
     if resource.text_at("node_provisioning_profile.mode") == Some("Auto") {
         let reason = "nodes that node auto-provisioning creates are not included in the scenario";
@@ -74,10 +74,8 @@ fn read_aks_upgrade_settings(pool: &mut NodePool, resource: TerraformClusterOrPo
 /// Records which address ranges the pool's nodes use. Source: AKS documentation, "IP address planning".
 fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resource: TerraformClusterOrPool<'_>) {
     let network = |key: &str| reader.cluster_resource?.attribute(&format!("network_profile.{key}"));
-    let is_flat = network("network_plugin").and_then(YamlRef::text) == Some("azure")
-        && network("network_plugin_mode")
-            .and_then(YamlRef::text)
-            .is_none_or(|mode| !mode.eq_ignore_ascii_case("overlay"));
+    let [plugin, mode] = ["network_plugin", "network_plugin_mode"].map(|key| network(key)?.text());
+    let is_flat = plugin == Some("azure") && mode.is_none_or(|mode| !mode.eq_ignore_ascii_case("overlay"));
     let has_pod_subnet = resource.attribute("pod_subnet_id").is_some();
     let pods_share_subnet = is_flat && !has_pod_subnet;
     let max_pods = pool.max_pods.as_ref().map(|max_pods| max_pods.value);

@@ -45,13 +45,11 @@ pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: Terr
         let reason = "the pool's own drain settings are not read; to change the limit, set its `strategy.drain_limit`";
         pool.unsupported_fields.push(resource.unsupported_field("rolling update setting `node_drain_config`", reason));
     }
+    let surge_keys = ["max_surge", "max_unavailable"];
     if is_blue_green {
         read_blue_green_settings(&mut pool, resource);
-    } else if ["max_surge", "max_unavailable"]
-        .iter()
-        .any(|key| upgrade_settings_attribute(resource, key).is_some_and(is_positive_number))
-    {
-        for key in ["max_surge", "max_unavailable"] {
+    } else if surge_keys.iter().any(|key| upgrade_settings_attribute(resource, key).is_some_and(is_positive_number)) {
+        for key in surge_keys {
             pool.add_upgrade_tool_setting(key, upgrade_settings_attribute(resource, key), toml_int_or_percent);
         }
     }

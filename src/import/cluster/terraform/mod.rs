@@ -134,12 +134,8 @@ struct NodePoolReader<'a> {
 
 impl NodePoolReader<'_> {
     fn new_pool(&mut self, resource: TerraformClusterOrPool<'_>, group: &str, upgrade_tool: &'static str) -> NodePool {
-        NodePool::from_definition(
-            group,
-            resource.0.yaml.location(),
-            resource.upgrade_tool(upgrade_tool),
-            &mut self.names,
-        )
+        let tool = resource.upgrade_tool(upgrade_tool);
+        NodePool::from_definition(group, resource.0.yaml.location(), tool, &mut self.names)
     }
 }
 

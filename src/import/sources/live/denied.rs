@@ -38,8 +38,7 @@ pub(super) fn report_list_failures(
         let is_read = resource.is_built_in() || !matches!(kind, Kind::Irrelevant | Kind::Other);
         is_read || workload_owners.contains(&name) || (kind == Kind::Other && !without_pods.contains(&name))
     };
-    let (needed, harmless): (Vec<&FailedResourceList<'_>>, Vec<&FailedResourceList<'_>>) =
-        unlisted.iter().partition(|unlisted| could_change_verdict(unlisted.resource));
+    let (needed, harmless): (Vec<_>, Vec<_>) = unlisted.iter().partition(|it| could_change_verdict(it.resource));
     let role = ClusterRole::granting_list_access(&needed);
     let mut warnings = needed.iter().map(|unlisted| list_failure_warning(unlisted, &role)).collect_vec();
     warnings.extend(harmless.iter().map(|unlisted| {

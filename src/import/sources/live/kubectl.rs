@@ -78,9 +78,8 @@ impl<'a> Kubectl<'a> {
     /// Finds the resources that the cluster can list. An aggregated API that is down does not fail this.
     pub(super) fn discover_api_resources(&self) -> Result<DiscoveredResources, Message> {
         let output = self.run_with_context(&["api-resources", "--verbs=list", "--no-headers"], KUBECTL_CALL_TIMEOUT)?;
-        let incomplete = self
-            .stderr_failure_lines(&output)
-            .find_map(|line| Some(line.split_once(INCOMPLETE_API_DISCOVERY_MESSAGE)?.1));
+        let mut failures = self.stderr_failure_lines(&output);
+        let incomplete = failures.find_map(|line| Some(line.split_once(INCOMPLETE_API_DISCOVERY_MESSAGE)?.1));
         if !output.succeeded && incomplete.is_none() {
             return Err(self.connection_failed_error(&output));
         }

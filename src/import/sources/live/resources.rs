@@ -115,11 +115,9 @@ impl ApiResource {
             return false;
         }
         let name = self.qualified_kind().to_lowercase();
+        let mut suffixes = SECRET_KIND_SUFFIXES.iter().chain(&HIGH_VOLUME_CRD_KIND_SUFFIXES);
         !(SECRET_KIND_KEYWORDS.iter().any(|word| name.contains(word))
-            || SECRET_KIND_SUFFIXES
-                .iter()
-                .chain(&HIGH_VOLUME_CRD_KIND_SUFFIXES)
-                .any(|ending| self.kind.ends_with(ending))
+            || suffixes.any(|ending| self.kind.ends_with(ending))
             || is_skipped_api_group(&self.group))
     }
 }

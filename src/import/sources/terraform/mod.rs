@@ -113,7 +113,7 @@ fn declares_cluster_or_node_pool(line: &str) -> bool {
         let is_access_only = ["aws-auth", "workload-identity", "modules/auth"].iter().any(|name| line.contains(name));
         return !is_access_only && K8S_CLUSTER_TERRAFORM_MODULE_ADDRESSES.iter().any(|module| line.contains(module));
     }
-    (line.starts_with("resource") || line.starts_with(['{', '"']))
-        && strings
-            .any(|word| CLUSTER_TF_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending)) && !word.contains('.'))
+    let is_cluster_type = |word: &str| CLUSTER_TF_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending));
+    let may_declare_resource = line.starts_with("resource") || line.starts_with(['{', '"']);
+    may_declare_resource && strings.any(|word| is_cluster_type(word) && !word.contains('.'))
 }

@@ -81,10 +81,9 @@ impl<'j> SensitiveStrings<'j> {
         let text =
             value.raw.as_str().filter(|text| value.is_sensitive() && text.len() >= MIN_SECRET_BYTES_FOR_EXACT_MATCH);
         self.0.extend(text);
-        value
-            .items()
-            .chain(value.entries().map(|(_, part)| part))
-            .for_each(|part| self.add_sensitive_strings_of(&part));
+        for part in value.items().chain(value.entries().map(|(_, part)| part)) {
+            self.add_sensitive_strings_of(&part);
+        }
     }
 
     fn any_appears_in(&self, text: &str) -> bool {
@@ -105,12 +104,7 @@ impl<'j> SensitiveStrings<'j> {
         line: u32,
         is_incomplete: &mut bool,
     ) -> Option<YamlNode> {
-        let is_unset = match value.raw {
-            Value::Null => true,
-            Value::Array(items) => items.is_empty(),
-            Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => false,
-        };
-        if is_unset {
+        if value.raw.is_null() || value.raw.as_array().is_some_and(Vec::is_empty) {
             return None;
         }
         let has_secret_key = value.raw.as_object().is_some_and(|map| map.keys().any(|key| self.any_appears_in(key)));

@@ -97,9 +97,8 @@ fn json_array_items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn module_resources(module: &Value) -> Vec<&Value> {
-    json_array_items(&module["resources"])
-        .chain(json_array_items(&module["child_modules"]).flat_map(module_resources))
-        .collect_vec()
+    let nested = json_array_items(&module["child_modules"]).flat_map(module_resources);
+    json_array_items(&module["resources"]).chain(nested).collect_vec()
 }
 
 fn address_of(resource: &Value) -> &str {
