@@ -45,12 +45,10 @@ impl Default for ProveOptions {
     /// The defaults of `rollproof prove`: inject one temporary fault per run into a single component, throughout the
     /// upgrade. Sample seeds until the failure rate is shown to be below 0.1% at 95% confidence.
     fn default() -> ProveOptions {
+        let is_independent = |kind: &&FaultEntry| kind.set.within(FaultSet::Independent);
         ProveOptions {
             faults: 1,
-            kinds: Extensions::default()
-                .all_faults()
-                .filter(|kind| kind.set.within(FaultSet::Independent))
-                .collect_vec(),
+            kinds: Extensions::default().all_faults().filter(is_independent).collect_vec(),
             laws: None,
             seeds: 10_000,
             bound: 0.001,

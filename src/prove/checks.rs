@@ -14,10 +14,10 @@ use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::behaviour::host::{HostRequirement, host_requirements};
-use crate::world::ids::{AppId, WebhookId};
+use crate::world::ids::{AppId, PoolId, WebhookId};
 use crate::world::spec::{
-    AppSpec, EvictionHookResponse, HealthCheck, OnSigterm, PdbSpec, PodController, ReplicatedApp, Spread, WebhookSpec,
-    WorkloadKind,
+    AppSpec, EvictionHookResponse, HealthCheck, OnSigterm, PdbSpec, PodController, PoolSpec, ReplicatedApp, Spread,
+    WebhookSpec, WorkloadKind,
 };
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -229,13 +229,12 @@ fn check_node_requirements(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 }
 
 fn check_no_pre_stop(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, RootCause::NoPreStop, |id, app| {
-        let exits_at_once = index.shutdown_delay(id).is_zero() && app.on_sigterm != OnSigterm::Ignore;
+    check_workloads_with_clients(index, RootCause::NoPreStop, |id, AppSpec { name, on_sigterm, .. }| {
+        let exits_at_once = index.shutdown_delay(id).is_zero() && *on_sigterm != OnSigterm::Ignore;
         (exits_at_once && !index.is_cluster_dns(id) && !index.is_pod_shutdown_irrelevant_to_clients(id)).then(|| {
             format!(
-                "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
-                 routes requests to it",
-                app.name
+                "workload `{name}` has no preStop hook, so a terminating pod stops listening while kube-proxy still \
+                 routes requests to it"
             )
         })
     })
@@ -254,10 +253,9 @@ fn check_pre_stop_uses_up_grace_period(index: &ScenarioIndex<'_>) -> MessagesWit
 }
 
 fn check_ignores_sigterm(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
-    check_workloads_with_clients(index, RootCause::IgnoresSigterm, |_, app| {
-        (app.on_sigterm == OnSigterm::Ignore).then(|| {
-            format!("workload `{}` ignores SIGTERM, so its pods are killed with SIGKILL after {}", app.name, app.grace)
-        })
+    check_workloads_with_clients(index, RootCause::IgnoresSigterm, |_, AppSpec { name, on_sigterm, grace, .. }| {
+        (*on_sigterm == OnSigterm::Ignore)
+            .then(|| format!("workload `{name}` ignores SIGTERM, so its pods are killed with SIGKILL after {grace}"))
     })
 }
 
@@ -276,12 +274,10 @@ fn check_single_replica(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 
 fn check_no_pdb(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     check_workloads_with_clients(index, RootCause::NoPdb, |id, app| {
+        let name = &app.name;
         // Exclude DaemonSets, because `kubectl drain` does not evict their pods.
         (app.replicas > 1 && !app.is_daemon() && index.pdbs(id).is_empty() && !index.has_operator_pdb(id)).then(|| {
-            format!(
-                "workload `{}` has no PodDisruptionBudget, so node drains can evict all of its pods at once",
-                app.name
-            )
+            format!("workload `{name}` has no PodDisruptionBudget, so node drains can evict all of its pods at once")
         })
     })
 }
@@ -377,20 +373,14 @@ fn check_all_replicas_on_one_node(index: &ScenarioIndex<'_>) -> MessagesWithFixe
 fn check_ready_before_serving(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let found = |(id, app): (AppId, &AppSpec)| {
         let (name, warm_up) = (&app.name, app.warm_up);
-        let (cause, message) = match app.readiness {
-            None => (
-                RootCause::NoReadinessProbe,
-                format!(
-                    "workload `{name}` has no readiness probe, so new pods receive traffic before they are listening"
-                ),
-            ),
-            Some(probe) if warm_up > probe.initial_delay => (
-                RootCause::EarlyReadiness,
-                format!("pods of workload `{name}` become Ready before their {warm_up} warm-up has finished"),
-            ),
-            Some(_) => return None,
+        let Some(probe) = app.readiness else {
+            let message = format!(
+                "workload `{name}` has no readiness probe, so new pods receive traffic before they are listening"
+            );
+            return Some(message_with_fix(index, id, RootCause::NoReadinessProbe, message));
         };
-        Some(message_with_fix(index, id, cause, message))
+        let message = format!("pods of workload `{name}` become Ready before their {warm_up} warm-up has finished");
+        (warm_up > probe.initial_delay).then(|| message_with_fix(index, id, RootCause::EarlyReadiness, message))
     };
     workloads_with_clients(index).filter_map(found).collect_vec()
 }
@@ -439,7 +429,7 @@ fn check_eviction_webhooks(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
 
 fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
     let spec = &index.scenario.spec;
-    let tight = |(id, pool): (crate::world::ids::PoolId, &crate::world::spec::PoolSpec)| {
+    let tight = |(id, pool): (PoolId, &PoolSpec)| {
         if !pool.runs_apps || !pool.upgrade || pool.count < 2 {
             return None;
         }
@@ -462,9 +452,8 @@ fn check_drain_capacity(index: &ScenarioIndex<'_>) -> MessagesWithFixes {
             "node pool `{}` lacks the capacity for its pods while one node is drained (nodes left: {})",
             pool.name, left
         );
-        full.then(|| {
-            (message, "add a node to the pool, or use a strategy that adds a surge node before each drain".to_owned())
-        })
+        let help = "add a node to the pool, or use a strategy that adds a surge node before each drain";
+        full.then(|| (message, help.to_owned()))
     };
     spec.pools.entries().filter_map(tight).collect_vec()
 }

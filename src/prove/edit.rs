@@ -82,7 +82,7 @@ pub(crate) fn set_key_at_path(root: &mut Table, path: &[PathSegment], key: &str,
         set_key(root, key, value);
         return true;
     }
-    let Some(ValueKind::Table(table)) = value_at_path_mut(root, path).map(|value| &mut value.kind) else {
+    let Some(Value { kind: ValueKind::Table(table), .. }) = value_at_path_mut(root, path) else {
         return false;
     };
     set_key(table, key, value);
@@ -127,10 +127,8 @@ pub(crate) fn format_path(path: &[PathSegment]) -> String {
     let mut text = String::new();
     for step in path {
         match step {
-            PathSegment::Key(key) => {
-                text.push_str(if text.is_empty() { "" } else { "." });
-                text.push_str(key);
-            }
+            PathSegment::Key(key) if text.is_empty() => text.push_str(key),
+            PathSegment::Key(key) => text.push_str(&format!(".{key}")),
             PathSegment::Index(index) => text.push_str(&format!("[{index}]")),
         }
     }

@@ -114,11 +114,8 @@ fn explain_longest_period_at_risk(trace: &Trace, found: EndpointPropagationOutag
         risk_period.duration(trace).as_secs_f64()
     );
     let mut steps = vec![CausalStep { depth: 0, text, reference: None }];
-    steps.extend(
-        causal_chain(trace, outage_period.start_event_index)
-            .into_iter()
-            .map(|step| CausalStep { depth: step.depth + 1, ..step }),
-    );
+    let chain = causal_chain(trace, outage_period.start_event_index);
+    steps.extend(chain.into_iter().map(|step| CausalStep { depth: step.depth + 1, ..step }));
     let ends = [outage_period.end_event_index, risk_period.last_api_timeout(trace), risk_period.end_event_index];
     steps.extend(ends.into_iter().flatten().collect_set().into_iter().map(|index| causal_chain_step(trace, index, 1)));
     steps
@@ -128,14 +125,10 @@ fn explain_longest_period_at_risk(trace: &Trace, found: EndpointPropagationOutag
 fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
     let mut down = BTreeMap::new();
     for (record_index, record) in trace.records[..=last_record_index].iter().enumerate() {
-        match record.fact {
-            Fact::MemberStopped { member } => {
-                down.insert(member, record_index);
-            }
-            Fact::MemberStarted { member } => {
-                down.remove(&member);
-            }
-            _ => {}
+        if let Fact::MemberStopped { member } = record.fact {
+            down.insert(member, record_index);
+        } else if let Fact::MemberStarted { member } = record.fact {
+            down.remove(&member);
         }
     }
     let mut stops = down.into_values().collect_vec();

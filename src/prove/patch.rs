@@ -154,10 +154,8 @@ impl Patch {
     ) -> Result<Patch, UnusableInput> {
         let requests =
             advice.changes.iter().map(|change| to_setting_change_request(change.path.clone(), change)).collect_vec();
-        Ok(Patch::from_planned_patches(
-            advice,
-            plan_patches(files, options, scenario.spec.control_plane.from, &requests)?,
-        ))
+        let draft = plan_patches(files, options, scenario.spec.control_plane.from, &requests)?;
+        Ok(Patch::from_planned_patches(advice, draft))
     }
 
     /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `setting_path_of` returns a change's
@@ -170,11 +168,8 @@ impl Patch {
         version: Version,
         setting_path_of: impl Fn(&AdvisedChange) -> String,
     ) -> Patch {
-        let requests = advice
-            .changes
-            .iter()
-            .map(|change| to_setting_change_request(setting_path_of(change), change))
-            .collect_vec();
+        let request = |change| to_setting_change_request(setting_path_of(change), change);
+        let requests = advice.changes.iter().map(request).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
         Patch::from_planned_patches(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
@@ -183,13 +178,13 @@ impl Patch {
     fn from_planned_patches(advice: &Advice, draft: PlannedPatches) -> Patch {
         let (mut included, mut manual) = (Vec::new(), Vec::new());
         for (index, change) in advice.changes.iter().enumerate() {
+            let by_hand = || manual_change_instruction(change, &advice.strategy);
             let instruction = match draft.outcomes.get(index) {
                 Some(PatchOutcome::Patched) => None,
                 Some(PatchOutcome::Manual(instruction)) => Some(instruction.clone()),
-                Some(PatchOutcome::NoMatchingField) | None => Some(
-                    operator_edit_instruction(change, advice)
-                        .unwrap_or_else(|| manual_change_instruction(change, &advice.strategy)),
-                ),
+                Some(PatchOutcome::NoMatchingField) | None => {
+                    Some(operator_edit_instruction(change, advice).unwrap_or_else(by_hand))
+                }
             };
             let (path, value) = (change.path.clone(), change.value.clone());
             match instruction {
@@ -261,10 +256,8 @@ impl Patch {
 fn to_setting_change_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
     // An operator would undo a patch of the objects that it manages. Give such a change an empty path, which matches no
     // field and so becomes a manual change.
-    SettingChangeRequest {
-        path: if change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER { String::new() } else { path },
-        value: change.value.clone(),
-    }
+    let path = if change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER { String::new() } else { path };
+    SettingChangeRequest { path, value: change.value.clone() }
 }
 
 /// Returns the instruction for the user to edit an operator's custom resource or webhook by hand. `None` if the change

@@ -20,11 +20,10 @@ pub struct TargetedFault {
 impl TargetedFault {
     /// Every combination of these kinds with their possible targets, in the order of `kinds`.
     pub fn all(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
-        let at = |kind: &&'static FaultEntry| {
-            let kind = *kind;
-            FaultTarget::all(kind.aim, spec).into_iter().map(move |target| TargetedFault { kind, target })
+        let at = |kind: &'static FaultEntry| {
+            FaultTarget::all(kind.aim, spec).into_iter().map(move |target| Self { kind, target })
         };
-        kinds.iter().flat_map(at).collect_vec()
+        kinds.iter().copied().flat_map(at).collect_vec()
     }
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
@@ -57,11 +56,8 @@ impl TargetedFault {
             (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = TargetedFault::all_combinations_sparing_load_generators(&[kind], spec)
-            .iter()
-            .map(|fault| fault.target)
-            .collect_vec();
-        let alike = all.into_iter().filter(|other| same(*other)).collect_vec();
+        let all = TargetedFault::all_combinations_sparing_load_generators(&[kind], spec);
+        let alike = all.iter().map(|fault| fault.target).filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }
 

@@ -285,10 +285,7 @@ struct RandomFaultArrivalModel<'a> {
 }
 
 impl<'a> RandomFaultArrivalModel<'a> {
-    fn for_scenario(
-        scenario: &'a Scenario,
-        runner: &BatchRunner<'_, '_>,
-    ) -> Result<RandomFaultArrivalModel<'a>, SearchFailure> {
+    fn for_scenario(scenario: &'a Scenario, runner: &BatchRunner<'_, '_>) -> Result<Self, SearchFailure> {
         let mut quiet = scenario.clone();
         quiet.faults.retain(|fault| !matches!(fault.trigger, Trigger::Every(_)));
         let length = Span::nanos(to_nanos(run_seed(&quiet, 1, false, runner.stop_flag())?.outcome.sim_seconds));
@@ -387,13 +384,10 @@ fn estimate_by_multilevel_splitting(
     options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
-    let levels = multilevel_splitting_thresholds(options.distance.failures_to_trigger_from_healthy_state(scenario));
-    let model = MultilevelSplittingModel {
-        scenario,
-        distance_metric: options.distance,
-        level_thresholds: levels,
-        stop: runner.stop_flag(),
-    };
+    let (distance_metric, stop) = (options.distance, runner.stop_flag());
+    let level_thresholds =
+        multilevel_splitting_thresholds(distance_metric.failures_to_trigger_from_healthy_state(scenario));
+    let model = MultilevelSplittingModel { scenario, distance_metric, level_thresholds, stop };
     let seeds = (1..=options.replicates).collect_vec();
     let mut replicates: Vec<Replicate> = Vec::new();
     for batch in seeds.chunks(runner.thread_count().max(1) * 2) {

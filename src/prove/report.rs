@@ -183,17 +183,15 @@ impl NoUpgradeComparison {
             kinds.entry(faults).or_default().merge_keeping_worst(*ordinary);
         }
         let seconds = |nanos: u64| Span::nanos(nanos).as_secs_f64();
-        let mut all: Vec<(u64, NoUpgradeComparison)> = kinds
-            .into_iter()
-            .map(|(faults, ordinary)| {
-                let (exposed_s, in_upgrade_s) = (seconds(ordinary.exposed), seconds(ordinary.in_upgrade));
-                let day =
-                    NoUpgradeComparison { faults: faults.clone(), exposed_s, lasts: ordinary.lasts, in_upgrade_s };
-                (ordinary.in_upgrade.saturating_sub(ordinary.exposed), day)
-            })
-            .collect_vec();
-        all.dyn_sort_by_key(|(more, _)| std::cmp::Reverse(*more));
-        all.into_iter().map(|(_, day)| day).collect_vec()
+        let mut all = Vec::from_iter(kinds);
+        all.dyn_sort_by_key(|(_, risk)| std::cmp::Reverse(risk.in_upgrade.saturating_sub(risk.exposed)));
+        let comparison = |(faults, risk): (&String, FaultTimeAtRisk)| NoUpgradeComparison {
+            faults: faults.clone(),
+            exposed_s: seconds(risk.exposed),
+            lasts: risk.lasts,
+            in_upgrade_s: seconds(risk.in_upgrade),
+        };
+        all.into_iter().map(comparison).collect_vec()
     }
 }
 
@@ -263,14 +261,13 @@ pub struct ProofStage {
 impl ProofStage {
     /// Summarizes the runs that each injected one fault as a stage of a proof (a search over seeds and faults).
     pub fn singles(found: SingleFaultSearch) -> ProofStage {
-        let before = found.instants * found.aimed;
         ProofStage {
             faults: 1,
             method: SearchMethod::Enumerated,
             moments: Some(found.instants),
             aimed: found.aimed,
             every: found.every,
-            placements_before: Some(before),
+            placements_before: Some(found.instants * found.aimed),
             alike: found.alike,
             firsts: None,
             complete: found.complete,
@@ -283,10 +280,8 @@ impl ProofStage {
     /// Builds a search stage from runs that each had one randomly timed fault. Used only if some of these runs failed
     /// although all other runs with one fault passed.
     pub(super) fn from_runs_with_one_randomly_timed_fault(run_totals: RunTotals, aimed: u64) -> ProofStage {
-        ProofStage {
-            rate: None,
-            ..ProofStage::sampled(SamplingResult { faults: 1, tally: run_totals, decision: None }, aimed, 0.5)
-        }
+        let found = SamplingResult { faults: 1, tally: run_totals, decision: None };
+        ProofStage { rate: None, ..ProofStage::sampled(found, aimed, 0.5) }
     }
 
     /// Summarizes the runs that each injected two faults as a stage of a proof (a search over seeds and faults).

@@ -54,10 +54,8 @@ impl FixSearch<'_, '_> {
         state: &mut CandidateFixWithResults,
     ) -> Result<ResultsAfterFaultToleranceFixes, SearchFailure> {
         let options = ProveOptions { statics: false, ..ProveOptions::default() };
-        let mut proof = self.test_against_single_faults(state, &options)?;
+        let (mut proof, mut problems) = self.test_against_single_faults(state, &options)?;
         let flaws_before = StoredRisk::from_risks(&proof.risks.flaws);
-        let mut problems =
-            flaws::diagnose_avoidable_fault_risks(&state.scenario, &options, &proof, self.runner.stop_flag())?;
         for _ in 0..MAX_FAULT_TOLERANCE_FIX_ROUNDS {
             if problems.is_empty() || self.is_out_of_time() {
                 break;
@@ -75,9 +73,7 @@ impl FixSearch<'_, '_> {
                 break;
             }
             *state = improved;
-            proof = self.test_against_single_faults(state, &options)?;
-            problems =
-                flaws::diagnose_avoidable_fault_risks(&state.scenario, &options, &proof, self.runner.stop_flag())?;
+            (proof, problems) = self.test_against_single_faults(state, &options)?;
         }
         self.fault_kinds.clear();
         let results = SingleFaultResults {
@@ -94,9 +90,12 @@ impl FixSearch<'_, '_> {
         &self,
         state: &CandidateFixWithResults,
         options: &ProveOptions,
-    ) -> Result<Proof, SearchFailure> {
+    ) -> Result<(Proof, Vec<DiagnosedProblem>), SearchFailure> {
         self.runner.report_progress("proving with one fault", 0, 0);
-        flaws::search_faults_for_flaws_only(&state.scenario, options, self.runner.exec_options())
+        let proof = flaws::search_faults_for_flaws_only(&state.scenario, options, self.runner.exec_options())?;
+        let problems =
+            flaws::diagnose_avoidable_fault_risks(&state.scenario, options, &proof, self.runner.stop_flag())?;
+        Ok((proof, problems))
     }
 
     /// Simulates `scenario` with injected faults of the kinds in `self.fault_kinds`, and returns the avoidable problems

@@ -225,13 +225,9 @@ impl FixSearch<'_, '_> {
             None => confirmed.normal_start.totals,
         };
         let findings = self.remaining_findings(original_scenario, state, &confirmed.normal_start);
-        let at_limit =
-            confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty()).then(|| {
-                RemainingProblem {
-                    of: LIMIT.to_owned(),
-                    why: "a simulation limit is reached before the upgrade ends; raise it in [limits]".to_owned(),
-                }
-            });
+        let hit_limit = confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty());
+        let why = "a simulation limit is reached before the upgrade ends; raise it in [limits]";
+        let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
         let (fixes, changes) = self.advised_changes_by_problem_and_as_list(original_scenario, unchanged, state);
         Ok(Advice {
             schema: 1,
@@ -277,11 +273,8 @@ impl FixSearch<'_, '_> {
         }
         let fix = |(subject, paths): (&AffectedObject, Vec<String>)| {
             let at_normal_start = without_fixes.normal_start.problems.get(subject);
-            let finding = finding_without_time_or_causal_chain(
-                &self.index,
-                original_scenario,
-                at_normal_start.or(self.original_problems.get(subject))?,
-            );
+            let original = at_normal_start.or(self.original_problems.get(subject))?;
+            let finding = finding_without_time_or_causal_chain(&self.index, original_scenario, original);
             let fix = remedies::summarize_changes(paths.iter().filter_map(|path| changes.get(path).copied()));
             let example = self.similar_workloads.get(subject).copied().filter(|_| at_normal_start.is_none());
             let observed = example.map_or_else(|| subject.clone(), AffectedObject::Workload);
@@ -309,11 +302,8 @@ impl FixSearch<'_, '_> {
         let index = ScenarioIndex::new(&state.scenario);
 
         let blockers = state.unfixed_drain_blockers.values().map(|problem| (&self.index, problem));
-        let others = confirmed
-            .problems
-            .values()
-            .filter(|it| !state.is_unfixed_drain_blocker(&it.subject))
-            .map(|problem| (&index, problem));
+        let others = confirmed.problems.values().filter(|it| !state.is_unfixed_drain_blocker(&it.subject));
+        let others = others.map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &DiagnosedProblem)| {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
             let mut changes = remedy.best_practices.iter().chain(remedy.alternatives.iter().flatten());

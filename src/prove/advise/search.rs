@@ -56,14 +56,12 @@ fn is_upgrade_blocker_or_lasting_outage(problem: &DiagnosedProblem) -> bool {
 
 /// Whether problem `one` is clearly worse than `other`. `None` means that there is no problem.
 fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProblem>) -> bool {
-    one.is_some_and(|one| {
-        other.is_none_or(|other| {
-            let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
-            one.severity < other.severity
-                || is_upgrade_blocker_or_lasting_outage(one) && !is_upgrade_blocker_or_lasting_outage(other)
-                || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE_MARGIN
-        })
-    })
+    let Some(one) = one else { return false };
+    let Some(other) = other else { return true };
+    let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
+    one.severity < other.severity
+        || is_upgrade_blocker_or_lasting_outage(one) && !is_upgrade_blocker_or_lasting_outage(other)
+        || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE_MARGIN
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -151,29 +149,26 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
         let served = scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app));
-        let slow_plan = with_slow_pod_starts(&scenario, served.filter(is_tested));
-        let values = last_change_per_setting(&steps)
-            .into_iter()
-            .map(|change| (change.path(), change.value.clone()))
-            .collect_map();
+        let slow_start_scenario = with_slow_pod_starts(&scenario, served.filter(is_tested));
+        let changes = last_change_per_setting(&steps);
         let candidate = CandidateFixCacheKey {
-            changed_settings: values,
+            changed_settings: changes.iter().map(|change| (change.path(), change.value.clone())).collect_map(),
             changed_workloads: changed,
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
-        let NormalAndSlowPodStartResults { normal_start: usual, slow_start: slow } =
-            self.simulate_missing_seeds(candidate, &scenario, slow_plan.as_ref())?;
-        let mut both = usual.clone();
-        both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
+        let NormalAndSlowPodStartResults { normal_start, slow_start } =
+            self.simulate_missing_seeds(candidate, &scenario, slow_start_scenario.as_ref())?;
+        let mut both = normal_start.clone();
+        both.add_problems(slow_start.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.problems_under_faults(&scenario)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
         Ok(CandidateFixWithResults {
             steps,
             unfixed_drain_blockers: blockers,
             scenario,
-            slow_start_scenario: slow_plan,
-            normal_start: usual,
-            slow_start: slow,
+            slow_start_scenario,
+            normal_start,
+            slow_start,
             problems: both.problems,
         })
     }
@@ -189,11 +184,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let mut known = self.cached_results.borrow().get(&candidate).cloned().unwrap_or_default();
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
         let slow_start = slow_start_scenario.map(|scenario| ScenarioWithSeeds { scenario, seeds });
-        known.add_seeds(self.trial_runner.run_with_normal_and_slow_pod_starts(
-            ScenarioWithSeeds { scenario, seeds },
-            slow_start,
-            &|| false,
-        )?);
+        let normal_start = ScenarioWithSeeds { scenario, seeds };
+        known.add_seeds(self.trial_runner.run_with_normal_and_slow_pod_starts(normal_start, slow_start, &|| false)?);
         self.cached_results.borrow_mut().insert(candidate, known.clone());
         Ok(known)
     }
@@ -220,11 +212,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     fn made_problem_blocking_or_permanent(&self, problem: &DiagnosedProblem) -> bool {
-        is_upgrade_blocker_or_lasting_outage(problem)
-            && self
-                .original_problems
-                .get(&problem.subject)
-                .is_some_and(|original| !is_upgrade_blocker_or_lasting_outage(original))
+        let Some(original) = self.original_problems.get(&problem.subject) else { return false };
+        is_upgrade_blocker_or_lasting_outage(problem) && !is_upgrade_blocker_or_lasting_outage(original)
     }
 
     /// Applies the next untried scenario change for every problem, and simulates the result. `None` if none is left.
@@ -303,11 +292,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let subject = problem.subject.clone();
             let step =
                 self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
-
-            let Some(step) = step.filter(|step| step.is_standard_practice && !state.is_unfixed_drain_blocker(&subject))
-            else {
-                continue;
-            };
+            let step = step.filter(|step| step.is_standard_practice && !state.is_unfixed_drain_blocker(&subject));
+            let Some(step) = step else { continue };
             steps.push(step);
             if let Entry::Vacant(original) = self.original_problems.entry(subject.clone()) {
                 original.insert(problem);
@@ -327,13 +313,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let values = self.tried_values.get(&change.path());
             values.is_none_or(|values| values.len() < MAX_FIX_ATTEMPTS_PER_SETTING && !values.contains(&change.value))
         };
-        let standard = Some(self.drop_changes_blocked_by_protected_keys(remedy.best_practices))
-            .filter(|changes| changes.iter().any(is_untried));
-        let mut alternatives =
-            remedy.alternatives.into_iter().map(|changes| self.drop_changes_blocked_by_protected_keys(changes));
-        let is_standard = standard.is_some();
+        let allowed = |changes| self.drop_changes_blocked_by_protected_keys(changes);
+        let standard = Some(allowed(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));
+        let mut alternatives = remedy.alternatives.into_iter().map(allowed);
+        let is_standard_practice = standard.is_some();
         let changes = standard.or_else(|| alternatives.find(|changes| changes.iter().any(is_untried)))?;
-        Some(ScenarioFixStep { changes, is_standard_practice: is_standard, subject: subject.clone() })
+        Some(ScenarioFixStep { changes, is_standard_practice, subject: subject.clone() })
     }
 
     pub(super) fn changes_protected_key(&self, change: &SettingChange) -> bool {
@@ -345,15 +330,15 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
     fn drop_changes_blocked_by_protected_keys(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
-        let lacks =
-            |setting| changes.iter().any(|change| change.setting == setting && self.changes_protected_key(change));
-        let lacks_replica = lacks(change::REPLICAS_SETTING) || lacks(change::HPA_MIN_SETTING);
-        let lacks_sleep = lacks(change::GRACE_PERIOD_SETTING) || lacks(change::PRE_STOP_SETTING);
+        use change::{
+            GRACE_PERIOD_SETTING, HPA_MAX_SETTING, HPA_MIN_SETTING, PDB_SETTING, PRE_STOP_SETTING, REPLICAS_SETTING,
+        };
+        let lacks = |setting| changes.iter().any(|it| it.setting == setting && self.changes_protected_key(it));
+        let lacks_replica = lacks(REPLICAS_SETTING) || lacks(HPA_MIN_SETTING);
+        let lacks_sleep = lacks(GRACE_PERIOD_SETTING) || lacks(PRE_STOP_SETTING);
         changes.retain(|it| {
-            let needs_replica =
-                [change::REPLICAS_SETTING, change::HPA_MIN_SETTING, change::HPA_MAX_SETTING, change::PDB_SETTING]
-                    .contains(&it.setting);
-            let needs_sleep = [change::PRE_STOP_SETTING, change::GRACE_PERIOD_SETTING].contains(&it.setting);
+            let needs_replica = [REPLICAS_SETTING, HPA_MIN_SETTING, HPA_MAX_SETTING, PDB_SETTING].contains(&it.setting);
+            let needs_sleep = [PRE_STOP_SETTING, GRACE_PERIOD_SETTING].contains(&it.setting);
             !(self.changes_protected_key(it) || lacks_replica && needs_replica || lacks_sleep && needs_sleep)
         });
         changes
@@ -404,11 +389,10 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let needs =
                 |subject: &AffectedObject| is_worse_problem(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);
-            let is_needed = |step: &ScenarioFixStep| match step.changes.iter().all(|change| change.workload().is_some())
-            {
-                _ if key_of(step) != Some(key) => true,
-                true => needs(&step.subject),
-                false => is_needed_by_any,
+            let is_needed = |step: &ScenarioFixStep| {
+                let changes_only_workloads = step.changes.iter().all(|change| change.workload().is_some());
+                key_of(step) != Some(key)
+                    || if changes_only_workloads { needs(&step.subject) } else { is_needed_by_any }
             };
             let (needed, useless): (Vec<_>, Vec<_>) = state.steps.iter().cloned().partition(is_needed);
             // Mark the removed changes as untried again, because they may help on seeds that are added later.

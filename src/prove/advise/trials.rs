@@ -130,9 +130,8 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     }
 
     pub(super) fn run_seeds(&self, scenario: &Scenario, seeds: &[u64]) -> Result<MultiSeedResults, SearchFailure> {
-        Ok(self
-            .run_with_normal_and_slow_pod_starts(ScenarioWithSeeds { scenario, seeds }, None, &|| false)?
-            .normal_start)
+        let runs = ScenarioWithSeeds { scenario, seeds };
+        Ok(self.run_with_normal_and_slow_pod_starts(runs, None, &|| false)?.normal_start)
     }
 
     /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one

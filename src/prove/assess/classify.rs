@@ -151,11 +151,12 @@ impl HarmClassifier {
             if is_providers {
                 flaws.clear();
             }
-            violations = match (flaws.is_empty(), is_providers) {
-                (false, _) => self.build_violations(run, HarmAvoidability::Flaw, &flaws, Some(&compared)),
-                (true, false) => self.build_violations(run, HarmAvoidability::Unavoidable, &beyond, Some(&compared)),
-                (true, true) => self.build_violations(run, HarmAvoidability::Provider, &beyond, Some(&compared)),
+            let (class, excesses) = match (flaws.is_empty(), is_providers) {
+                (false, _) => (HarmAvoidability::Flaw, &flaws),
+                (true, false) => (HarmAvoidability::Unavoidable, &beyond),
+                (true, true) => (HarmAvoidability::Provider, &beyond),
             };
+            violations = self.build_violations(run, class, excesses, Some(&compared));
             refuting = if self.fails_on_residual_risk && flaws.is_empty() { beyond } else { flaws };
         }
         let refutes = |law: &str| {
@@ -163,9 +164,8 @@ impl HarmClassifier {
         };
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = violations.iter().map(|violation| &violation.example);
-        if let Some(worst) =
-            harms.filter(|example| example.measure != HarmMetric::Invariant).max_by_key(|it| it.severity_sort_key())
-        {
+        let timed_harms = harms.filter(|example| example.measure != HarmMetric::Invariant);
+        if let Some(worst) = timed_harms.max_by_key(|it| it.severity_sort_key()) {
             let exposure = outcome.reasons.iter_mut().filter(|reason| reason.law == laws::NO_EXPOSURE);
             exposure.for_each(|reason| reason.message = worst.describe_fault_harm());
         }
@@ -187,10 +187,8 @@ impl HarmClassifier {
     ) -> Objective {
         let mut objective = self.objective.clone();
         if self.is_compared_with_no_upgrade_runs(laws::NO_EXPOSURE) {
-            let limit = |allowed: Span| {
-                harm_without_upgrade.tolerated_request_loss_window_ns().map(|most| allowed + Span::nanos(most))
-            };
-            let limit = objective.max_exposed.and_then(limit);
+            let tolerated = harm_without_upgrade.tolerated_request_loss_window_ns().map(Span::nanos);
+            let limit = objective.max_exposed.zip(tolerated).map(|(allowed, tolerated)| allowed + tolerated);
             // Raise the limit on time at risk of dropping requests only if the failing run still exceeds it, so that
             // the counterexample still fails. The limit is cluster-wide, and the run may have failed because of just
             // one workload.
@@ -217,9 +215,8 @@ impl HarmClassifier {
         self.is_control_plane_assumed
             && !flaws.is_empty()
             && faults.iter().all(|(fault, _)| matches!(fault.target, FaultTarget::Master(_)))
-            && flaws.iter().all(|flaw| {
-                flaw.invariant == laws::NO_EXPOSURE && self.is_compared_with_no_upgrade_runs(&flaw.invariant)
-            })
+            && flaws.iter().all(|flaw| flaw.invariant == laws::NO_EXPOSURE)
+            && self.is_compared_with_no_upgrade_runs(laws::NO_EXPOSURE)
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
@@ -261,27 +258,24 @@ impl HarmClassifier {
         harm_with_upgrade: &HarmBeyondNoUpgradeRuns,
         worst_without_upgrade: &WorstHarmWithoutUpgrade,
     ) -> bool {
-        if harm_with_upgrade.measure == HarmMetric::Invariant {
-            return !worst_without_upgrade.cluster_harm.laws.contains(&harm_with_upgrade.invariant);
+        let HarmBeyondNoUpgradeRuns { ref invariant, app, measure, observed } = *harm_with_upgrade;
+        if measure == HarmMetric::Invariant {
+            return !worst_without_upgrade.cluster_harm.laws.contains(invariant);
         }
-        let accepts =
-            |severity| harm_with_upgrade.app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
-        let is_accepted = accepts(Severity::Outage)
-            || harm_with_upgrade.measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
+        let accepts = |severity| app.is_none_or(|app| self.accepted_findings.contains(&(app, severity)));
+        let is_accepted = accepts(Severity::Outage) || measure == HarmMetric::TimeAtRisk && accepts(Severity::Errors);
         // Ignore a workload's outage or request errors if the user tolerates them (`--accept`). If any workload is
         // tolerated or has its own limit, also ignore the cluster-wide time at risk of dropping requests, because it
         // includes that workload.
-        if is_accepted && !self.accepted_findings.is_empty()
-            || harm_with_upgrade.app.is_none() && !self.at_risk_time_limits.is_empty()
-        {
+        if is_accepted && !self.accepted_findings.is_empty() || app.is_none() && !self.at_risk_time_limits.is_empty() {
             return false;
         }
         let control = harm_with_upgrade.worst_value_without_upgrade(worst_without_upgrade);
         let never_recovers = worst_without_upgrade.cluster_harm.lasts && !control.is_zero();
-        let own = harm_with_upgrade.app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
+        let own = app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
         let limit = own.or(self.objective.max_exposed).unwrap_or_default()
             + Span::nanos(add_tolerance_to_baseline_harm_ns(control.as_nanos()));
-        !never_recovers && harm_with_upgrade.observed > limit
+        !never_recovers && observed > limit
     }
 
     /// Simulates more runs with the same faults but no upgrade, to see whether any does as much harm as `run`. Called
@@ -317,9 +311,8 @@ impl HarmClassifier {
         let overlapping = unavoidable::overlapping_failovers(&outcome.impact, injected);
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
-            for (replay, trial) in FailoverReplay::replays_at_each_time_offset(&overlapping)
-                .zip(worst_baseline_runs_for_failover_replay(&sample, &excess).into_iter().cycle())
-            {
+            let trials = worst_baseline_runs_for_failover_replay(&sample, &excess).into_iter().cycle();
+            for (replay, trial) in FailoverReplay::replays_at_each_time_offset(&overlapping).zip(trials) {
                 if self.exceeds_harm_without_upgrade(&excess, &replayed)
                     && let Some(measured) =
                         controls.simulate_without_upgrade(trial.clone(), faults, Some(replay), stop)?
@@ -349,6 +342,7 @@ impl HarmClassifier {
                 self.is_compared_with_no_upgrade_runs(&excess.invariant) && excess.measure != HarmMetric::Invariant
             });
             let replayed = compared.filter(|compared| !compared.failovers.is_empty());
+            let worst_ns = |controls: &WorstHarmWithoutUpgrade| excess.worst_value_without_upgrade(controls).as_nanos();
             let example = ViolatingRun {
                 seed: run.outcome.seed,
                 faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect_vec(),
@@ -357,10 +351,8 @@ impl HarmClassifier {
                 measure: excess.measure,
                 workload: excess.app.map(|app| spec.apps[app].name.clone()),
                 observed_ns: excess.observed.as_nanos(),
-                control_ns: compared
-                    .map(|compared| excess.worst_value_without_upgrade(&compared.without_upgrade).as_nanos()),
-                replayed_ns: replayed
-                    .map(|compared| excess.worst_value_without_upgrade(&compared.with_replayed_failovers).as_nanos()),
+                control_ns: compared.map(|compared| worst_ns(&compared.without_upgrade)),
+                replayed_ns: replayed.map(|compared| worst_ns(&compared.with_replayed_failovers)),
                 failover: had(ControlPlaneFailoverKind::LeaderFailover),
                 reconnection: had(ControlPlaneFailoverKind::ApiReconnection),
                 lost: run.outcome.requests.lost,
@@ -379,10 +371,8 @@ impl HarmClassifier {
 }
 
 fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
-    scenario
-        .accepted_findings()
-        .filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors))
-        .collect_set()
+    let accepted = scenario.accepted_findings();
+    accepted.filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors)).collect_set()
 }
 
 /// Selects, from the runs with the same faults but no upgrade, those that harmed the workload most. They are then

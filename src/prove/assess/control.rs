@@ -103,7 +103,6 @@ pub(crate) struct NoUpgradeBaselineSimulator {
     additional_run_cache: Mutex<BTreeMap<String, Option<Arc<NoUpgradeRunResult>>>>,
 }
 
-/// The cluster at one version, with no upgrade.
 struct ClusterWithoutUpgrade {
     scenario: Scenario,
     /// The cached initial cluster states for seeds 1, 2 and so on. Placing all pods takes longer than the run itself.
@@ -116,11 +115,7 @@ impl NoUpgradeBaselineSimulator {
         let mut versions = vec![plane.from, plane.to];
         versions.dedup();
         let clusters = versions.into_iter().map(|version| ClusterWithoutUpgrade::new(scenario, version)).collect_vec();
-        NoUpgradeBaselineSimulator {
-            clusters,
-            standard_run_cache: Mutex::default(),
-            additional_run_cache: Mutex::default(),
-        }
+        Self { clusters, standard_run_cache: Mutex::default(), additional_run_cache: Mutex::default() }
     }
 
     pub(crate) fn cluster_spec(&self) -> &Spec {
@@ -134,12 +129,10 @@ impl NoUpgradeBaselineSimulator {
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<Arc<NoUpgradeRunSample>, RunError> {
-        let alike = faults
-            .iter()
-            .map(|(fault, _)| {
-                TargetedFault::interchangeable_fault_targets(fault.kind, fault.target, self.cluster_spec())
-            })
-            .collect_vec();
+        let interchangeable = |fault: &FaultSpec| {
+            TargetedFault::interchangeable_fault_targets(fault.kind, fault.target, self.cluster_spec())
+        };
+        let alike = faults.iter().map(|(fault, _)| interchangeable(fault)).collect_vec();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
             _ => None,
@@ -147,17 +140,16 @@ impl NoUpgradeBaselineSimulator {
         get_cached_or_compute(&self.standard_run_cache, key, || {
             let targets = alike.iter().map(Vec::len).max().unwrap_or(1);
             let mut sample = NoUpgradeRunSample::default();
-            for (cluster, index) in (0..self.clusters.len()).flat_map(|cluster| {
-                (0..targets.clamp(MIN_NO_UPGRADE_RUNS, MAX_NO_UPGRADE_RUNS)).map(move |index| (cluster, index))
-            }) {
+            let runs = 0..targets.clamp(MIN_NO_UPGRADE_RUNS, MAX_NO_UPGRADE_RUNS);
+            let all_runs = (0..self.clusters.len()).flat_map(|cluster| runs.clone().map(move |run| (cluster, run)));
+            for (cluster_index, index) in all_runs {
                 // Advance through each fault's list of targets by a different step (1 for the first fault, 2 for the
                 // second), so that the runs cover different combinations of targets.
                 let target = |(fault, all): (usize, &Vec<FaultTarget>)| all[(index * (fault + 1) + fault) % all.len()];
                 // The seed decides pod placement. Keep it the same until the fault has been tried on every target.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
-                let trial =
-                    NoUpgradeRunSpec { cluster_index: cluster, seed, injection_delay_steps: index as u64, targets };
+                let trial = NoUpgradeRunSpec { cluster_index, seed, injection_delay_steps: index as u64, targets };
                 if let Some(run) = self.simulate_without_upgrade(trial, faults, None, stop)? {
                     sample.add(Arc::new(run));
                 }
@@ -242,15 +234,12 @@ impl NoUpgradeBaselineSimulator {
             let (at, target) = (moved(*at), *target);
             run.add_fault(FaultSpec { target, trigger: Trigger::At(at), ..(*fault).clone() }, Some(at));
         }
-        let failing = run_spec
-            .targets
-            .iter()
-            .find_map(|it| if let FaultTarget::Master(master) = it { Some(*master) } else { None });
-        for (at, change) in failover_replay
-            .map(|failover_replay| failover_replay.cluster_changes_to_replay(&scenario.spec, failing))
-            .unwrap_or_default()
-        {
-            run.schedule_replayed_failover_change(moved(at), change);
+        if let Some(replay) = failover_replay {
+            let master = |it: &FaultTarget| if let FaultTarget::Master(master) = it { Some(*master) } else { None };
+            let failing = run_spec.targets.iter().find_map(master);
+            for (at, change) in replay.cluster_changes_to_replay(&scenario.spec, failing) {
+                run.schedule_replayed_failover_change(moved(at), change);
+            }
         }
         if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(RunError::Stopped { at: run.now() });
@@ -283,21 +272,16 @@ impl ClusterWithoutUpgrade {
     fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
         let mut scenario = self.scenario.clone();
         let spec = Arc::make_mut(&mut scenario.spec);
-        spec.horizon = faults_end.since(Time::ZERO)
-            + settles_within(spec)
-            + outage::max_time_connected_to_failed_node(spec)
-            + spec.tail;
+        let recovery = settles_within(spec) + outage::max_time_connected_to_failed_node(spec);
+        spec.horizon = faults_end.since(Time::ZERO) + recovery + spec.tail;
         scenario
     }
 
     fn start_simulation(&self, scenario: &Scenario, seed: u64) -> Result<Simulation, RunError> {
         let new = || Simulation::new(scenario, seed, false);
-        match usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index)) {
-            Some(start) => {
-                Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.clone_with_time_limit_from(scenario))
-            }
-            None => new(),
-        }
+        let cached = usize::try_from(seed.wrapping_sub(1)).ok().and_then(|index| self.initial_states.get(index));
+        let Some(start) = cached else { return new() };
+        Ok(start.get_or_init(new).as_ref().map_err(Clone::clone)?.clone_with_time_limit_from(scenario))
     }
 }
 

@@ -47,10 +47,9 @@ pub(in crate::prove) fn describe_pass_criteria(
         clauses.push(format!("at most {most} requests lost"));
     }
     if compares_with_no_upgrade_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
-        clauses.push(
-            "no workload is at risk of dropping requests, or has a total outage, for longer than in a control run"
-                .to_owned(),
-        );
+        let clause =
+            "no workload is at risk of dropping requests, or has a total outage, for longer than in a control run";
+        clauses.push(clause.to_owned());
     } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
         // Round the limit up to a whole millisecond, to keep the printed text short.
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));

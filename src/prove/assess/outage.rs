@@ -44,17 +44,12 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
     let controllers = &plane.controllers;
     let versions = [Behaviour::of(plane.from), Behaviour::of(plane.to)];
     let term = |name, span: Span, source| OutageDelay { name, seconds: span.as_secs_f64(), source, span };
-    let grace = controllers
-        .node_monitor_grace
-        .unwrap_or_else(|| versions.iter().map(|version| version.node_monitor_grace).max().unwrap_or_default());
-    let gate = timings
-        .proxy_min_sync
-        .unwrap_or_else(|| versions.iter().map(|version| version.proxy_min_sync).max().unwrap_or_default());
+    let longest = |of: fn(&Behaviour) -> Span| versions.iter().map(of).max().unwrap_or_default();
+    let grace = controllers.node_monitor_grace.unwrap_or_else(|| longest(|version| version.node_monitor_grace));
+    let gate = timings.proxy_min_sync.unwrap_or_else(|| longest(|version| version.proxy_min_sync));
     let dead_api =
         if versions.iter().all(|version| version.http2_ping) { HTTP2_PING_TIMEOUT } else { TCP_RETRANSMIT_TIMEOUT };
-    let writes =
-        (distribution_max(&timings.reconcile) + distribution_max(&timings.watch) + distribution_max(&timings.network))
-            * 3;
+    let write: Span = [&timings.reconcile, &timings.watch, &timings.network].into_iter().map(distribution_max).sum();
     vec![
         term(
             "lease fail-over",
@@ -70,7 +65,7 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
         term("monitor period", controllers.node_monitor_period, "--node-monitor-period"),
         term(
             "status writes",
-            writes,
+            write * 3,
             "time to update the Node condition, the pod conditions and the EndpointSlices, each with one write, \
              watch and reconcile",
         ),
@@ -98,7 +93,6 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
     ]
 }
 
-/// The longest time that clients keep a connection open to a failed node.
 pub(in crate::prove) fn max_time_connected_to_failed_node(spec: &Spec) -> Span {
     let kept = |group: &ClientGroupSpec| match group.connections {
         Connections::New => Span::ZERO,

@@ -272,12 +272,8 @@ impl Risks {
             let sampled = windows.runs_by_fault_kind_and_node_role.get(&FaultKindAndNodeRole::of_violation(key))?;
             let hits = sampled.violations.violation_group_for_key(key).map_or(0, |group| group.runs);
             let window = Window::new(hits, sampled, windows.injection_period, confidence);
-            Some(
-                windows
-                    .searched_durations
-                    .get(key)
-                    .map_or(window, |length| window.with_fallback_duration_if_zero(*length)),
-            )
+            let searched = windows.searched_durations.get(key);
+            Some(searched.map_or(window, |length| window.with_fallback_duration_if_zero(*length)))
         };
         for (id, groups) in group_by_failure_mechanism(violations) {
             let trigger = |group: &&ViolationGroup| TriggeringFault {
@@ -286,11 +282,8 @@ impl Risks {
                 runs: group.runs,
                 window: measured(&group.key),
             };
-            let list = if groups[0].key.class == HarmAvoidability::Flaw {
-                &mut risks.flaws
-            } else {
-                &mut risks.residual_risks
-            };
+            let is_flaw = groups[0].key.class == HarmAvoidability::Flaw;
+            let list = if is_flaw { &mut risks.flaws } else { &mut risks.residual_risks };
             let needs_sampling = enumerated.violation_group_for_key(&groups[0].key).is_none();
             list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect_vec()) });
         }

@@ -12,7 +12,8 @@ use crate::sim::ReplayedFailoverChange;
 use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
 use crate::world::ids::MasterId;
-use crate::world::messages::{ControlPlaneProcess, Disturbance, Signal};
+use crate::world::messages::ControlPlaneProcess::{ApiServer, ControllerManager, Etcd};
+use crate::world::messages::{Disturbance, Signal};
 use crate::world::spec::Spec;
 
 /// Time offsets, in seconds, at which an upgrade's leader failovers and API reconnections are replayed in runs without
@@ -48,9 +49,7 @@ pub(crate) struct FailoverReplay<'h> {
 impl<'h> FailoverReplay<'h> {
     /// Yields one replay of `failovers` for each time offset in `FAILOVER_REPLAY_OFFSETS_S`. The first is the likeliest
     /// to cause the same outage in a run without an upgrade.
-    pub(crate) fn replays_at_each_time_offset(
-        failovers: &'h [ControlPlaneFailover],
-    ) -> impl Iterator<Item = FailoverReplay<'h>> {
+    pub(crate) fn replays_at_each_time_offset(failovers: &'h [ControlPlaneFailover]) -> impl Iterator<Item = Self> {
         FAILOVER_REPLAY_OFFSETS_S.into_iter().map(move |shift_s| FailoverReplay { failovers, shift_s })
     }
 
@@ -71,9 +70,7 @@ impl<'h> FailoverReplay<'h> {
             let (from, to) = api_stall_period(failover, spec);
             let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
             all.push((from, ReplayedFailoverChange::MoveClientsToApiServer(master)));
-            for (process, signal) in
-                [(ControlPlaneProcess::Etcd, Signal::Kill), (ControlPlaneProcess::ApiServer, Signal::Term)]
-            {
+            for (process, signal) in [(Etcd, Signal::Kill), (ApiServer, Signal::Term)] {
                 all.push((from, apply(Disturbance::StopProcess { master, process, signal })));
                 all.push((to, apply(Disturbance::StartProcess { master, process })));
             }
@@ -92,7 +89,7 @@ impl<'h> FailoverReplay<'h> {
             let at = self.apply_time_shift(at);
             all.extend((0..spec.control_plane.replicas).map(|master| (at, disturbance(MasterId(master)))));
         };
-        let process = ControlPlaneProcess::ControllerManager;
+        let process = ControllerManager;
         for failover in periods(LeaderFailover) {
             let (stop, restart) = controller_stop_and_restart_times(failover, spec);
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });

@@ -61,7 +61,6 @@ pub(crate) struct ViolatingRun {
 }
 
 impl ViolatingRun {
-    /// The harm beyond what the same faults do without an upgrade, in nanoseconds.
     pub(crate) fn harm_added_by_upgrade_ns(&self) -> u64 {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
@@ -180,16 +179,12 @@ impl Violations {
         *(if is_flaw { &mut self.flawed } else { &mut self.residual }) += 1;
         for Violation { key, example } in run {
             if key.faults == 1 {
-                let (second, extra_ms) =
-                    (example.at_ns / 1_000_000_000, example.harm_added_by_upgrade_ns().div_ceil(1_000_000));
+                let second = example.at_ns / 1_000_000_000;
+                let extra_ms = example.harm_added_by_upgrade_ns().div_ceil(1_000_000);
                 self.add_plot_point(&HarmVsFaultTimePlotPoint { kind: key.kinds.clone(), second, is_flaw, extra_ms });
             }
-            self.merge_violation_group(&ViolationGroup {
-                key,
-                runs: 1,
-                between_ns: [example.at_ns; 2],
-                worst: example,
-            });
+            let between_ns = [example.at_ns; 2];
+            self.merge_violation_group(&ViolationGroup { key, runs: 1, between_ns, worst: example });
         }
     }
 

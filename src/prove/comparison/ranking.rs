@@ -128,18 +128,15 @@ enum PerRunMetricAccessor {
 
 impl ComparedMetric {
     fn per_run_accessor(self) -> PerRunMetricAccessor {
+        use PerRunMetricAccessor::{Amount, HarmProbability, Success};
         match self {
-            ComparedMetric::Refuted => PerRunMetricAccessor::Success(|_, run| run.holds),
-            ComparedMetric::Completed => {
-                PerRunMetricAccessor::Success(|row, run| run.is_completed() && !row.skips_upgrade)
-            }
-            ComparedMetric::Exposure => PerRunMetricAccessor::Amount(|run| Some(run.exposed)),
-            ComparedMetric::Length => PerRunMetricAccessor::Amount(|run| run.duration),
-            ComparedMetric::ExtraNodeHours => {
-                PerRunMetricAccessor::Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours())))
-            }
-            ComparedMetric::FlawChance => PerRunMetricAccessor::HarmProbability(|risk| risk.flaw_total),
-            ComparedMetric::ResidualChance => PerRunMetricAccessor::HarmProbability(|risk| risk.residual_total),
+            Self::Refuted => Success(|_, run| run.holds),
+            Self::Completed => Success(|row, run| run.is_completed() && !row.skips_upgrade),
+            Self::Exposure => Amount(|run| Some(run.exposed)),
+            Self::Length => Amount(|run| run.duration),
+            Self::ExtraNodeHours => Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours()))),
+            Self::FlawChance => HarmProbability(|risk| risk.flaw_total),
+            Self::ResidualChance => HarmProbability(|risk| risk.residual_total),
         }
     }
 
@@ -163,10 +160,8 @@ impl ComparedMetric {
             PerRunMetricAccessor::Success(_) => return unknown,
             PerRunMetricAccessor::HarmProbability(of) => {
                 let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
-                return Difference {
-                    chance_interval: chances.map(|(one, other)| probability_difference_interval(one, other)),
-                    ..unknown
-                };
+                let chance_interval = chances.map(|(one, other)| probability_difference_interval(one, other));
+                return Difference { chance_interval, ..unknown };
             }
             PerRunMetricAccessor::Amount(amount) => amount,
         };
@@ -229,11 +224,9 @@ pub(in crate::prove) fn rank_variants(
             p.map_or(lead.is_significantly_positive(), |p| *p <= 1.0 - confidence)
         };
         let ranked_by = deciding_rank_criterion(first, other).map(difference);
-        let no_worse = RANKING_METRICS_MOST_IMPORTANT_FIRST
-            .into_iter()
-            .take_while(|figure| figure.compare_rows(first, other).is_le());
-        let beaten_by =
-            no_worse.filter(|figure| figure.compare_rows(first, other).is_lt()).map(difference).find(is_significant);
+        let order = |figure: &ComparedMetric| figure.compare_rows(first, other);
+        let no_worse = RANKING_METRICS_MOST_IMPORTANT_FIRST.into_iter().take_while(|figure| order(figure).is_le());
+        let beaten_by = no_worse.filter(|figure| order(figure).is_lt()).map(difference).find(is_significant);
         if index == 0 {
             let counts_seeds =
                 |it: &Difference| matches!(it.figure.per_run_accessor(), PerRunMetricAccessor::Success(_));
@@ -254,14 +247,12 @@ pub(in crate::prove) fn rank_variants(
             seconds: difference(ComparedMetric::Length).interval,
         });
     }
+    let lacks_risk = |row: &VariantResult| row.passes_on_every_seed() && row.risk.is_none();
     let obstacles = [
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
         (NoWinner::NotCompleted, first.seeds_with_completed_upgrade() == 0),
         (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
-        (
-            NoWinner::RiskNotMeasured,
-            requires_risk_measurement && rows.iter().any(|row| row.passes_on_every_seed() && row.risk.is_none()),
-        ),
+        (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
         (NoWinner::Tie, !ranking.ties.is_empty()),
     ];
     ranking.no_winner = obstacles.into_iter().find_map(|(obstacle, applies)| applies.then_some(obstacle));

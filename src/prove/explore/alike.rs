@@ -133,9 +133,9 @@ impl FaultInjectionDeduplicator {
         run: &Simulation,
         injection_points: &[InjectionPoint<'_>],
     ) -> Vec<Vec<SimulateOrSkipDecision>> {
+        use SimulateOrSkipDecision::{CrossCheck, Representative, Skipped};
         if self.injection_coverage == InjectionCoverage::Every || injection_points.is_empty() {
-            let roles = vec![SimulateOrSkipDecision::Representative; self.kind_and_target_indices.len()];
-            return vec![roles; injection_points.len()];
+            return vec![vec![Representative; self.kind_and_target_indices.len()]; injection_points.len()];
         }
         let snapshot = run.scene(&self.workload_classes);
         let situations = &mut self.target_state_ids;
@@ -161,11 +161,9 @@ impl FaultInjectionDeduplicator {
                 *counts += 1;
                 let runs_all = self.expected_injections <= MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH;
                 selections.push(match is_drawn {
-                    true => SimulateOrSkipDecision::CrossCheck,
-                    false if runs_all || should_simulate_nth_equivalent_fault(*counts) => {
-                        SimulateOrSkipDecision::Representative
-                    }
-                    false => SimulateOrSkipDecision::Skipped,
+                    true => CrossCheck,
+                    false if runs_all || should_simulate_nth_equivalent_fault(*counts) => Representative,
+                    false => Skipped,
                 });
             }
             all.push(selections);
@@ -186,9 +184,8 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<
     let changes = moment
         .adjacent_change
         .map_or([false; 4], |beside| [beside.leader, beside.lease, !beside.pods.is_empty(), beside.after]);
-    let phase = moment.started_phase.map(|started| started.phase);
     FaultTimingEquivalenceKey {
-        phase,
+        phase: moment.started_phase.map(|started| started.phase),
         node_group: group,
         untouched_nodes: ahead.unwrap_or_default(),
         position_in_phase: moment.position_in_phase,
@@ -197,10 +194,7 @@ fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<
 }
 
 fn fault_targets_any_of_workloads(target: FaultTarget, apps: &[AppId]) -> bool {
-    match target {
-        FaultTarget::Pod { app, .. } | FaultTarget::App(app) => apps.contains(&app),
-        _ => false,
-    }
+    matches!(target, FaultTarget::Pod { app, .. } | FaultTarget::App(app) if apps.contains(&app))
 }
 
 /// Whether to simulate the n-th of a series of equivalent fault injections. The 1st, 4th, 16th and so on are simulated,

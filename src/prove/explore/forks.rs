@@ -93,9 +93,7 @@ pub(crate) struct SingleFaultSearchContext<'a> {
 
 impl<'a> SingleFaultSearchContext<'a> {
     /// Runs the scenario without faults to find the times at which to inject them.
-    pub(crate) fn from_fault_free_run(
-        inputs: FaultSearchInputs<'a>,
-    ) -> Result<SingleFaultSearchContext<'a>, SearchFailure> {
+    pub(crate) fn from_fault_free_run(inputs: FaultSearchInputs<'a>) -> Result<Self, SearchFailure> {
         let FaultSearchInputs { scenario, targeted_faults, stop, .. } = inputs;
         let FinishedRun { outcome, trace } = run_seed(scenario, ENUMERATED_SEED, true, stop)?;
         let injection_points = trace.map(|trace| InjectionTimes::of(&outcome, &trace)).unwrap_or_default();
@@ -137,13 +135,11 @@ fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time
     };
     let time = |seconds| Time::from_nanos(to_nanos(seconds));
     let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == StepPhase::Draining.name());
+    let drains = drains.map(|step| (time(step.start_s), time(step.end_s.unwrap_or(outcome.sim_seconds))));
     vec![
         ("API server restarts", handovers(ControlPlaneFailoverKind::ApiReconnection)),
         ("leader failovers", handovers(ControlPlaneFailoverKind::LeaderFailover)),
-        (
-            "drains",
-            drains.map(|step| (time(step.start_s), time(step.end_s.unwrap_or(outcome.sim_seconds)))).collect_vec(),
-        ),
+        ("drains", drains.collect_vec()),
     ]
 }
 
@@ -170,7 +166,6 @@ pub(crate) struct PausedRunWithFaultsToInject {
     cross_check_sample: Vec<FaultInjection>,
 }
 
-/// A paused copy of the fault-free run, and one of the faults to inject into it.
 pub(crate) type PausedRunAndFaultToInject<'f> = (&'f PausedRunWithFaultsToInject, &'f FaultInjection);
 
 impl PausedRunWithFaultsToInject {
@@ -240,11 +235,11 @@ impl<'a> PausedRunCopyGenerator<'a> {
         let due = changes
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
             .collect_map();
-        let taken = context.inputs.targeted_faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec();
+        let faults = context.inputs.targeted_faults;
         Ok(PausedRunCopyGenerator {
             context,
             classes,
-            is_fault_in_pass: taken,
+            is_fault_in_pass: faults.iter().map(|aimed| fault_pass.includes(aimed.kind)).collect_vec(),
             fault_free_run: run,
             pending_points: due,
             initial_event_count: at_start,
@@ -298,9 +293,8 @@ impl<'a> PausedRunCopyGenerator<'a> {
             } else {
                 (self.initial_event_count, FAULT_OFFSET_FROM_CLUSTER_CHANGE)
             };
-            for (part, offset) in
-                self.context.injection_points.offsets.get(started.index).into_iter().flatten().enumerate()
-            {
+            let offsets = self.context.injection_points.offsets.get(started.index);
+            for (part, offset) in offsets.into_iter().flatten().enumerate() {
                 let due = match min_offset.max(*offset) {
                     Span::ZERO => &mut starts,
                     later => self.pending_points.entry((started.at + later, armed_at)).or_default(),
@@ -325,13 +319,11 @@ impl<'a> PausedRunCopyGenerator<'a> {
             .map(|(_, due_points)| due_points.fault_trigger_and_injection_point(at, &context.injection_points))
             .unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
-        for (trigger, selections) in
-            triggers.into_iter().zip(self.classes.select_injections(&self.fault_free_run, &moments))
-        {
-            for (aimed, selection) in
-                selections.into_iter().enumerate().filter(|(aimed, _)| self.is_fault_in_pass[*aimed])
-            {
-                let injection = FaultInjection { fault_index: aimed, trigger };
+        let decisions = self.classes.select_injections(&self.fault_free_run, &moments);
+        for (trigger, selections) in triggers.into_iter().zip(decisions) {
+            let in_pass = selections.into_iter().enumerate().filter(|(index, _)| self.is_fault_in_pass[*index]);
+            for (fault_index, selection) in in_pass {
+                let injection = FaultInjection { fault_index, trigger };
                 self.enumerated_injections += 1;
                 match selection {
                     SimulateOrSkipDecision::Representative => {
@@ -366,20 +358,15 @@ impl PendingInjectionPoint {
         instants: &'m InjectionTimes,
     ) -> (Trigger, InjectionPoint<'m>) {
         match self {
-            PendingInjectionPoint::LeaderOrEndpointChange(place) => (
-                Trigger::At(at),
-                InjectionPoint {
-                    started_phase: None,
-                    position_in_phase: 0,
-                    adjacent_change: instants.beside.get(*place),
-                },
-            ),
-            PendingInjectionPoint::Phase { phase_start: started, offset_index: part } => {
-                let of = |unit| Trigger::Phase { unit, phase: started.phase, offset: at.since(started.at) };
-                (
-                    started.unit.map_or(Trigger::At(at), of),
-                    InjectionPoint { started_phase: Some(started), position_in_phase: *part, adjacent_change: None },
-                )
+            Self::LeaderOrEndpointChange(place) => {
+                let adjacent_change = instants.beside.get(*place);
+                (Trigger::At(at), InjectionPoint { started_phase: None, position_in_phase: 0, adjacent_change })
+            }
+            Self::Phase { phase_start, offset_index } => {
+                let of = |unit| Trigger::Phase { unit, phase: phase_start.phase, offset: at.since(phase_start.at) };
+                let (started_phase, position_in_phase) = (Some(phase_start), *offset_index);
+                let point = InjectionPoint { started_phase, position_in_phase, adjacent_change: None };
+                (phase_start.unit.map_or(Trigger::At(at), of), point)
             }
         }
     }

@@ -64,10 +64,9 @@ pub(in crate::prove) fn search_fault_pairs(
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<FaultPairResults, SearchFailure> {
     let scenario = inputs.scenario;
+    let record = || FaultFreeReference::of(scenario, ENUMERATED_SEED);
     let reference = match inputs.coverage {
-        InjectionCoverage::Classes => {
-            catch_fixed_seed_run_failure(|| FaultFreeReference::of(scenario, ENUMERATED_SEED))?
-        }
+        InjectionCoverage::Classes => catch_fixed_seed_run_failure(record)?,
         InjectionCoverage::Every => None,
     };
     let search = FaultPairSearch { inputs, reference };
@@ -83,11 +82,8 @@ pub(in crate::prove) fn search_fault_pairs(
                 instants += 1;
                 let (faults, paused_run_index) = (faults_to_inject(&mut classes, &run, &phase), paused_runs.len());
                 paused_runs.extend((!faults.is_empty()).then(|| run.clone()));
-                waiting.extend(faults.iter().map(|&fault_index| FirstFaultOfPair {
-                    paused_run_index,
-                    phase,
-                    fault_index,
-                }));
+                let first_fault = |fault_index| FirstFaultOfPair { paused_run_index, phase, fault_index };
+                waiting.extend(faults.into_iter().map(first_fault));
             }
         }
         while waiting.len() >= FAULT_PAIR_FIRST_FAULT_BATCH_SIZE || ended && !waiting.is_empty() {

@@ -66,7 +66,7 @@ impl SeedSampler {
     ) -> Result<(), SearchFailure> {
         let faults = options.fault_count;
         let what = progress::sampling_progress_label(faults);
-        let most = *options.seed_count_range.end();
+        let (least, most) = (*options.seed_count_range.start(), *options.seed_count_range.end());
         while self.needs_more_seeds(options) && self.last_seed < last_seed && !runner.poll_is_out_of_time() {
             runner.report_progress(&what, self.run_counts.runs, most);
             let from = self.last_seed + 1;
@@ -75,17 +75,9 @@ impl SeedSampler {
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
                 let batch = (from..=to).collect_vec();
                 let (earliest, latest) = options.injection_period;
-                let drawn = |seed: &u64| {
-                    options
-                        .simulator
-                        .run(*seed, &sample_faults(*seed, faults, options.targets_by_kind, earliest, latest))
-                };
-                aggregate_until_sequential_test_decides(
-                    runner.map_parallel(&batch, drawn),
-                    before,
-                    *options.seed_count_range.start(),
-                    options.failure_rate_test,
-                )
+                let drawn = |seed| sample_faults(seed, faults, options.targets_by_kind, earliest, latest);
+                let runs = runner.map_parallel(&batch, |&seed| options.simulator.run(seed, &drawn(seed)));
+                aggregate_until_sequential_test_decides(runs, before, least, options.failure_rate_test)
             });
             let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
                 self.ran_out_of_time = true;
@@ -162,13 +154,11 @@ impl FaultedRunSimulator<'_> {
                 run.add_fault(fault.clone(), Some(*at));
             }
             let finished = run.with_summary_statistics_only().complete(scenario, RunOptions::cancellable(stop))?;
+            let Some(classifier) = classifier else {
+                return Ok(RunSummary::of(&finished.outcome, &[], &scenario.spec));
+            };
             let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
-            match classifier {
-                Some(classifier) => {
-                    RunSummary::from_classified_outcome(finished.outcome, &faults, classifier, &scenario.spec, stop)
-                }
-                None => Ok(RunSummary::of(&finished.outcome, &[], &scenario.spec)),
-            }
+            RunSummary::from_classified_outcome(finished.outcome, &faults, classifier, &scenario.spec, stop)
         })
     }
 }

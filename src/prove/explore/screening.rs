@@ -35,7 +35,6 @@ pub(crate) enum SampleFaultsBeforeFullSearch {
     Disabled,
 }
 
-/// Whether the totals of the fault-free runs show that a full search would be slow.
 pub(in crate::prove) fn is_exhaustive_fault_search_expensive(fault_free_totals: &RunTotals) -> bool {
     fault_free_totals.events / fault_free_totals.runs.max(1) >= LARGE_CLUSTER_MIN_EVENTS_PER_RUN
 }
@@ -63,13 +62,11 @@ fn run_single_fault_sample(
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
     runner.report_progress(progress::FAULT_SAMPLE_PROGRESS_LABEL, 0, 0);
-    let generator = |stride| {
-        PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All).map(|it| it.keeping_every_nth_fault(stride))
-    };
-    let mut counter = generator(u64::MAX)?;
+    let generator = || PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All);
+    let mut counter = generator()?.keeping_every_nth_fault(u64::MAX);
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX))?.is_some() {}
     let stride = counter.representative_count.div_ceil(runs).max(1);
-    let (mut forks, mut number) = (generator(stride)?, 0);
+    let (mut forks, mut number) = (generator()?.keeping_every_nth_fault(stride), 0);
     while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH)? {
         let sample = batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
         let (name, reference) =

@@ -42,10 +42,9 @@ impl ShortcutChecks {
                 batches.iter().filter(|(name, _)| name.starts_with(prefix)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
         };
-        let missed_kinds = refuting(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX)
-            .difference(&refuting(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX))
-            .map(|kind| (*kind).clone())
-            .collect_vec();
+        let deduplicated = refuting(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX);
+        let untruncated = refuting(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX);
+        let missed_kinds = untruncated.difference(&deduplicated).copied().cloned().collect_vec();
         let mut found = ShortcutChecks { missed_kinds, ..ShortcutChecks::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
             if name.starts_with(TRUNCATED_RUNS_BATCH_NAME_PREFIX) {

@@ -56,10 +56,8 @@ pub(crate) fn measure_vulnerable_windows(
 ) -> Result<(FaultVulnerabilityMeasurements, RunTotals), SearchFailure> {
     // Inject faults over a period 10% longer than the upgrade, because it takes up to that much longer on other seeds
     // (an estimate). A fault after the end of the upgrade causes no violation.
-    let mut windows = FaultVulnerabilityMeasurements {
-        injection_period: options.upgrade_end.since(Time::ZERO) * 11 / 10,
-        ..FaultVulnerabilityMeasurements::default()
-    };
+    let injection_period = options.upgrade_end.since(Time::ZERO) * 11 / 10;
+    let mut windows = FaultVulnerabilityMeasurements { injection_period, ..Default::default() };
     let mut sum = RunAggregator::default();
     none_if_timed_out(sample_and_bisect_vulnerable_periods(&mut windows, &mut sum, options, runner))?;
     Ok((windows, sum.finish()))
@@ -73,9 +71,8 @@ fn sample_and_bisect_vulnerable_periods(
 ) -> Result<(), SearchFailure> {
     let singles = options.known_violations.groups.iter().filter(|group| group.key.faults == 1);
     let strata = singles.map(|group| FaultKindAndNodeRole::of_violation(&group.key)).collect_set();
-    let runs = (options.total_runs / strata.len().max(1) as u64)
-        .max(MIN_RUNS_PER_FAULT_CATEGORY)
-        .min(options.max_runs_per_stratum);
+    let even_share = options.total_runs / strata.len().max(1) as u64;
+    let runs = even_share.max(MIN_RUNS_PER_FAULT_CATEGORY).min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
         let targets = faults_matching_kind_and_node_role(options.targeted_faults, &stratum);
@@ -92,10 +89,9 @@ fn sample_and_bisect_vulnerable_periods(
         for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
             runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
             let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
+            let batch_name = format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}");
             let batch = runner
-                .run_batch_if_time_left(&format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}"), |runner| {
-                    aggregate_runs(runner.map_parallel(&indices, one))
-                })?;
+                .run_batch_if_time_left(&batch_name, |runner| aggregate_runs(runner.map_parallel(&indices, one)))?;
             totals.add_tally(&batch.tally);
             sampled.violations.add(&batch.violations);
         }
@@ -106,22 +102,15 @@ fn sample_and_bisect_vulnerable_periods(
         group.key.faults != 1
             || sampled.is_some_and(|sampled| sampled.violations.violation_group_for_key(&group.key).is_some())
     };
-    let missed = group_by_failure_mechanism(options.known_violations)
-        .into_iter()
-        .filter(|(_, groups)| !groups.iter().any(was_hit));
-    let missed = missed
-        .filter_map(|(_, groups)| groups.first().copied())
-        .take(MAX_VULNERABLE_PERIOD_EDGE_SEARCHES)
-        .collect_vec();
-    for (number, group) in missed.into_iter().enumerate() {
-        let batch = runner.run_batch_if_time_left(&format!("{FAULT_TIMING_BATCH_PREFIX}search/{number}"), |_| {
-            find_harmful_fault_time_bounds(options, group)
-        })?;
+    let mechanisms = group_by_failure_mechanism(options.known_violations);
+    let missed = mechanisms.into_iter().filter(|(_, groups)| !groups.iter().any(was_hit));
+    let missed = missed.filter_map(|(_, groups)| groups.first().copied()).collect_vec();
+    for (number, group) in missed.into_iter().take(MAX_VULNERABLE_PERIOD_EDGE_SEARCHES).enumerate() {
+        let batch_name = format!("{FAULT_TIMING_BATCH_PREFIX}search/{number}");
+        let batch = runner.run_batch_if_time_left(&batch_name, |_| find_harmful_fault_time_bounds(options, group))?;
         totals.add_tally(&batch.tally);
-        let [first, last] = batch
-            .violations
-            .violation_group_for_key(&group.key)
-            .map_or([group.worst.at_ns; 2], |found| found.between_ns);
+        let found = batch.violations.violation_group_for_key(&group.key);
+        let [first, last] = found.map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
         // Faults are injected at whole milliseconds, so the period in which a fault is harmful is at least 1 ms long.
         windows.searched_durations.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
@@ -149,11 +138,9 @@ fn find_harmful_fault_time_bounds(
     let (example, spec, mut sum) = (&group.worst, &options.simulator.scenario.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |targeted: &TargetedFault| targeted.target.label(spec) == label.unwrap_or_default();
-    let Some(targeted) =
-        faults_matching_kind_and_node_role(options.targeted_faults, &FaultKindAndNodeRole::of_violation(&group.key))
-            .into_iter()
-            .find(is_target)
-    else {
+    let stratum = FaultKindAndNodeRole::of_violation(&group.key);
+    let candidates = faults_matching_kind_and_node_role(options.targeted_faults, &stratum);
+    let Some(targeted) = candidates.into_iter().find(is_target) else {
         return Ok(sum.into_batch_result());
     };
     for direction in [-1, 1] {

@@ -53,15 +53,7 @@ impl DiagnosedProblem {
     /// Creates a problem that the user has not accepted, with no observations (such as lost requests) attached yet.
     pub(crate) fn new(subject: AffectedObject, severity: Severity, causes: Vec<RootCause>) -> DiagnosedProblem {
         let evidence = ObservedWorkloadProblems::default();
-        DiagnosedProblem {
-            subject,
-            severity,
-            causes,
-            accepted: false,
-            evidence,
-            cluster_violation: None,
-            runbook: None,
-        }
+        Self { subject, severity, causes, accepted: false, evidence, cluster_violation: None, runbook: None }
     }
 
     fn for_workload(
@@ -70,10 +62,7 @@ impl DiagnosedProblem {
         causes: Vec<RootCause>,
         evidence: &ObservedWorkloadProblems,
     ) -> Self {
-        DiagnosedProblem {
-            evidence: evidence.clone(),
-            ..DiagnosedProblem::new(AffectedObject::Workload(app), severity, causes)
-        }
+        Self { evidence: evidence.clone(), ..Self::new(AffectedObject::Workload(app), severity, causes) }
     }
 
     /// Whether the problem is only that DNS queries are delayed, which the scenario's clients tolerate.
@@ -102,13 +91,12 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
         let overridden = is_bypassed.then(|| permanent_pdb_block_cause(index, app)).flatten();
         explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(PDB_INVARIANT)));
         let traffic = traffic_problem(index, app, evidence, &violates);
-        if traffic.as_ref().is_some_and(|problem| !problem.accepted) {
+        let unaccepted = traffic.as_ref().filter(|problem| !problem.accepted);
+        if unaccepted.is_some() {
             explained.extend([laws::NO_LOSS, laws::NO_EXPOSURE, laws::AVAILABILITY]);
             explained.extend(evidence.quorum_loss.map(|_| laws::APP_QUORUM));
         }
-        let is_covered = traffic
-            .as_ref()
-            .is_some_and(|problem| !problem.accepted && problem.causes.contains(&RootCause::PdbBypassed));
+        let is_covered = unaccepted.is_some_and(|problem| problem.causes.contains(&RootCause::PdbBypassed));
         match blocker.or(overridden) {
             Some(cause) => problems.push(DiagnosedProblem::for_workload(app, Severity::Blocks, vec![cause], evidence)),
             None => {
@@ -140,11 +128,8 @@ fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> DiagnosedProbl
         VERSION_SKEW_INVARIANT => (Severity::Violation, RootCause::VersionSkew),
         _ => (Severity::Violation, RootCause::OtherInvariant),
     };
-    let subject = AffectedObject::Cluster(reason.law.clone());
-    DiagnosedProblem {
-        cluster_violation: Some(reason.clone()),
-        ..DiagnosedProblem::new(subject, severity, vec![cause])
-    }
+    let problem = DiagnosedProblem::new(AffectedObject::Cluster(reason.law.clone()), severity, vec![cause]);
+    DiagnosedProblem { cluster_violation: Some(reason.clone()), ..problem }
 }
 
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
@@ -174,25 +159,22 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
         .or_else(|| outcome.upgrade.runbook_stop.as_ref()?.drain);
     let drain = drain.filter(|_| outcome.upgrade.result == UpgradeResult::Failed);
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).filter_map(|app| outcome.workloads.get(app));
+    let has_pending_peer = || peers().any(|peer| peer.pending_reason.is_some());
     let waiting = || match () {
-        () if peers().any(|peer| peer.pending_reason.is_some()) && spec.spread == Spread::Together => {
-            RootCause::AllPodsOnOneNode
-        }
-        () if peers().any(|peer| peer.pending_reason.is_some()) => RootCause::PdbAwaitsPending,
+        () if has_pending_peer() && spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,
+        () if has_pending_peer() => RootCause::PdbAwaitsPending,
         () if peers().any(|peer| peer.at_stop.has_unready_pod) => RootCause::PdbAwaitsReady,
         () => RootCause::DrainTimeout,
     };
     let is_annotated = pods.do_not_disrupt.is_some() || pods.safe_to_evict == Some(false);
-    [
+    let causes = [
         drain.as_ref().filter(|drain| spec.keeper == PodController::Nobody && !drain.force).map(|_| RootCause::BarePod),
         permanent_pdb_block_cause(index, app).filter(|_| pdbs_block),
         drain.as_ref().filter(|drain| spec.local_data && !drain.delete_emptydir_data).map(|_| RootCause::EmptyDir),
         (at_stop.tool_awaits_annotation && is_annotated).then_some(RootCause::DoNotDisrupt),
         at_stop.is_held_by_pdb.then(waiting),
-    ]
-    .into_iter()
-    .flatten()
-    .next()
+    ];
+    causes.into_iter().flatten().next()
 }
 
 /// How PodDisruptionBudgets block every eviction of a workload's pods, however healthy they are.
@@ -213,9 +195,8 @@ fn traffic_problem(
     evidence: &ObservedWorkloadProblems,
     violates: &dyn Fn(&str) -> bool,
 ) -> Option<DiagnosedProblem> {
-    let severity =
-        evidence.ready_pods_if_unavailable.map(|_| Severity::Outage).or(evidence.quorum_loss.map(|_| Severity::Outage));
-    let severity = severity.or(evidence.request_failure_severity())?;
+    let is_outage = evidence.ready_pods_if_unavailable.is_some() || evidence.quorum_loss.is_some();
+    let severity = if is_outage { Severity::Outage } else { evidence.request_failure_severity()? };
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
     let accepted = index.scenario.accepts_finding(app, severity)
         || !breaks_quorum && evidence.scenario_accepts_failed_requests(index.scenario, app, severity);
@@ -258,52 +239,41 @@ fn cause_of_symptom(
     evidence: &ObservedWorkloadProblems,
     symptom: RequestFailureSymptom,
 ) -> RootCause {
+    use RequestFailureSymptom::{
+        ConnectionsClosed, DeletedPodStopped, Dns, NoEndpoints, NoHealthyTargets, NodeOrLoadBalancer, Overload,
+        PodFailed, PodNotListening, ServerError, StaleDnsCache, StaleDnsConntrack,
+    };
     let spec = index.app(app);
     if let Some(cause) = operators::request_failure_cause(index, app, evidence, symptom) {
         return cause;
     }
-    let lacks_pods = symptom == RequestFailureSymptom::NoHealthyTargets && evidence.downtime.is_some();
+    let lacks_pods = symptom == NoHealthyTargets && evidence.downtime.is_some();
     if let Some(cause) = index.dns_or_virtual_ip_failure_cause(app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
     let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
-        RequestFailureSymptom::NoEndpoints => no_endpoints_cause(index, app, evidence),
-        RequestFailureSymptom::NoHealthyTargets if lacks_pods => no_endpoints_cause(index, app, evidence),
-        RequestFailureSymptom::NoHealthyTargets => RootCause::NoLoadBalancerTargets,
-        RequestFailureSymptom::PodFailed
-        | RequestFailureSymptom::DeletedPodStopped
-        | RequestFailureSymptom::ConnectionsClosed
-        | RequestFailureSymptom::NodeOrLoadBalancer
-            if spec.is_daemon() =>
-        {
+        NoEndpoints => no_endpoints_cause(index, app, evidence),
+        NoHealthyTargets if lacks_pods => no_endpoints_cause(index, app, evidence),
+        NoHealthyTargets => RootCause::NoLoadBalancerTargets,
+        PodFailed | DeletedPodStopped | ConnectionsClosed | NodeOrLoadBalancer if spec.is_daemon() => {
             RootCause::DaemonSetPod
         }
-        RequestFailureSymptom::PodFailed => RootCause::NotEvicted,
-        RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed
-            if spec.sidecar_goes_first =>
-        {
-            RootCause::SidecarStopsFirst
-        }
-        RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed if fills_grace => {
-            RootCause::PreStopUsesUpGracePeriod
-        }
-        RequestFailureSymptom::ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => RootCause::IgnoresSigterm,
-        RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed
-            if spec.pre_stop.is_zero() =>
-        {
-            RootCause::NoPreStop
-        }
-        RequestFailureSymptom::DeletedPodStopped => RootCause::ShortPreStop,
-        RequestFailureSymptom::ConnectionsClosed => RootCause::CutConnections,
-        RequestFailureSymptom::PodNotListening if spec.readiness.is_none() => RootCause::NoReadinessProbe,
-        RequestFailureSymptom::PodNotListening => RootCause::EarlyReadiness,
-        RequestFailureSymptom::NodeOrLoadBalancer => RootCause::TransitNodeDown,
-        RequestFailureSymptom::Overload => RootCause::Overload,
-        RequestFailureSymptom::Dns => RootCause::DnsResolutionFailure,
-        RequestFailureSymptom::StaleDnsConntrack => RootCause::StaleDnsConntrack,
-        RequestFailureSymptom::StaleDnsCache => RootCause::CachedAddresses,
-        RequestFailureSymptom::ServerError => RootCause::BadVersion,
+        PodFailed => RootCause::NotEvicted,
+        DeletedPodStopped | ConnectionsClosed if spec.sidecar_goes_first => RootCause::SidecarStopsFirst,
+        DeletedPodStopped | ConnectionsClosed if fills_grace => RootCause::PreStopUsesUpGracePeriod,
+        ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => RootCause::IgnoresSigterm,
+        DeletedPodStopped | ConnectionsClosed if spec.pre_stop.is_zero() => RootCause::NoPreStop,
+        DeletedPodStopped => RootCause::ShortPreStop,
+        ConnectionsClosed => RootCause::CutConnections,
+        PodNotListening if spec.readiness.is_none() => RootCause::NoReadinessProbe,
+        PodNotListening => RootCause::EarlyReadiness,
+        NodeOrLoadBalancer => RootCause::TransitNodeDown,
+        Overload => RootCause::Overload,
+        Dns => RootCause::DnsResolutionFailure,
+        StaleDnsConntrack => RootCause::StaleDnsConntrack,
+        StaleDnsCache => RootCause::CachedAddresses,
+        ServerError => RootCause::BadVersion,
     }
 }
 

@@ -81,10 +81,8 @@ fn unaccepted_drain_blockers(problems: &[DiagnosedProblem]) -> impl Iterator<Ite
 /// problems, because the pods of these workloads are made evictable when the scenario is loaded.
 fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item = DiagnosedProblem> {
     scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| {
-        DiagnosedProblem {
-            accepted: true,
-            ..DiagnosedProblem::new(AffectedObject::Workload(app), severity, vec![RootCause::ManualEviction])
-        }
+        let problem = DiagnosedProblem::new(AffectedObject::Workload(app), severity, vec![RootCause::ManualEviction]);
+        DiagnosedProblem { accepted: true, ..problem }
     })
 }
 

@@ -19,6 +19,7 @@ pub(in crate::prove) fn permanent_drain_block_cause(
     index: &ScenarioIndex<'_>,
     application: &ReplicatedApp,
 ) -> Option<RootCause> {
+    use VolumeReplicaDrainPolicy::{Allow, Block, Move, MoveAll};
     let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
     let hands_over = application.leader.as_ref().is_some_and(|leader| leader.switchover == LeaderSwitchover::OnCordon);
     match application.pdb {
@@ -27,13 +28,10 @@ pub(in crate::prove) fn permanent_drain_block_cause(
         OperatorPdbPolicy::ByRole => {
             (members == 1 || members > 1 && !hands_over).then_some(RootCause::OperatorPdbLeader)
         }
-        OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Block) => {
+        OperatorPdbPolicy::PerNode(Block) => {
             (application.data_copy_count(&index.scenario.spec) == 1).then_some(RootCause::LastVolumeCopy)
         }
-        OperatorPdbPolicy::PerNode(
-            VolumeReplicaDrainPolicy::Move | VolumeReplicaDrainPolicy::MoveAll | VolumeReplicaDrainPolicy::Allow,
-        )
-        | OperatorPdbPolicy::UntilInSync => None,
+        OperatorPdbPolicy::PerNode(Move | MoveAll | Allow) | OperatorPdbPolicy::UntilInSync => None,
     }
 }
 
@@ -112,31 +110,26 @@ pub(super) fn request_failure_cause(
     evidence: &ObservedWorkloadProblems,
     symptom: RequestFailureSymptom,
 ) -> Option<RootCause> {
+    use RequestFailureSymptom::{
+        ConnectionsClosed, DeletedPodStopped, Dns, NoEndpoints, NoHealthyTargets, NodeOrLoadBalancer, Overload,
+        PodFailed, PodNotListening, ServerError, StaleDnsCache, StaleDnsConntrack,
+    };
     let application = index.replicated_application(app)?;
     let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
     let leader_change = application.leader.as_ref().filter(|_| members > 1).map(|_| RootCause::LeaderChange);
     match symptom {
-        RequestFailureSymptom::ServerError if members == 1 => Some(RootCause::SingleReplica),
-        RequestFailureSymptom::ServerError if evidence.downtime.is_some() && evidence.quorum_loss.is_none() => {
+        ServerError if members == 1 => Some(RootCause::SingleReplica),
+        ServerError if evidence.downtime.is_some() && evidence.quorum_loss.is_none() => {
             Some(if index.pdb_protects_a_pod(app) { RootCause::NotEvicted } else { RootCause::NoPdb })
         }
-        RequestFailureSymptom::ServerError => quorum_loss_cause(index, app, evidence)
+        ServerError => quorum_loss_cause(index, app, evidence)
             .or(leader_change)
             .or_else(|| why_drains_can_break_quorum(index, application))
             .or(Some(RootCause::NotEvicted)),
-        RequestFailureSymptom::NoEndpoints
-        | RequestFailureSymptom::NoHealthyTargets
-        | RequestFailureSymptom::DeletedPodStopped
-        | RequestFailureSymptom::ConnectionsClosed => leader_change.filter(|_| {
+        NoEndpoints | NoHealthyTargets | DeletedPodStopped | ConnectionsClosed => leader_change.filter(|_| {
             application.roles_selected_by_service() == PodsSelectedByService::Leader && evidence.downtime.is_none()
         }),
-        RequestFailureSymptom::PodNotListening
-        | RequestFailureSymptom::PodFailed
-        | RequestFailureSymptom::NodeOrLoadBalancer
-        | RequestFailureSymptom::Overload
-        | RequestFailureSymptom::StaleDnsConntrack
-        | RequestFailureSymptom::StaleDnsCache
-        | RequestFailureSymptom::Dns => None,
+        PodNotListening | PodFailed | NodeOrLoadBalancer | Overload | StaleDnsConntrack | StaleDnsCache | Dns => None,
     }
 }
 

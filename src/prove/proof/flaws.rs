@@ -178,10 +178,8 @@ impl FixTester<'_, '_> {
             changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
             changes.extend(step);
             let set = changes.iter().map(SettingChange::to_cli_override).collect_vec();
-            let Ok(scenario) = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own)
-            else {
-                break;
-            };
+            let parsed = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own);
+            let Ok(scenario) = parsed else { break };
             changed = scenario;
             let key = FixTestCacheKey {
                 set_arguments: set.clone(),
@@ -194,12 +192,10 @@ impl FixTester<'_, '_> {
                     break;
                 }
                 (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
+                let kinds = vec![kind];
                 let options = match flaw.needs_sampling {
-                    true => ProveOptions {
-                        kinds: vec![kind],
-                        ..self.proof_options.with_single_fault_and_no_static_checks()
-                    },
-                    false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(vec![kind]) },
+                    true => ProveOptions { kinds, ..self.proof_options.with_single_fault_and_no_static_checks() },
+                    false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(kinds) },
                 };
                 let found = match search_faults_for_flaws_only(&changed, &options, self.execution_options) {
                     Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
@@ -251,12 +247,8 @@ pub(crate) fn search_faults_for_flaws_only(
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
     let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    search_for_violation(
-        scenario,
-        options,
-        FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm),
-        &mut exec,
-    )
+    let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm);
+    search_for_violation(scenario, options, mode, &mut exec)
 }
 
 /// Replays the runs in which a fault did avoidable harm, and returns the problem that was diagnosed for each harm.
@@ -266,8 +258,6 @@ pub(crate) fn diagnose_avoidable_fault_risks(
     proof: &Proof,
     stop: &AtomicBool,
 ) -> Result<Vec<DiagnosedProblem>, SearchFailure> {
-    let all = catch_fixed_seed_run_failure(|| {
-        replay_and_diagnose_each_risk(scenario, options, &proof.risks.flaws, Some(stop))
-    })?;
-    Ok(all.into_iter().flatten().collect_vec())
+    let diagnose = || replay_and_diagnose_each_risk(scenario, options, &proof.risks.flaws, Some(stop));
+    Ok(catch_fixed_seed_run_failure(diagnose)?.into_iter().flatten().collect_vec())
 }

@@ -83,12 +83,8 @@ pub(crate) fn prove_without_counterexample(
     options: &ProveOptions,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    search_faults_and_review_assumptions(
-        scenario,
-        options,
-        FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm),
-        exec,
-    )
+    let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm);
+    search_faults_and_review_assumptions(scenario, options, mode, exec)
 }
 
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.

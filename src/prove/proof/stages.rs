@@ -65,11 +65,7 @@ pub(in crate::prove) struct FaultSearchConfig {
 impl FaultSearchConfig {
     /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
     pub(in crate::prove) fn full_search_with_analysis_depth(depth: FaultAnalysisDepth) -> FaultSearchConfig {
-        FaultSearchConfig {
-            options: SearchOptions::default(),
-            screening: SampleFaultsBeforeFullSearch::Disabled,
-            depth,
-        }
+        Self { options: SearchOptions::default(), screening: SampleFaultsBeforeFullSearch::Disabled, depth }
     }
 }
 
@@ -164,11 +160,8 @@ impl<'a> ProofSearch<'a, '_> {
             && !has_fault_rate
         {
             self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
-            let is_open = !fault_free.has_failing_seed() && !self.runner.has_timed_out();
-            if self.options.faults > 0
-                && is_open
-                && screening::is_exhaustive_fault_search_expensive(fault_free.totals())
-            {
+            let is_open = self.options.faults > 0 && !fault_free.has_failing_seed() && !self.runner.has_timed_out();
+            if is_open && screening::is_exhaustive_fault_search_expensive(fault_free.totals()) {
                 self.try_sample_of_single_faults()?;
             }
         }
@@ -194,12 +187,8 @@ impl<'a> ProofSearch<'a, '_> {
             }
             let mut sampling = SeedSampler::default();
             self.sample_seeds(&mut sampling, faults, u64::MAX)?;
-            let aimed = self.targeted_faults.len() as u64;
-            self.stages.push(ProofStage::sampled(
-                sampling.into_sampling_result(faults),
-                aimed,
-                self.options.confidence,
-            ));
+            let (found, aimed) = (sampling.into_sampling_result(faults), self.targeted_faults.len() as u64);
+            self.stages.push(ProofStage::sampled(found, aimed, self.options.confidence));
         }
         Ok(())
     }
@@ -361,15 +350,10 @@ impl<'a> ProofSearch<'a, '_> {
         });
         let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
-        let marks = enumerated.marks.iter().chain(sampled).cloned().collect_vec();
-        let kinds = self
-            .fault_targets_by_kind()
-            .iter()
-            .map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64))
-            .collect_vec();
+        let count_targets = |aimed: &Vec<TargetedFault>| (aimed[0].kind.entry.name, aimed.len() as u64);
         let map = RiskPlotData {
-            target_counts_by_kind: kinds,
-            points: marks,
+            target_counts_by_kind: self.fault_targets_by_kind().iter().map(count_targets).collect_vec(),
+            points: enumerated.marks.iter().chain(sampled).cloned().collect_vec(),
             end: self.upgrade_period.unwrap_or_default().1,
             notable_periods: self.notable_periods.clone(),
         };
@@ -385,13 +369,8 @@ impl<'a> ProofSearch<'a, '_> {
         let counts =
             |stage: &ProofStage| (stage.faults, TrialCounts { failed: stage.tally.refuted, runs: stage.tally.runs });
         let sampled = self.stages.iter().filter(|stage| stage.rate.is_some()).map(counts).collect_vec();
-        Some(weighing::failure_probability(
-            &sampled,
-            self.options.faults,
-            rate,
-            self.options.confidence,
-            to.since(from),
-        ))
+        let ProveOptions { faults, confidence, .. } = *self.options;
+        Some(weighing::failure_probability(&sampled, faults, rate, confidence, to.since(from)))
     }
 
     fn is_refuted(&self) -> bool {
@@ -481,10 +460,9 @@ impl<'a> ProofSearch<'a, '_> {
         }
         let hidden = self.scenario.spec.control_plane.managed;
         if hidden && self.options.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
-            missing.push(
-                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane"
-                    .to_owned(),
-            );
+            let why =
+                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane";
+            missing.push(why.to_owned());
         }
         missing
     }

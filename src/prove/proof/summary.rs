@@ -37,6 +37,7 @@ pub(super) fn summary_sentence(
     risks: &Risks,
 ) -> String {
     let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
+    let faults = format_count_with_noun(options.faults, "injected fault");
     match (verdict, counterexample) {
         (Verdict::Refuted, Some(found)) => {
             let with = match found.faults {
@@ -50,17 +51,11 @@ pub(super) fn summary_sentence(
         (Verdict::Holds, _) if options.faults == 0 => {
             format!("no invariant was violated in {runs} runs without injected faults")
         }
-        (Verdict::Holds, _) if !risks.residual_risks.is_empty() => format!(
-            "no flaw was found in {runs} runs with up to {}, but {}",
-            format_count_with_noun(options.faults, "injected fault"),
-            format_count_with_noun(risks.residual_risks.len() as u32, "residual risk")
-        ),
-        (Verdict::Holds, _) => {
-            format!(
-                "no invariant was violated in {runs} runs with up to {}",
-                format_count_with_noun(options.faults, "injected fault")
-            )
+        (Verdict::Holds, _) if !risks.residual_risks.is_empty() => {
+            let residual = format_count_with_noun(risks.residual_risks.len() as u32, "residual risk");
+            format!("no flaw was found in {runs} runs with up to {faults}, but {residual}")
         }
+        (Verdict::Holds, _) => format!("no invariant was violated in {runs} runs with up to {faults}"),
         (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),
     }
 }
@@ -68,9 +63,8 @@ pub(super) fn summary_sentence(
 /// The proof's verdict for runs with no fault, with one fault, and so on. Call it after the proof's overall verdict and
 /// caveats are set.
 pub(super) fn verdicts_by_fault_count(proof: &Proof) -> Vec<FaultCountVerdict> {
-    (0..=proof.scope.faults.max(ALWAYS_REPORT_VERDICTS_UP_TO_FAULT_COUNT))
-        .map(|faults| verdict_for_fault_count(proof, faults))
-        .collect_vec()
+    let most = proof.scope.faults.max(ALWAYS_REPORT_VERDICTS_UP_TO_FAULT_COUNT);
+    (0..=most).map(|faults| verdict_for_fault_count(proof, faults)).collect_vec()
 }
 
 fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {

@@ -149,6 +149,7 @@ impl ScenarioIndex<'_> {
 
     /// The value to suggest for the strategy setting `key`, as TOML. `None` if it is absent or needs no change.
     fn suggested_toml_for_upgrade_tool_setting(&self, key: &str, suggestion: SettingValueSuggestion) -> Option<String> {
+        use SettingValueSuggestion::{AtLeastOne, DelaySecs, Flag, LowerToOne, TimeoutSecs};
         let values = &self.scenario.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
         let count = || match kind {
@@ -160,15 +161,11 @@ impl ScenarioIndex<'_> {
         let span = || matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
         let minutes = |seconds: u64| format!("\"{}m\"", seconds / 60);
         match suggestion {
-            SettingValueSuggestion::Flag(value) => {
-                (matches!(kind, SettingKind::Bool) && values.flag(key) != value).then(|| value.to_string())
-            }
-            SettingValueSuggestion::LowerToOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
-            SettingValueSuggestion::AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
-            SettingValueSuggestion::DelaySecs(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
-            SettingValueSuggestion::TimeoutSecs(seconds) => {
-                (!span()?.is_zero() && span()? < Span::secs(seconds)).then(|| minutes(seconds))
-            }
+            Flag(value) => (matches!(kind, SettingKind::Bool) && values.flag(key) != value).then(|| value.to_string()),
+            LowerToOne => (count()?.of_rounding_up(nodes) > 1).then(|| "1".to_owned()),
+            AtLeastOne => (count()?.of_rounding_up(nodes) == 0).then(|| "1".to_owned()),
+            DelaySecs(seconds) => (span()? < Span::secs(seconds)).then(|| minutes(seconds)),
+            TimeoutSecs(seconds) => (!span()?.is_zero() && span()? < Span::secs(seconds)).then(|| minutes(seconds)),
         }
     }
 

@@ -52,7 +52,6 @@ impl Remedy {
         self
     }
 
-    /// Adds each change as a separate alternative fix to try.
     fn with_each_as_alternative(self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
         changes.into_iter().fold(self, |remedy, change| remedy.with_alternative([change]))
     }
@@ -83,9 +82,8 @@ impl ScenarioIndex<'_> {
             return main;
         }
         remedies.fold(main, |all, more| {
-            more.alternatives
-                .into_iter()
-                .fold(all.with_best_practice_changes(more.best_practices), Remedy::with_alternative)
+            let all = all.with_best_practice_changes(more.best_practices);
+            more.alternatives.into_iter().fold(all, Remedy::with_alternative)
         })
     }
 
@@ -172,7 +170,6 @@ impl ScenarioIndex<'_> {
         }
     }
 
-    /// The remedy for a workload whose pods find no node.
     fn unschedulable_pods_remedy(&self, app: AppId) -> Remedy {
         Remedy::with_only_manual_steps("add node capacity or quota, or relax the pods' scheduling constraints")
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
@@ -191,7 +188,6 @@ impl ScenarioIndex<'_> {
             .with_alternative(self.node_spread_change(app))
     }
 
-    /// The remedy for pods that are deleted despite their PodDisruptionBudget.
     fn bypassed_pdb_remedy(&self, app: AppId) -> Remedy {
         Remedy::with_only_manual_steps(
             "drain nodes through the Eviction API, and give replacement pods time and capacity",

@@ -84,19 +84,10 @@ impl ScenarioIndex<'_> {
         }
 
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + MIN_DNS_LAMEDUCK_S;
-        let mut changes = vec![self.workload_duration_setting_change(
-            app,
-            change::COREDNS_LAMEDUCK_SETTING,
-            seconds,
-            "lameduck period",
-        )];
+        let set = |setting, seconds, name| self.workload_duration_setting_change(app, setting, seconds, name);
+        let mut changes = vec![set(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
         if self.app(app).grace < Span::secs(grace) {
-            changes.push(self.workload_duration_setting_change(
-                app,
-                change::GRACE_PERIOD_SETTING,
-                grace,
-                "grace period",
-            ));
+            changes.push(set(change::GRACE_PERIOD_SETTING, grace, "grace period"));
         }
         changes
     }
@@ -166,11 +157,8 @@ impl ScenarioIndex<'_> {
     pub(super) fn virtual_ip_failover_remedy(&self, app: AppId) -> Remedy {
         let accept = crate::sim::findings::ACCEPT_OUTAGE_ADVICE;
         let honors_label = self.vip_announcement(app).is_some_and(|announcement| announcement.honors_exclude_label);
-        Remedy::with_only_manual_steps(format!(
-            "announce the address from several nodes with BGP or a load balancer, or {accept}"
-        ))
-        .with_each_as_alternative(
-            self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay).into_iter().filter(|_| honors_label),
-        )
+        let manual = format!("announce the address from several nodes with BGP or a load balancer, or {accept}");
+        let delays = self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay);
+        Remedy::with_only_manual_steps(manual).with_each_as_alternative(delays.into_iter().filter(|_| honors_label))
     }
 }

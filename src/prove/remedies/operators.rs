@@ -44,9 +44,8 @@ impl<'p> ScenarioIndex<'p> {
     /// Whether scaling up the workload adds a failover candidate: it is a replicated application with a leader, and an
     /// operator manages its replicas.
     pub(super) fn operator_can_add_standby(&self, app: AppId) -> bool {
-        let is_managed = self
-            .managing_custom_resource(app)
-            .map_or(self.has_operator_pdb(app), |it| it.fields.contains_key("replicas"));
+        let resource = self.managing_custom_resource(app);
+        let is_managed = resource.map_or(self.has_operator_pdb(app), |it| it.fields.contains_key("replicas"));
         is_managed && self.replicated_application(app).is_some_and(|application| application.leader.is_some())
     }
 
@@ -79,10 +78,9 @@ impl<'p> ScenarioIndex<'p> {
         } else if cause == RootCause::QuorumUnprotected {
             self.unprotected_quorum_remedy(application)
         } else if cause == RootCause::ReadyBeforeInSync {
+            let delays = application.members.iter().map(|app| self.readiness_delay_change(*app, application));
             Remedy::with_only_manual_steps("use a readiness probe that passes only once the member is in sync")
-                .with_best_practice_changes(
-                    application.members.iter().map(|app| self.readiness_delay_change(*app, application)),
-                )
+                .with_best_practice_changes(delays)
                 .with_best_practice_changes(self.unprotected_quorum_remedy(application).best_practices)
         } else if cause == RootCause::LeaderChange {
             Remedy::with_only_manual_steps(
@@ -101,12 +99,8 @@ impl<'p> ScenarioIndex<'p> {
     fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
         let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
-        let more = self.workload_setting_change(
-            app,
-            change::DATA_REPLICATION_FACTOR_SETTING,
-            MIN_REPLICATED_APP_MEMBERS,
-            summary,
-        );
+        let setting = change::DATA_REPLICATION_FACTOR_SETTING;
+        let more = self.workload_setting_change(app, setting, MIN_REPLICATED_APP_MEMBERS, summary);
         let summary = "moving only the last copy off a node";
         let moves = self.workload_setting_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
         let already_moves = application.pdb == OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move);
@@ -158,9 +152,8 @@ impl<'p> ScenarioIndex<'p> {
 
     fn readiness_delay_change(&self, app: AppId, application: &ReplicatedApp) -> SettingChange {
         let spec = self.app(app);
-        let seconds = delay_secs_safely_exceeding(
-            max_or_high_quantile_duration(&application.catch_up_time) + max_or_high_quantile_duration(&spec.start_up),
-        );
+        let catch_up = max_or_high_quantile_duration(&application.catch_up_time);
+        let seconds = delay_secs_safely_exceeding(catch_up + max_or_high_quantile_duration(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
         let (setting, value) = match spec.readiness {
             Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
@@ -171,19 +164,12 @@ impl<'p> ScenarioIndex<'p> {
 
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
         let leader = application.leader.as_ref()?;
-        let seconds = delay_secs_safely_exceeding(
-            max_or_high_quantile_duration(&leader.switchover_time)
-                .max(max_or_high_quantile_duration(&leader.failover_time)),
-        );
+        let switchover = max_or_high_quantile_duration(&leader.switchover_time);
+        let seconds = delay_secs_safely_exceeding(switchover.max(max_or_high_quantile_duration(&leader.failover_time)));
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
-        (application.client_retry_period < Span::secs(seconds)).then(|| {
-            self.workload_setting_change(
-                application.app,
-                change::CLIENT_RETRY_ON_LEADER_CHANGE_SETTING,
-                format!("\"{seconds}s\""),
-                summary,
-            )
-        })
+        let (setting, value) = (change::CLIENT_RETRY_ON_LEADER_CHANGE_SETTING, format!("\"{seconds}s\""));
+        (application.client_retry_period < Span::secs(seconds))
+            .then(|| self.workload_setting_change(application.app, setting, value, summary))
     }
 
     /// The remedy for the workload `app`, which serves a webhook that denies evictions.

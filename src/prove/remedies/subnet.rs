@@ -56,10 +56,7 @@ impl ScenarioIndex<'_> {
             let summary = format!("a /{prefix} for subnet {} ({addresses} addresses)", subnet.name);
             SUBNET_SIZE_SETTING.change_to(&format!("subnet.{}", subnet.name), addresses, summary)
         };
-        (0..=u32::BITS)
-            .filter(|host_bits| 1 << host_bits >= least)
-            .take(LARGER_SUBNET_SIZES_TO_TRY as usize)
-            .map(change)
-            .collect_vec()
+        let large_enough = (0..=u32::BITS).filter(|host_bits| 1 << host_bits >= least);
+        large_enough.take(LARGER_SUBNET_SIZES_TO_TRY as usize).map(change).collect_vec()
     }
 }

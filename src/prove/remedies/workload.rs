@@ -58,12 +58,8 @@ impl ScenarioIndex<'_> {
         display_name: &str,
     ) -> SettingChange {
         let article = if matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899) { "an" } else { "a" };
-        self.workload_setting_change(
-            app,
-            setting,
-            format!("\"{seconds}s\""),
-            format!("{article} {seconds} s {display_name}"),
-        )
+        let summary = format!("{article} {seconds} s {display_name}");
+        self.workload_setting_change(app, setting, format!("\"{seconds}s\""), summary)
     }
 
     /// Whether the problem follows from the workload's design, so that no setting can remove it.
@@ -170,10 +166,9 @@ impl ScenarioIndex<'_> {
         app: AppId,
         existing_pdb: Option<&PdbSpec>,
     ) -> SettingChange {
-        let summary = if existing_pdb.is_some() {
-            "maxUnavailable: 1 in the PodDisruptionBudget"
-        } else {
-            "a PodDisruptionBudget"
+        let summary = match existing_pdb {
+            Some(_) => "maxUnavailable: 1 in the PodDisruptionBudget",
+            None => "a PodDisruptionBudget",
         };
         let value = match existing_pdb.map(|budget| budget.unhealthy) {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
@@ -260,36 +255,25 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let (old, grace) = (seconds_rounded_up(spec.pre_stop), seconds_rounded_up(spec.grace));
         let new = seconds.max(old);
-        let needed_grace = new
-            + grace
-                .saturating_sub(old)
-                .clamp(*PRE_STOP_END_TO_SIGKILL_RANGE_S.start(), *PRE_STOP_END_TO_SIGKILL_RANGE_S.end());
+        let (least, most) = PRE_STOP_END_TO_SIGKILL_RANGE_S.into_inner();
+        let needed_grace = new + grace.saturating_sub(old).clamp(least, most);
+        let set = |setting, seconds, name| self.workload_duration_setting_change(app, setting, seconds, name);
 
         let mut changes = Vec::new();
         // If a sidecar stops before the main container, `spec.pre_stop` describes the sidecar's hook. So suggest no
         // preStop sleep for the main container; the sidecar is fixed below.
         if new > old && !spec.sidecar_goes_first {
-            changes.push(self.workload_duration_setting_change(app, change::PRE_STOP_SETTING, new, "preStop sleep"));
+            changes.push(set(change::PRE_STOP_SETTING, new, "preStop sleep"));
         }
         if self.has_non_native_sidecar(app) && (new > old || spec.sidecar_goes_first) {
             changes.push(match self.scenario.spec.control_plane.from.at_least(1, 29) {
                 // Native sidecar containers are enabled by default from Kubernetes 1.29. Source: KEP-753.
                 true => self.workload_setting_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
-                false => self.workload_duration_setting_change(
-                    app,
-                    change::SIDECAR_PRE_STOP_SETTING,
-                    new,
-                    "preStop sleep in the sidecar",
-                ),
+                false => set(change::SIDECAR_PRE_STOP_SETTING, new, "preStop sleep in the sidecar"),
             });
         }
         if grace < needed_grace && (new > old || old >= grace) {
-            changes.push(self.workload_duration_setting_change(
-                app,
-                change::GRACE_PERIOD_SETTING,
-                needed_grace,
-                "grace period",
-            ));
+            changes.push(set(change::GRACE_PERIOD_SETTING, needed_grace, "grace period"));
         }
         changes
     }
@@ -303,7 +287,6 @@ impl ScenarioIndex<'_> {
         sidecar.is_some_and(|sidecar| sidecar.get("native").is_none_or(|native| native.kind != ValueKind::Bool(true)))
     }
 
-    /// The remedy for a pod that stops while it still gets traffic.
     pub(super) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
@@ -363,7 +346,6 @@ impl ScenarioIndex<'_> {
             .with_alternative(self.cluster_traffic_policy_change(app))
     }
 
-    /// The remedy for a load balancer that runs out of healthy targets.
     pub(super) fn no_healthy_lb_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         let gate = self.workload_setting_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
@@ -386,11 +368,7 @@ impl ScenarioIndex<'_> {
 
     pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
-        Some(self.workload_setting_change(
-            app,
-            change::TRAFFIC_POLICY_SETTING,
-            "\"Cluster\"",
-            "externalTrafficPolicy: Cluster",
-        ))
+        let summary = "externalTrafficPolicy: Cluster";
+        Some(self.workload_setting_change(app, change::TRAFFIC_POLICY_SETTING, "\"Cluster\"", summary))
     }
 }

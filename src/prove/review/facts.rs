@@ -35,9 +35,8 @@ pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumptio
     let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
     // A `--facts` file lists a request rate per caller (`callers.NAME`). All other values go in the workload's own
     // table.
-    if let Some(caller) =
-        workload_sending_requests_to(scenario, app, subject).filter(|_| topic == AssumedValueKind::RequestRate)
-    {
+    let caller = workload_sending_requests_to(scenario, app, subject);
+    if let Some(caller) = caller.filter(|_| topic == AssumedValueKind::RequestRate) {
         header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
     if let AssumedValueKind::Replication(_) = topic {

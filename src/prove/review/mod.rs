@@ -98,10 +98,7 @@ pub(super) struct ProgressAndCancellation<'a> {
 }
 
 impl<'a> ProgressAndCancellation<'a> {
-    pub(super) fn new(
-        stop: Option<&'a AtomicBool>,
-        report_progress: &'a dyn Fn(&str, u64, u64),
-    ) -> ProgressAndCancellation<'a> {
+    pub(super) fn new(stop: Option<&'a AtomicBool>, report_progress: &'a dyn Fn(&str, u64, u64)) -> Self {
         ProgressAndCancellation { run_options: RunOptions { stop, ..RunOptions::default() }, report_progress }
     }
 }
@@ -141,14 +138,12 @@ impl AssumptionReview {
     /// Checks on one seed whether the upgrade fails only because of the node count, node size or load balancer that was
     /// guessed at import. Simulates nothing if none of these was guessed.
     pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        let first =
-            match scenario.assumed.iter().any(|assumed| GUESSED_INFRASTRUCTURE_SETTINGS.contains(&assumed.topic)) {
-                true => run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?,
-                false => None,
-            };
-        first.map_or(Ok(AssumptionReview::with_no_assumption_blamed(seed)), |first| {
-            AssumptionReview::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}))
-        })
+        if scenario.assumed.iter().any(|assumed| GUESSED_INFRASTRUCTURE_SETTINGS.contains(&assumed.topic))
+            && let Some(first) = run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?
+        {
+            return Self::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}));
+        }
+        Ok(Self::with_no_assumption_blamed(seed))
     }
 
     /// If the upgrade failed in `first_run`, checks whether it passes with more node capacity or connection draining
@@ -165,14 +160,13 @@ impl AssumptionReview {
         };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variants::ScenarioWithAlteredAssumptions { scenario: Ok(favorable), changed_objects: changed }) =
-                variants::with_favorable_assumed_values(scenario, topics)
-            else {
+            let Some(variant) = variants::with_favorable_assumed_values(scenario, topics) else { continue };
+            let variants::ScenarioWithAlteredAssumptions { scenario: Ok(favorable), changed_objects } = variant else {
                 continue;
             };
             if passes_on_all_confirmation_seeds(&favorable, seed, monitor)? {
                 let failing_run =
-                    RunWithAlteredAssumptions { changed_objects: changed, outcome: Some(first_run.outcome.clone()) };
+                    RunWithAlteredAssumptions { changed_objects, outcome: Some(first_run.outcome.clone()) };
                 let blamed_assumption =
                     Some(FailureCausedByGuessedSettings { guessed_settings: topics.to_vec(), failing_run });
                 return Ok(AssumptionReview { seed, blamed_assumption });
@@ -215,12 +209,9 @@ impl AssumptionReview {
                 assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
                 (monitor.report_progress)(WORSE_ASSUMPTIONS_PROGRESS_LABEL, done, total);
-                let worse_run = RunWithAlteredAssumptions::simulate_with_pessimistic_assumption(
-                    scenario,
-                    topic,
-                    self.seed,
-                    monitor.run_options,
-                )?;
+                let (seed, options) = (self.seed, monitor.run_options);
+                let worse_run =
+                    RunWithAlteredAssumptions::simulate_with_pessimistic_assumption(scenario, topic, seed, options)?;
                 assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
@@ -249,10 +240,7 @@ impl RunWithAlteredAssumptions {
             Ok(scenario) => run_if_simulable(scenario, seed, run_options)?,
             Err(_) => None,
         };
-        Ok(RunWithAlteredAssumptions {
-            changed_objects: worse.changed_objects,
-            outcome: finished.map(|run| run.outcome),
-        })
+        Ok(Self { changed_objects: worse.changed_objects, outcome: finished.map(|run| run.outcome) })
     }
 
     /// Builds the report entry for a setting that was guessed at import, saying whether this run's different value
@@ -264,26 +252,23 @@ impl RunWithAlteredAssumptions {
         assumed: &GuessedSettingValues,
         is_favorable: bool,
     ) -> Assumption {
+        use AssumedValueKind::{NodeCount, NodeSize, Strategy};
         let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
         let mut subjects = assumed.applies_to.iter().filter(|name| self.changed_objects.contains(*name)).collect_vec();
         if subjects.is_empty() {
             return harmless();
         }
         let condition = wording::describe_what_if_condition(scenario, assumed, is_favorable);
-        let outcome = match &self.outcome {
-            Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
-            Some(outcome) => outcome,
-            None => {
-                let consequence = Some(format!("{condition}, the scenario cannot be simulated"));
-                return Assumption { consequence, ..untested_assumption(assumed) };
-            }
+        let Some(outcome) = &self.outcome else {
+            let consequence = Some(format!("{condition}, the scenario cannot be simulated"));
+            return Assumption { consequence, ..untested_assumption(assumed) };
         };
+        if outcome.verdict == Verdict::Holds {
+            return harmless();
+        }
         let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
         let mut affected = at_risk.map(|(name, _)| name.as_str()).collect_set();
-        let is_per_workload = !matches!(
-            assumed.topic,
-            AssumedValueKind::Strategy | AssumedValueKind::NodeCount | AssumedValueKind::NodeSize
-        );
+        let is_per_workload = !matches!(assumed.topic, Strategy | NodeCount | NodeSize);
         let suffers = |subject: &String| affected.contains(wording::workload_name_prefix(subject));
         if is_per_workload && self.changed_objects.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));

@@ -86,11 +86,9 @@ pub(super) fn with_worse_assumed_values(
         AssumedValueKind::Lameduck => set_string_if_different(table, "lameduck", "0s"),
         AssumedValueKind::Sigterm => set_string_if_different(table, "on_sigterm", "exit"),
         AssumedValueKind::StartUp => {
-            let slowest = apps
-                .get(name)
-                .map(|app| index.slowest_start_up_to_test(*app))
-                .filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
-            slowest.is_some_and(|time| set_string_if_different(table, "start_up", &time.to_string()))
+            let slowest = apps.get(name).map(|app| index.slowest_start_up_to_test(*app));
+            let slower = slowest.filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
+            slower.is_some_and(|time| set_string_if_different(table, "start_up", &time.to_string()))
         }
         AssumedValueKind::KeepAlive => {
             edit::set_key(table, "idempotent", Value { kind: ValueKind::Bool(false), ..edit::integer_value(0) });
@@ -113,23 +111,21 @@ fn worsen_replication_setting(
     topic: AssumedReplicationValueKind,
     application: &ReplicatedApp,
 ) -> bool {
+    use AssumedReplicationValueKind::{CatchUpTime, ClientRetry, DataCopies, FailoverTime, SwitchoverTime};
     let slower = |time: &Dist| {
         (max_or_high_quantile_duration(time) * WORST_CASE_REPLICATION_TIME_FACTOR)
             .max(MIN_PESSIMISTIC_CATCH_UP_OR_FAILOVER)
     };
     let time = match (topic, &application.leader) {
-        (AssumedReplicationValueKind::DataCopies, _) => {
-            return map_assumed_integer_values(table, AssumedValueKind::Replication(topic), |copies| {
-                copies - i64::from(copies > 1)
-            });
+        (DataCopies, _) => {
+            let one_fewer = |copies| copies - i64::from(copies > 1);
+            return map_assumed_integer_values(table, AssumedValueKind::Replication(topic), one_fewer);
         }
-        (AssumedReplicationValueKind::ClientRetry, _) => Span::ZERO,
-        (AssumedReplicationValueKind::CatchUpTime, _) => slower(&application.catch_up_time),
-        (AssumedReplicationValueKind::SwitchoverTime, Some(leader)) => slower(&leader.switchover_time),
-        (AssumedReplicationValueKind::FailoverTime, Some(leader)) => slower(&leader.failover_time),
-        (AssumedReplicationValueKind::SwitchoverTime | AssumedReplicationValueKind::FailoverTime, None) => {
-            return false;
-        }
+        (ClientRetry, _) => Span::ZERO,
+        (CatchUpTime, _) => slower(&application.catch_up_time),
+        (SwitchoverTime, Some(leader)) => slower(&leader.switchover_time),
+        (FailoverTime, Some(leader)) => slower(&leader.failover_time),
+        (SwitchoverTime | FailoverTime, None) => return false,
     };
     set_string_if_different(table, topic.setting_metadata().keys[0], &time.to_string())
 }
@@ -140,11 +136,15 @@ pub(super) fn with_favorable_assumed_values(
     scenario: &Scenario,
     topics: &[AssumedValueKind],
 ) -> Option<ScenarioWithAlteredAssumptions> {
+    use AssumedValueKind::{
+        KeepAlive, Lameduck, LoadBalancer, NodeCount, NodeSize, PreStop, Replication, RequestRate, Sigterm, StartUp,
+        Strategy,
+    };
     scenario_with_guessed_settings_edited(scenario, topics, |topic, _, table| match topic {
-        AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => {
+        NodeCount | NodeSize => {
             map_assumed_integer_values(table, topic, |capacity| capacity.saturating_mul(BEST_CASE_NODE_CAPACITY_FACTOR))
         }
-        AssumedValueKind::LoadBalancer => {
+        LoadBalancer => {
             let is_known = ["draining", "on_down"].iter().any(|key| table.get(key).is_some());
             if is_known || has_string_value(table, "preset", GENERIC_LOAD_BALANCER_PRESET) {
                 return false;
@@ -152,14 +152,7 @@ pub(super) fn with_favorable_assumed_values(
             set_string_if_different(table, "on_down", "keep");
             set_string_if_different(table, "draining", AWS_LB_DRAINING_TIMEOUT)
         }
-        AssumedValueKind::Strategy
-        | AssumedValueKind::PreStop
-        | AssumedValueKind::Lameduck
-        | AssumedValueKind::Sigterm
-        | AssumedValueKind::StartUp
-        | AssumedValueKind::KeepAlive
-        | AssumedValueKind::RequestRate
-        | AssumedValueKind::Replication(_) => false,
+        Strategy | PreStop | Lameduck | Sigterm | StartUp | KeepAlive | RequestRate | Replication(_) => false,
     })
 }
 

@@ -40,40 +40,32 @@ fn unquoted_assumed_value_at(assumed: &GuessedSettingValues, index: usize) -> &s
 /// Describes what was assumed about `subjects`, the affected workloads or node pools. If `is_favorable`, describes the
 /// more favorable value that was simulated instead.
 pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&String], is_favorable: bool) -> String {
-    let is_about_nodes = matches!(assumed.topic, AssumedValueKind::NodeCount | AssumedValueKind::NodeSize);
+    use AssumedValueKind::{
+        KeepAlive, Lameduck, LoadBalancer, NodeCount, NodeSize, PreStop, Replication, RequestRate, Sigterm, StartUp,
+        Strategy,
+    };
+    let is_about_nodes = matches!(assumed.topic, NodeCount | NodeSize);
     let kind = if is_about_nodes { "node pool" } else { "workload" };
     let (names, first) = (format_name_list(kind, subjects), unquoted_assumed_value_at(assumed, 0));
     match assumed.topic {
-        AssumedValueKind::Strategy => format!("The upgrade strategy is `{first}`"),
-        AssumedValueKind::NodeCount if is_favorable => {
-            format!("The node count of {names} is twice the estimate of {first}")
-        }
-        AssumedValueKind::NodeCount => format!("The node count of {names} is {first}"),
-        AssumedValueKind::NodeSize => {
+        Strategy => format!("The upgrade strategy is `{first}`"),
+        NodeCount if is_favorable => format!("The node count of {names} is twice the estimate of {first}"),
+        NodeCount => format!("The node count of {names} is {first}"),
+        NodeSize => {
             let (twice, memory) =
                 (if is_favorable { "twice the estimated " } else { "" }, unquoted_assumed_value_at(assumed, 1));
             format!("Each node of {names} has {twice}{first}m CPU and {memory}Mi memory")
         }
-        AssumedValueKind::LoadBalancer if is_favorable => {
-            format!("The load balancer of {names} has connection draining enabled")
-        }
-        AssumedValueKind::LoadBalancer => {
-            format!("The load balancer of {names} is simulated with the `{first}` preset")
-        }
-        AssumedValueKind::PreStop | AssumedValueKind::Lameduck => {
-            format!("Terminating pods of {names} keep serving for {first}")
-        }
-        AssumedValueKind::Sigterm if first == "exit" => format!("Pods of {names} exit immediately on SIGTERM"),
-        AssumedValueKind::Sigterm if first == "ignore" => {
-            format!("Pods of {names} ignore SIGTERM and serve until they are killed")
-        }
-        AssumedValueKind::Sigterm => format!("Pods of {names} finish in-flight requests on SIGTERM"),
-        AssumedValueKind::StartUp => format!("Pods of {names} start serving within seconds"),
-        AssumedValueKind::KeepAlive => format!("Clients of {names} open a new connection for each request"),
-        AssumedValueKind::RequestRate => format!("Each simulated client sends {first} requests per second to {names}"),
-        AssumedValueKind::Replication(topic) => {
-            format!("For {names}, {} is {first}", topic.setting_metadata().description)
-        }
+        LoadBalancer if is_favorable => format!("The load balancer of {names} has connection draining enabled"),
+        LoadBalancer => format!("The load balancer of {names} is simulated with the `{first}` preset"),
+        PreStop | Lameduck => format!("Terminating pods of {names} keep serving for {first}"),
+        Sigterm if first == "exit" => format!("Pods of {names} exit immediately on SIGTERM"),
+        Sigterm if first == "ignore" => format!("Pods of {names} ignore SIGTERM and serve until they are killed"),
+        Sigterm => format!("Pods of {names} finish in-flight requests on SIGTERM"),
+        StartUp => format!("Pods of {names} start serving within seconds"),
+        KeepAlive => format!("Clients of {names} open a new connection for each request"),
+        RequestRate => format!("Each simulated client sends {first} requests per second to {names}"),
+        Replication(topic) => format!("For {names}, {} is {first}", topic.setting_metadata().description),
     }
 }
 
@@ -84,12 +76,11 @@ pub(super) fn describe_what_if_condition(
     assumed: &GuessedSettingValues,
     is_favorable: bool,
 ) -> String {
+    use AssumedReplicationValueKind::{CatchUpTime, ClientRetry, DataCopies, FailoverTime, SwitchoverTime};
     match assumed.topic {
         AssumedValueKind::Strategy => {
-            return format!(
-                "If the upgrade strategy is `{}`",
-                alternative_to_assumed_strategy(unquoted_assumed_value_at(assumed, 0))
-            );
+            let alternative = alternative_to_assumed_strategy(unquoted_assumed_value_at(assumed, 0));
+            return format!("If the upgrade strategy is `{alternative}`");
         }
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize if is_favorable => {
             "With only the estimated node capacity"
@@ -103,17 +94,11 @@ pub(super) fn describe_what_if_condition(
         AssumedValueKind::StartUp => "If pods need up to 60 s to start serving",
         AssumedValueKind::KeepAlive => "With non-idempotent requests on keep-alive connections",
         AssumedValueKind::RequestRate => "At 10 times the assumed request rate",
-        AssumedValueKind::Replication(AssumedReplicationValueKind::CatchUpTime) => {
-            "If members take much longer to catch up"
-        }
-        AssumedValueKind::Replication(AssumedReplicationValueKind::SwitchoverTime) => {
-            "If a handover of the leadership takes much longer"
-        }
-        AssumedValueKind::Replication(AssumedReplicationValueKind::FailoverTime) => {
-            "If replacing a lost leader takes much longer"
-        }
-        AssumedValueKind::Replication(AssumedReplicationValueKind::ClientRetry) => "If clients do not retry",
-        AssumedValueKind::Replication(AssumedReplicationValueKind::DataCopies) => "With one copy fewer",
+        AssumedValueKind::Replication(CatchUpTime) => "If members take much longer to catch up",
+        AssumedValueKind::Replication(SwitchoverTime) => "If a handover of the leadership takes much longer",
+        AssumedValueKind::Replication(FailoverTime) => "If replacing a lost leader takes much longer",
+        AssumedValueKind::Replication(ClientRetry) => "If clients do not retry",
+        AssumedValueKind::Replication(DataCopies) => "With one copy fewer",
     }
     .to_owned()
 }

@@ -288,10 +288,8 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             None => {
                 let ran = run(self);
                 let batch = self.fail_if_cancelled(ran)?;
-                self.exec
-                    .journal
-                    .keep_with_violations(name, &batch.tally, &batch.violations)
-                    .map_err(SearchFailure::Journal)?;
+                let stored = self.exec.journal.keep_with_violations(name, &batch.tally, &batch.violations);
+                stored.map_err(SearchFailure::Journal)?;
                 batch
             }
         };
@@ -308,7 +306,6 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
         if self.poll_is_out_of_time() { Err(SearchFailure::Over) } else { self.run_or_load_batch(name, 0, run) }
     }
 
-    /// The violations of the completed batches whose names `includes_batch` accepts.
     pub(in crate::prove) fn violations_of_batches(&self, includes_batch: impl Fn(&str) -> bool) -> Violations {
         let mut all = Violations::default();
         self.batches.iter().filter(|(name, _)| includes_batch(name)).for_each(|(_, batch)| all.add(&batch.violations));
@@ -344,10 +341,7 @@ pub(crate) fn catch_run_failure<R>(
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(found)) => Ok(found),
         Ok(Err(RunError::Stopped { .. })) => Err(SearchFailure::Stopped),
-        Ok(Err(error)) => {
-            let never_healthy = matches!(error, RunError::NeverHealthy(_));
-            Err(broken(error.to_string(), never_healthy))
-        }
+        Ok(Err(error)) => Err(broken(error.to_string(), matches!(error, RunError::NeverHealthy(_)))),
         Err(panic) => Err(broken(panic_message(&*panic).unwrap_or("panic without a message").to_owned(), false)),
     }
 }
@@ -366,9 +360,8 @@ pub(in crate::prove) fn run_seed(
     trace: bool,
     stop: &AtomicBool,
 ) -> Result<FinishedRun, SearchFailure> {
-    catch_run_failure(seed, Vec::new, || {
-        sim::run(scenario, seed, RunOptions { trace, ..RunOptions::cancellable(stop) })
-    })
+    let options = RunOptions { trace, ..RunOptions::cancellable(stop) };
+    catch_run_failure(seed, Vec::new, || sim::run(scenario, seed, options))
 }
 
 /// Like [`run_seed`], but faster, because it collects only the requested `detail`.

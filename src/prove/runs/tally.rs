@@ -118,9 +118,8 @@ impl RunTotals {
     }
 
     fn update_example_run(&mut self, witness: &RefutingRun) {
-        if self.first.as_ref().is_none_or(|shown| {
-            witness.sort_key_for_choosing_run_to_report() < shown.sort_key_for_choosing_run_to_report()
-        }) {
+        let rank = RefutingRun::sort_key_for_choosing_run_to_report;
+        if self.first.as_ref().is_none_or(|shown| rank(witness) < rank(shown)) {
             self.first = Some(witness.clone());
         }
     }

@@ -167,17 +167,15 @@ const fn verdict_json_name(verdict: Verdict) -> &'static str {
 }
 
 fn custom_extension_names(custom_catalog: &Extensions) -> Vec<String> {
-    custom_catalog
-        .laws()
-        .iter()
-        .map(|law| law.name().to_owned())
-        .chain(custom_catalog.names().map(str::to_owned))
-        .collect_vec()
+    let laws = custom_catalog.laws().iter().map(|law| law.name().to_owned());
+    laws.chain(custom_catalog.names().map(str::to_owned)).collect_vec()
 }
 
 /// Builds the certificate of a proof: the stored scenario, options and results from which others can verify it.
 pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
+    let course =
+        if proof.was_screened { SEARCH_ALGORITHM_VERSION_WITH_SCREENING } else { SearchVersion::NEWEST as u32 };
     Certificate {
         schema: SCHEMA,
         scenario: scenario::document(scenario),
@@ -194,11 +192,7 @@ pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Ce
             statics: ask.statics,
             every_placement: proof.scope.every_placement,
             fail_fast: proof.scope.fail_fast,
-            course: if proof.was_screened {
-                SEARCH_ALGORITHM_VERSION_WITH_SCREENING
-            } else {
-                SearchVersion::NEWEST as u32
-            },
+            course,
             faults_per_hour: ask.faults_per_hour,
             own: custom_extension_names(&scenario.own),
         },
@@ -268,12 +262,8 @@ impl Certificate {
         let scenario = scenario.map_err(|refused| UnusableCertificate(refused.to_string()))?;
         let asked = &self.asked;
         let kinds = ask::kinds_with(&asked.kinds, own).map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
-        let laws = asked
-            .laws
-            .as_deref()
-            .map(ask::laws)
-            .transpose()
-            .map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
+        let laws = asked.laws.as_deref().map(ask::laws).transpose();
+        let laws = laws.map_err(|unknown| UnusableCertificate(unknown.to_string()))?;
         let ask = ProveOptions {
             faults: asked.faults,
             kinds,
@@ -284,10 +274,8 @@ impl Certificate {
             statics: asked.statics,
             faults_per_hour: asked.faults_per_hour,
         };
-        match ask
-            .mistake()
-            .or_else(|| self.batches.iter().find_map(|(name, tally)| describe_impossible_run_counts(name, tally)))
-        {
+        let impossible = || self.batches.iter().find_map(|(name, tally)| describe_impossible_run_counts(name, tally));
+        match ask.mistake().or_else(impossible) {
             Some(mistake) => Err(UnusableCertificate(mistake)),
             None => Ok((scenario, ask)),
         }
@@ -340,41 +328,29 @@ impl Certificate {
             scenario::table_hash_hex(&table)
         };
         let differs = scenario.hash != self.hash && unnamed() != self.hash;
+        let (recorded, actual) = (&self.hash, &scenario.hash);
         differs.then(|| {
-            format!(
-                "the certificate records scenario hash {}, but its embedded scenario has hash {}",
-                self.hash, scenario.hash
-            )
+            format!("the certificate records scenario hash {recorded}, but its embedded scenario has hash {actual}")
         })
     }
 
     /// For a certificate of an older simulation model: describes how its verdict differs from that of `anew`, the same
     /// proof under the current model. `None` if the verdicts agree.
     pub fn correction(&self, anew: &Proof) -> Option<String> {
-        let corrected = self.verdict != verdict_json_name(anew.verdict);
-        corrected.then(|| {
-            let own = verdict_json_name(anew.verdict);
-            format!(
-                "the certificate's verdict is `{}`, but model version {} gives `{own}`",
-                self.verdict, anew.model_version
-            )
-        })
+        let (recorded, own, model) = (&self.verdict, verdict_json_name(anew.verdict), &anew.model_version);
+        (recorded != own)
+            .then(|| format!("the certificate's verdict is `{recorded}`, but model version {model} gives `{own}`"))
     }
 
     /// Describes the first difference between the stored results and the repeated search, if there is one.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
-        if self.verdict != verdict_json_name(again.verdict) {
-            return Some(format!(
-                "the certificate's verdict is `{}`, but its batches of runs give `{}`",
-                self.verdict,
-                verdict_json_name(again.verdict)
-            ));
+        let (recorded, actual) = (&self.verdict, verdict_json_name(again.verdict));
+        if recorded != actual {
+            return Some(format!("the certificate's verdict is `{recorded}`, but its batches of runs give `{actual}`"));
         }
-        if self.digest != again.digest {
-            return Some(format!(
-                "the certificate records digest {}, but its runs give digest {}",
-                self.digest, again.digest
-            ));
+        let (recorded, actual) = (&self.digest, &again.digest);
+        if recorded != actual {
+            return Some(format!("the certificate records digest {recorded}, but its runs give digest {actual}"));
         }
         let (mut own, mut made) = (self.batches.iter(), again.batches.iter());
         loop {
@@ -417,14 +393,7 @@ pub struct Verifier<'c> {
 impl<'c> Verifier<'c> {
     /// Creates a verifier that repeats every `every`-th batch of the certificate's runs. With 1, it repeats all.
     pub fn new(certificate: &'c Certificate, every: usize) -> Verifier<'c> {
-        Verifier {
-            certificate,
-            violations: None,
-            rerun_every_nth: every.max(1),
-            again: 0,
-            runs: 0,
-            differing: Vec::new(),
-        }
+        Self { certificate, violations: None, rerun_every_nth: every.max(1), again: 0, runs: 0, differing: Vec::new() }
     }
 
     /// Makes the verifier also check that each repeated batch of runs finds the harm recorded in `risks`. Without this
@@ -458,10 +427,8 @@ impl Journal for Verifier<'_> {
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.again += 1;
         self.runs += tally.runs;
-        let same = self
-            .position_of_batch_in_certificate(batch)
-            .is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
-        if !same {
+        let place = self.position_of_batch_in_certificate(batch);
+        if place.is_none_or(|place| !self.certificate.batches[place].1.has_same_results(tally)) {
             self.differing.push(batch.to_owned());
         }
         Ok(())

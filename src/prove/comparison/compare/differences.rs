@@ -56,12 +56,8 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
     let describe = |key: String, kind, values: &[Option<String>]| {
         let named =
             variants.iter().zip(values).filter_map(|(it, value)| Some((it.variant.name.clone(), value.clone()?)));
-        SettingDifference {
-            key,
-            kind,
-            values: named.collect_map(),
-            message: describe_difference(kind, variants, values),
-        }
+        let message = describe_difference(kind, variants, values);
+        SettingDifference { key, kind, values: named.collect_map(), message }
     };
     let ignored = ignored.into_iter().map(|(key, values)| describe(key.to_owned(), DifferenceKind::Ignored, &values));
     let defaults = differing_default_setting_values(variants)
@@ -163,11 +159,8 @@ fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByP
     } else if let (ValueKind::Array(pools), "node_pool") = (&value.kind, path.as_str()) {
         for pool in pools {
             let ValueKind::Table(table) = &pool.kind else { continue };
-            flatten_into_settings(
-                format!("{path}.{}", table.get("name").map(unquoted_toml).unwrap_or_default()),
-                pool,
-                settings,
-            );
+            let name = table.get("name").map(unquoted_toml).unwrap_or_default();
+            flatten_into_settings(format!("{path}.{name}"), pool, settings);
         }
     } else {
         settings.insert(path, unquoted_toml(value));

@@ -300,14 +300,9 @@ fn simulate_variants_on_seeds(
     let mut all_runs: Vec<Vec<RunMetrics>> = vec![Vec::new(); variants.len()];
     for round in seeds.chunks(SEEDS_BETWEEN_PROGRESS_SAVES) {
         runner.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
-        let job = |(variant, seed): (usize, u64)| {
-            let name = format!("{}/{seed}", variant + 1);
-            PendingRun {
-                variant_index: variant,
-                seed,
-                stored_result: runner.stored_variant_run(&name),
-                storage_key: name,
-            }
+        let job = |(variant_index, seed): (usize, u64)| {
+            let storage_key = format!("{}/{seed}", variant_index + 1);
+            PendingRun { variant_index, seed, stored_result: runner.stored_variant_run(&storage_key), storage_key }
         };
         let due = (0..variants.len()).flat_map(|variant| round.iter().map(move |seed| (variant, *seed)));
         let jobs = due.map(job).collect_vec();

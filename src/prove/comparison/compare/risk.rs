@@ -3,9 +3,8 @@
 use serde::Serialize;
 
 use super::Variant;
-use crate::prove::Proof;
 use crate::prove::ask::ProveOptions;
-use crate::prove::assess::risk::{Chance, FailureRate, Risk};
+use crate::prove::assess::risk::{Chance, FailureRate, Risk, Risks};
 use crate::prove::proof::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
 use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure};
 use crate::sim::outcome::Verdict;
@@ -47,16 +46,11 @@ pub(super) fn measure_single_fault_risk(
     let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
     let prove_options = options.proof.with_single_fault_and_no_static_checks();
     let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::VulnerableWindows);
-    let Proof { mut risks, stages, verdict, .. } =
-        search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
-    risks.assume(options.failure_rate);
-    let has_all_chances = risks.flaws.is_empty() == risks.flaw_total.is_none()
-        && risks.residual_risks.is_empty() == risks.residual_total.is_none();
-    let is_measured = stages.len() > 1 && verdict != Verdict::Undecided && has_all_chances;
-    Ok(is_measured.then_some(VariantRisk {
-        flaw_total: risks.flaw_total,
-        residual_total: risks.residual_total,
-        flaws: risks.flaws,
-        residual_risks: risks.residual_risks,
-    }))
+    let mut proof = search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
+    proof.risks.assume(options.failure_rate);
+    let Risks { flaw_total, residual_total, flaws, residual_risks, .. } = proof.risks;
+    let has_all_chances =
+        flaws.is_empty() == flaw_total.is_none() && residual_risks.is_empty() == residual_total.is_none();
+    let is_measured = proof.stages.len() > 1 && proof.verdict != Verdict::Undecided && has_all_chances;
+    Ok(is_measured.then_some(VariantRisk { flaw_total, residual_total, flaws, residual_risks }))
 }

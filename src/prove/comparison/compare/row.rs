@@ -286,8 +286,8 @@ impl VariantRuns<'_> {
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
             let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();
-            lines
-                .push(format!("lost requests by cause: {}", format_largest_percentages(causes, losses_by_cause.len())));
+            let shares = format_largest_percentages(causes, losses_by_cause.len());
+            lines.push(format!("lost requests by cause: {shares}"));
         }
         match refuted.zip(finished.outcome.reasons.first()) {
             Some((seed, reason)) => {
@@ -334,10 +334,6 @@ fn longest_upgrade_phases(outcome: &Outcome) -> Option<String> {
     for step in &outcome.upgrade.steps {
         *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
     }
-    (!phases.is_empty()).then(|| {
-        format!(
-            "longest upgrade phases: {}",
-            format_largest_percentages(Vec::from_iter(phases), MAX_LISTED_UPGRADE_PHASES)
-        )
-    })
+    let shares = |phases| format_largest_percentages(Vec::from_iter(phases), MAX_LISTED_UPGRADE_PHASES);
+    (!phases.is_empty()).then(|| format!("longest upgrade phases: {}", shares(phases)))
 }
