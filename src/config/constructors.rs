@@ -72,10 +72,8 @@ pub(crate) const fn count_setting(
     about: &'static str,
     source: &'static str,
 ) -> Setting {
-    Setting {
-        unit,
-        ..setting(key, SettingKind::Count { min: *range.start(), max: *range.end() }, default, about, source)
-    }
+    let kind = SettingKind::Count { min: *range.start(), max: *range.end() };
+    Setting { unit, ..setting(key, kind, default, about, source) }
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.

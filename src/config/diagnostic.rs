@@ -45,6 +45,15 @@ pub enum Severity {
     Warning,
 }
 
+impl Severity {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Severity::Error => "error",
+            Severity::Warning => "warning",
+        }
+    }
+}
+
 /// A location in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum InputLocation {
@@ -194,13 +203,10 @@ impl Diagnostics {
     /// come last.
     pub fn sorted(&self) -> Vec<Diagnostic> {
         let mut all = self.reported.borrow().problems.clone();
-        all.dyn_sort_by_key(|problem| {
-            let (source, start) = match problem.place {
-                InputLocation::Whole(source) => (source.0, 0),
-                InputLocation::At(source, span) => (source.0, span.start),
-                InputLocation::Nowhere => (u32::MAX, 0),
-            };
-            (source, start, problem.severity)
+        all.dyn_sort_by_key(|problem| match problem.place {
+            InputLocation::Whole(source) => (source.0, 0, problem.severity),
+            InputLocation::At(source, span) => (source.0, span.start, problem.severity),
+            InputLocation::Nowhere => (u32::MAX, 0, problem.severity),
         });
         all
     }

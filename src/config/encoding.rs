@@ -38,10 +38,8 @@ pub fn utf16(bytes: &[u8]) -> Option<String> {
 /// Text with a stray invalid byte gives `None`, so that the caller can report that byte's location.
 pub fn binary_file_error(bytes: &[u8]) -> Option<(String, &'static str)> {
     if let Some((_, what)) = BINARY_FILE_SIGNATURES.iter().find(|(begin, _)| bytes.starts_with(begin)) {
-        return Some((
-            format!("the file is {what}, not a text file"),
-            "provide a plain text file; if this is an archive, extract it first",
-        ));
+        let help = "provide a plain text file; if this is an archive, extract it first";
+        return Some((format!("the file is {what}, not a text file"), help));
     }
     let begin = &bytes[..bytes.len().min(BINARY_SNIFF_BYTES)];
     let controls = begin.iter().filter(|byte| **byte < 0x20 && !byte.is_ascii_whitespace()).count();

@@ -13,11 +13,8 @@ pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<Diagnosti
     let mut groups: Vec<DiagnosticGroup> = Vec::new();
     let mut known: std::collections::BTreeMap<(Severity, &'static str, String), usize> = Default::default();
     for problem in problems {
-        let words = format!(
-            "{}\n{}",
-            diagnostic_message_to_grouping_key(&problem.message),
-            diagnostic_message_to_grouping_key(problem.help.as_deref().unwrap_or_default())
-        );
+        let help = diagnostic_message_to_grouping_key(problem.help.as_deref().unwrap_or_default());
+        let words = format!("{}\n{help}", diagnostic_message_to_grouping_key(&problem.message));
         let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
         match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
             Some(first) => first.other_locations.push(problem.place),

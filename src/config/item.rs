@@ -79,19 +79,16 @@ impl<'a> Item<'a> {
 
     /// Reads a string.
     pub fn string(&self) -> Option<&'a str> {
-        let ValueKind::String(text) = &self.value?.kind else { return self.report_wrong_type("a quoted string") };
-        Some(text)
+        self.value?.as_str().or_else(|| self.report_wrong_type("a quoted string"))
     }
 
     /// Reads one name, or a non-empty list of distinct names.
     pub fn names(&self) -> Option<Vec<&'a str>> {
-        let wanted = "a quoted name or a list of names";
+        if let Some(name) = self.value?.as_str() {
+            return Some(vec![name]);
+        }
         let ValueKind::Array(_) = &self.value?.kind else {
-            return if self.is_string() {
-                self.string().map(|name| vec![name])
-            } else {
-                self.report_wrong_type(wanted)
-            };
+            return self.report_wrong_type("a quoted name or a list of names");
         };
         let items = self.items();
         let names = items.iter().filter_map(Item::string).collect_vec();
@@ -158,10 +155,7 @@ impl<'a> Item<'a> {
         let kind = &self.value?.kind;
         if let ValueKind::Integer(number @ 0..) = kind {
             let message = format!("`{}` has no unit", self.path);
-            return self.report_malformed_value_with_help(
-                Diagnostic::error(code::TYPE, message, self.place()),
-                format!("write \"{number}s\""),
-            );
+            return self.report_malformed_value_with_help(code::TYPE, message, format!("write \"{number}s\""));
         }
         let ValueKind::String(text) = kind else { return self.report_wrong_type("a duration such as \"90s\"") };
         self.ok_or_report(quantity::span(text))
@@ -235,10 +229,9 @@ impl<'a> Item<'a> {
         if quantity::is_label(text) {
             return Some(text);
         }
-        self.report_malformed_value_with_help(
-            Diagnostic::error(code::VALUE, format!("`{}` is not a valid name: \"{text}\"", self.path), self.place()),
-            "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit",
-        )
+        let message = format!("`{}` is not a valid name: \"{text}\"", self.path);
+        let help = "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
+        self.report_malformed_value_with_help(code::VALUE, message, help.to_owned())
     }
 
     /// Reads one of the names in `offered` and returns the value paired with it.
@@ -255,7 +248,7 @@ impl<'a> Item<'a> {
             Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", backticked_list(&names)),
             None => format!("valid values: {}", backticked_list(&names)),
         };
-        self.report_malformed_value_with_help(Diagnostic::error(code::UNKNOWN_CHOICE, message, self.place()), help)
+        self.report_malformed_value_with_help(code::UNKNOWN_CHOICE, message, help)
     }
 
     /// Reads a distribution of durations: `"40s"`, or a table with one of `fixed = "40s"`, `uniform = ["1s", "2s"]`,
@@ -335,6 +328,11 @@ impl<'a> Item<'a> {
         values.iter().enumerate().map(item).collect_vec()
     }
 
+    /// Returns the strings of an array, and reports every element of another type.
+    pub(crate) fn owned_strings(&self) -> Vec<String> {
+        self.items().iter().filter_map(Item::string).map(str::to_owned).collect_vec()
+    }
+
     /// Returns a reader for the value, which must be a table.
     pub fn table(&self) -> Option<Reader<'a>> {
         let ValueKind::Table(table) = &self.value?.kind else { return self.report_wrong_type("a table") };
@@ -385,23 +383,17 @@ impl<'a> Item<'a> {
     }
 
     pub(crate) fn report_invalid<T>(&self, reason: &str) -> Option<T> {
-        self.report_malformed(code::VALUE, format!("`{}`: {reason}", self.path))
-    }
-
-    fn ok_or_report<T>(&self, result: Result<T, impl Display>) -> Option<T> {
-        match result {
-            Ok(value) => Some(value),
-            Err(reason) => self.report_malformed(code::VALUE, format!("`{}`: {reason}", self.path)),
-        }
-    }
-
-    fn report_malformed<T>(&self, code: &'static str, message: String) -> Option<T> {
-        self.problems.report_malformed_value(Diagnostic::error(code, message, self.place()));
+        let message = format!("`{}`: {reason}", self.path);
+        self.problems.report_malformed_value(Diagnostic::error(code::VALUE, message, self.place()));
         None
     }
 
-    fn report_malformed_value_with_help<T>(&self, problem: Diagnostic, help: impl Into<String>) -> Option<T> {
-        self.problems.report_malformed_value(problem.help(help));
+    fn ok_or_report<T>(&self, result: Result<T, impl Display>) -> Option<T> {
+        result.map_or_else(|reason| self.report_invalid(&reason.to_string()), Some)
+    }
+
+    fn report_malformed_value_with_help<T>(&self, code: &'static str, message: String, help: String) -> Option<T> {
+        self.problems.report_malformed_value(Diagnostic::error(code, message, self.place()).help(help));
         None
     }
 }

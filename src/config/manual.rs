@@ -20,10 +20,8 @@ const K8S_QUANTITY_PATTERN: &str = r"^\s*([0-9]+\.?[0-9]*|\.[0-9]+)([eE][0-9]+)?
 
 /// Returns the JSON Schema (draft 2020-12) of the TOML table that holds the entry's settings.
 pub fn schema(entry: &CatalogEntry) -> Json {
-    let mut properties = Map::new();
-    for setting in entry.settings {
-        properties.insert(setting.key.to_owned(), setting_json_schema(setting));
-    }
+    let properties: Map<_, _> =
+        entry.settings.iter().map(|setting| (setting.key.to_owned(), setting_json_schema(setting))).collect();
     json!({
         "title": entry.name,
         "description": entry.about,
@@ -38,12 +36,8 @@ fn setting_json_schema(setting: &Setting) -> Json {
     let (table, _) = setting.default_as_toml_table();
     if let (Some(fields), Some(default)) = (schema.as_object_mut(), table.get(setting.key)) {
         let unit = if setting.unit.is_empty() { String::new() } else { format!(" Unit: {}.", setting.unit) };
-        let about = format!(
-            "{} {}.{unit} Default from: {}",
-            setting.about,
-            capitalize(&setting.kind.describe_accepted_values()),
-            setting.source
-        );
+        let accepted = capitalize(&setting.kind.describe_accepted_values());
+        let about = format!("{} {accepted}.{unit} Default from: {}", setting.about, setting.source);
         fields.insert("description".to_owned(), Json::String(about));
         fields.insert("default".to_owned(), toml_to_json(default));
     }

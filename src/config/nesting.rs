@@ -86,13 +86,10 @@ impl<'a> TomlNestingScanner<'a> {
             b'"' | b'\'' => self.skip_string(byte),
             b'[' if self.open_levels.is_empty() && self.line_is_blank => self.start_table_header(),
             b'[' | b'{' if !self.in_header => {
-                let closed_by = if byte == b'[' { b']' } else { b'}' };
-                self.open_levels.push(TomlNestingLevel {
-                    start_offset: at,
-                    closing_byte: closed_by,
-                    key_dot_count: 0,
-                    in_value: byte == b'[',
-                });
+                let closing_byte = if byte == b'[' { b']' } else { b'}' };
+                let level =
+                    TomlNestingLevel { start_offset: at, closing_byte, key_dot_count: 0, in_value: byte == b'[' };
+                self.open_levels.push(level);
             }
             b']' | b'}' if self.open_levels.last().is_some_and(|level| level.closing_byte == byte) => {
                 self.handle_end_of_key();

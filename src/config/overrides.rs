@@ -89,10 +89,6 @@ impl Override {
             let at = entry_index_or_insert_table(table, &segment.key);
             let slot = &mut table.entries[at].1;
             rest = further;
-            if rest.is_empty() {
-                *slot = self.value.clone();
-                return Ok(());
-            }
             let slot = self.descend_into_array_elements(slot, &mut rest)?;
             if rest.is_empty() {
                 *slot = self.value.clone();
@@ -115,26 +111,21 @@ impl Override {
         remaining_path: &mut &[OverridePathSegment],
     ) -> Result<&'t mut Value, Diagnostic> {
         while let Some((segment, further)) = remaining_path.split_first() {
+            let key = segment.key.name.as_str();
             let wrong = |message: String| Diagnostic::error(code::OVERRIDE, message, segment.key.place);
             let Value { kind: ValueKind::Array(items), .. } = slot else {
                 if segment.is_index {
-                    return Err(wrong(format!(
-                        "cannot use index `[{}]`: the value at this path is not an array",
-                        segment.key.name
-                    )));
+                    return Err(wrong(format!("cannot use index `[{key}]`: the value at this path is not an array")));
                 }
                 return Ok(slot);
             };
             let count = items.len();
             let found = match segment.is_index {
-                true => segment.key.name.parse::<usize>().ok().filter(|&index| index < count),
-                false => {
-                    items.iter().position(|item| name_field_of_toml_table(item) == Some(segment.key.name.as_str()))
-                }
+                true => key.parse::<usize>().ok().filter(|&index| index < count),
+                false => items.iter().position(|item| name_field_of_toml_table(item) == Some(key)),
             };
             let Some(index) = found else {
                 let names = items.iter().filter_map(name_field_of_toml_table).collect_vec();
-                let key = &segment.key.name;
                 let message = match segment.is_index {
                     true => {
                         format!("index [{key}] is out of range: the array's length is {count}, and indexes start at 0")
@@ -200,10 +191,8 @@ fn parse_override_path(text: &str, id: SourceId) -> Result<(Vec<OverridePathSegm
         at += leading_whitespace_len(&text[at..]);
         let (name, end) =
             parse_key_at(text, at).ok_or_else(|| wrong(at, "expected a key name in the setting's path"))?;
-        path.push(OverridePathSegment {
-            key: Key { name, place: location_in_source(id, 0, at..end) },
-            is_index: false,
-        });
+        let key = Key { name, place: location_in_source(id, 0, at..end) };
+        path.push(OverridePathSegment { key, is_index: false });
         at = end + leading_whitespace_len(&text[end..]);
         while text[at..].starts_with('[') {
             let digits = text[at + 1..].bytes().take_while(u8::is_ascii_digit).count();

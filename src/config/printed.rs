@@ -31,20 +31,12 @@ const MAX_INLINE_TABLE_ENTRIES: usize = 4;
 
 /// Returns whether a value in a table at `depth` is printed under its own section header instead of inline.
 fn needs_toml_section_header(value: &Value, depth: usize) -> bool {
-    match &value.kind {
-        ValueKind::Table(table) => {
-            let small = table.entries.len() <= MAX_INLINE_TABLE_ENTRIES
-                && !table.entries.iter().any(|(_, inner)| is_table(inner));
-            depth < 2 || !small
-        }
-        ValueKind::Array(items) => depth == 0 && !items.is_empty() && items.iter().all(is_table),
-        ValueKind::String(_)
-        | ValueKind::Integer(_)
-        | ValueKind::Float(_)
-        | ValueKind::Bool(_)
-        | ValueKind::Datetime(_)
-        | ValueKind::Invalid => false,
+    if let Some(table) = value.as_table() {
+        let small =
+            table.entries.len() <= MAX_INLINE_TABLE_ENTRIES && !table.entries.iter().any(|(_, inner)| is_table(inner));
+        return depth < 2 || !small;
     }
+    matches!(&value.kind, ValueKind::Array(items) if depth == 0 && !items.is_empty() && items.iter().all(is_table))
 }
 
 fn is_table(value: &Value) -> bool {
@@ -71,30 +63,21 @@ fn push_toml_section(text: &mut String, path: &[&str], table: &Table) {
     for (key, value) in below {
         let mut inner = path.to_vec();
         inner.push(&key.name);
-        match &value.kind {
-            ValueKind::Table(table) => {
-                // A table needs no `[header]` line if it contains only sub-tables that get their own.
-                if table.entries.is_empty()
-                    || table.entries.iter().any(|(_, value)| !needs_toml_section_header(value, inner.len()))
-                {
-                    push_table_header(text, &inner, "[", "]");
-                }
-                push_toml_section(text, &inner, table);
+        if let ValueKind::Table(table) = &value.kind {
+            // A table needs no `[header]` line if it contains only sub-tables that get their own.
+            if table.entries.is_empty()
+                || table.entries.iter().any(|(_, value)| !needs_toml_section_header(value, inner.len()))
+            {
+                push_table_header(text, &inner, "[", "]");
             }
-            ValueKind::Array(items) => {
-                for item in items {
-                    push_table_header(text, &inner, "[[", "]]");
-                    if let ValueKind::Table(table) = &item.kind {
-                        push_toml_section(text, &inner, table);
-                    }
+            push_toml_section(text, &inner, table);
+        } else if let ValueKind::Array(items) = &value.kind {
+            for item in items {
+                push_table_header(text, &inner, "[[", "]]");
+                if let ValueKind::Table(table) = &item.kind {
+                    push_toml_section(text, &inner, table);
                 }
             }
-            ValueKind::String(_)
-            | ValueKind::Integer(_)
-            | ValueKind::Float(_)
-            | ValueKind::Bool(_)
-            | ValueKind::Datetime(_)
-            | ValueKind::Invalid => {}
         }
     }
 }

@@ -61,19 +61,18 @@ fn has_calendar_unit(text: &str) -> bool {
 }
 
 fn duration_error_message(input_text: &str, error: &humantime::DurationError) -> String {
+    use humantime::DurationError::{Empty, InvalidCharacter, NumberExpected, NumberOverflow, UnknownUnit};
     match error {
-        humantime::DurationError::UnknownUnit { unit, value, .. } if unit.is_empty() => {
+        UnknownUnit { unit, value, .. } if unit.is_empty() => {
             format!("`{input_text}` has no unit after {value}; write \"{value}s\" for seconds")
         }
-        humantime::DurationError::UnknownUnit { unit, .. } => {
+        UnknownUnit { unit, .. } => {
             format!("`{input_text}`: unknown time unit `{unit}`; use ns, us, ms, s, m, h or d")
         }
-        humantime::DurationError::NumberOverflow => {
+        NumberOverflow => {
             format!("duration `{input_text}` is too large, or more precise than a nanosecond")
         }
-        humantime::DurationError::InvalidCharacter(_)
-        | humantime::DurationError::NumberExpected(_)
-        | humantime::DurationError::Empty => {
+        InvalidCharacter(_) | NumberExpected(_) | Empty => {
             format!("`{input_text}` is not a duration; write a number and a unit, such as \"90s\" or \"1h30m\"")
         }
     }

@@ -85,13 +85,8 @@ impl<'a> Reader<'a> {
     ///
     /// If several are present, reports an error and returns the first. If none is, [`Reader::finish`] reports it.
     pub fn one_of(&mut self, keys: &[&'static str]) -> Option<(&'static str, Item<'a>)> {
-        let mut given = Vec::new();
-        for &key in keys {
-            let item = self.optional(key);
-            if item.is_given() {
-                given.push((key, item));
-            }
-        }
+        let items = keys.iter().map(|&key| (key, self.optional(key)));
+        let mut given = items.filter(|(_, item)| item.is_given()).collect_vec();
         match given.as_slice() {
             [] => {
                 self.missing_key_groups.push(keys.to_vec());

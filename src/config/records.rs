@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::diagnostic::{Diagnostics, InputLocation, Severity};
+use super::diagnostic::{Diagnostics, InputLocation};
 use super::source::Sources;
 use crate::base::Collect;
 
@@ -38,10 +38,7 @@ pub fn records(sources: &Sources, problems: &Diagnostics) -> Vec<DiagnosticRecor
         };
         let at = source.zip(span).map(|(source, span)| source.line_column(span.start));
         DiagnosticRecord {
-            severity: match problem.severity {
-                Severity::Error => "error",
-                Severity::Warning => "warning",
-            },
+            severity: problem.severity.name(),
             code: problem.code,
             message: problem.message,
             help: problem.help,

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, Severity};
+use super::diagnostic::{Diagnostic, Diagnostics, InputLocation};
 use super::escape::{escaped, push_escaped_char};
 use super::grouping::{DiagnosticGroup, group_similar_problems};
 use super::source::{Source, Sources, TextSpan, floor_char_boundary};
@@ -70,13 +70,9 @@ fn render_problem_groups(
 }
 
 fn push_problem(text: &mut String, sources: &Sources, problem: &Diagnostic, width: usize) {
-    let severity = match problem.severity {
-        Severity::Error => "error",
-        Severity::Warning => "warning",
-    };
     let mut head = String::new();
     push_location(&mut head, sources, problem.place);
-    let _ = write!(head, "{severity}[{}]: {}", problem.code, escaped(&problem.message));
+    let _ = write!(head, "{}[{}]: {}", problem.severity.name(), problem.code, escaped(&problem.message));
     push_wrapped(text, "", &head, width);
     push_source_excerpt(text, sources, problem.place, '^', "");
     for label in &problem.labels {
@@ -111,14 +107,7 @@ fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[In
 }
 
 fn in_same_source_text(a: InputLocation, b: InputLocation) -> bool {
-    match (a, b) {
-        (InputLocation::At(a, _), InputLocation::At(b, _)) => a == b,
-        (_, InputLocation::Nowhere) => true,
-        (
-            InputLocation::At(..) | InputLocation::Whole(_) | InputLocation::Nowhere,
-            InputLocation::At(..) | InputLocation::Whole(_),
-        ) => false,
-    }
+    b == InputLocation::Nowhere || matches!((a, b), (InputLocation::At(a, _), InputLocation::At(b, _)) if a == b)
 }
 
 /// Appends the known parts of the prefix `name:line:column: `.
@@ -148,14 +137,8 @@ fn push_source_excerpt(text: &mut String, sources: &Sources, place: InputLocatio
     let number = format!("{line:>5}");
     let _ = writeln!(text, "{number} | {}", excerpt.line);
     let underline: String = std::iter::repeat_n(underline_char, excerpt.underline_width).collect();
-    let _ = write!(
-        text,
-        "{:width$} | {:indent$}{underline}",
-        "",
-        "",
-        width = number.len(),
-        indent = excerpt.underline_start
-    );
+    let (width, indent) = (number.len(), excerpt.underline_start);
+    let _ = write!(text, "{:width$} | {:indent$}{underline}", "", "");
     if !label.is_empty() {
         let _ = write!(text, " {}", escaped(label));
     }

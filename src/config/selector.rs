@@ -80,12 +80,10 @@ impl FromStr for Selector {
         while !rest.is_empty() {
             let depth = |at: usize| rest[..at].matches('(').count() > rest[..at].matches(')').count();
             let end = rest.match_indices(',').map(|(at, _)| at).find(|at| !depth(*at)).unwrap_or(rest.len());
-            rules.push(parse_label_requirement(rest[..end].trim()).ok_or_else(|| {
-                format!(
-                    "`{}` is not a valid label selector; use `app=web`, `app!=web`, `app in (a,b)`, `app` or `!app`",
-                    &rest[..end]
-                )
-            })?);
+            let requirement = &rest[..end];
+            let help = "use `app=web`, `app!=web`, `app in (a,b)`, `app` or `!app`";
+            let rule = parse_label_requirement(requirement.trim());
+            rules.push(rule.ok_or_else(|| format!("`{requirement}` is not a valid label selector; {help}"))?);
             rest = rest[end..].trim_start_matches(',').trim_start();
         }
         Ok(Selector { requirements: rules })

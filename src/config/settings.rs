@@ -193,18 +193,16 @@ pub(super) struct SettingValue {
 /// Reads all settings that `entry` declares from a TOML table. Absent and invalid ones get their defaults. The caller
 /// must read any other keys and then finish the reader.
 pub fn read(entry: &'static CatalogEntry, reader: &mut Reader<'_>) -> SettingValues {
-    SettingValues {
-        entry,
-        fields: entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect_vec(),
-    }
+    let fields = entry.settings.iter().map(|setting| setting.read_value_or_default(reader)).collect_vec();
+    SettingValues { entry, fields }
 }
 
 impl Setting {
     fn read_value_or_default(&self, reader: &mut Reader<'_>) -> SettingValue {
         let item = reader.optional(self.key);
         match (self.kind.parse_value(&item), item.value()) {
-            (Some(read), Some(value)) => {
-                SettingValue { parsed: read, text: printed_value(value), location: Some(value.place) }
+            (Some(parsed), Some(value)) => {
+                SettingValue { parsed, text: printed_value(value), location: Some(value.place) }
             }
             (Some(_) | None, _) => self.default_setting_value(),
         }
@@ -229,11 +227,8 @@ impl Setting {
             self.kind.parse_value(&Item::new(table.get(self.key), table.place, String::new(), &problems))
         });
         debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
-        SettingValue {
-            parsed: read.unwrap_or_else(|| self.kind.value_if_default_is_invalid()),
-            text: self.default.to_owned(),
-            location: None,
-        }
+        let parsed = read.unwrap_or_else(|| self.kind.value_if_default_is_invalid());
+        SettingValue { parsed, text: self.default.to_owned(), location: None }
     }
 }
 

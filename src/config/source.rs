@@ -125,10 +125,8 @@ impl Sources {
                 let message = format!("byte {at} of the file (0x{:02x}) is not valid UTF-8", bytes[at]);
                 let start = at - marked.min(at);
                 let span = TextSpan::new(start, start + '\u{fffd}'.len_utf8());
-                problems.report(
-                    Diagnostic::error(code::ENCODING, message, InputLocation::At(id, span))
-                        .help("save the file as UTF-8"),
-                );
+                let problem = Diagnostic::error(code::ENCODING, message, InputLocation::At(id, span));
+                problems.report(problem.help("save the file as UTF-8"));
                 None
             }
         }

@@ -64,13 +64,9 @@ impl SyntaxErrors {
             counted = error.range.start;
             error.line = line;
         }
-        let mut traces =
-            if text.len() > MAX_TOML_LEN_FOR_FULL_DUPLICATE_KEY_INFO { 1 } else { MAX_DUPLICATE_TOML_KEYS_TO_LOCATE };
-        for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE) {
-            if traces == 0 {
-                break;
-            }
-            traces -= 1;
+        let is_large = text.len() > MAX_TOML_LEN_FOR_FULL_DUPLICATE_KEY_INFO;
+        let max_located = if is_large { 1 } else { MAX_DUPLICATE_TOML_KEYS_TO_LOCATE };
+        for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE).take(max_located) {
             error.label_original_of_duplicate_key(text);
         }
         SyntaxErrors { omitted_count: errors.len() - found.len(), errors: found }
@@ -150,10 +146,9 @@ impl SyntaxError {
         if let Some(space) = near.into_iter().find(|c| c.is_whitespace() && !c.is_ascii()) {
             self.breaks_structure = !self.message.starts_with("string values must be quoted");
             self.message = format!("non-ASCII space (U+{:04X}) is not allowed in TOML", space as u32);
-            self.help = Some(
-                "replace the non-ASCII space with a plain one; it may have been pasted from a web page or document"
-                    .to_owned(),
-            );
+            let help =
+                "replace the non-ASCII space with a plain one; it may have been pasted from a web page or document";
+            self.help = Some(help.to_owned());
         } else if line.starts_with("```") || line.starts_with("~~~") {
             self.message = "a Markdown code fence is not valid TOML".to_owned();
             self.help = Some("remove the Markdown code fences and keep only the TOML between them".to_owned());
@@ -172,10 +167,8 @@ impl SyntaxError {
             self.breaks_structure = false;
             self.code = code::DUPLICATE;
             let kind = self.message.split(' ').nth(5).unwrap_or("another type");
-            self.message = format!(
-                "`{}` cannot be used as a table: it already has a value of type {kind}",
-                truncate_with_ellipsis(written)
-            );
+            let key = truncate_with_ellipsis(written);
+            self.message = format!("`{key}` cannot be used as a table: it already has a value of type {kind}");
         } else if self.message.starts_with("invalid ") && is_unquoted_word(written) {
             // The TOML parser guesses a type from the first letter and takes `three` for `true`, so replace its
             // message.

@@ -1,7 +1,10 @@
 //! Parses TOML text into a tree of values with source locations, reporting all syntax errors in one pass.
 
+use std::ops::Range;
+
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use toml::value::Datetime;
 
 use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
 use super::nesting;
@@ -78,7 +81,7 @@ fn report_if_too_deep(text: &str, id: SourceId, offset: isize, problems: &Diagno
 }
 
 /// Converts `range`, relative to a text that starts `offset` bytes into its source, to a location in that source.
-pub(super) fn location_in_source(id: SourceId, offset: isize, range: std::ops::Range<usize>) -> InputLocation {
+pub(super) fn location_in_source(id: SourceId, offset: isize, range: Range<usize>) -> InputLocation {
     let shift = |at: usize| at.saturating_add_signed(offset);
     InputLocation::At(id, TextSpan::new(shift(range.start), shift(range.end)))
 }
@@ -94,7 +97,7 @@ struct TomlConverter<'a> {
 }
 
 impl TomlConverter<'_> {
-    fn location(&self, range: std::ops::Range<usize>) -> InputLocation {
+    fn location(&self, range: Range<usize>) -> InputLocation {
         location_in_source(self.id, self.offset, range)
     }
 
@@ -129,20 +132,14 @@ impl TomlConverter<'_> {
         self.values_remaining -= 1;
         let kind = if self.values_remaining == 0 {
             self.problems.record_broken_syntax_from(self.id, 0);
-            self.report_invalid(
-                code::TOO_MUCH,
-                format!("the input has more than {MAX_VALUES} values, the limit for a scenario"),
-                place,
-            )
+            let message = format!("the input has more than {MAX_VALUES} values, the limit for a scenario");
+            self.report_invalid(code::TOO_MUCH, message, place)
         } else if depth > 2 * nesting::MAX_DEPTH {
             // The parser's error recovery can nest deeper than the limit that was checked before parsing. Stop here, to
             // avoid a stack overflow.
             self.problems.record_broken_syntax_from(self.id, 0);
-            self.report_invalid(
-                code::TOO_MUCH,
-                format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH),
-                place,
-            )
+            let message = format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH);
+            self.report_invalid(code::TOO_MUCH, message, place)
         } else {
             match parsed.into_inner() {
                 // Discard an array that contains a structural syntax error, because the parser may have merged or
@@ -152,10 +149,7 @@ impl TomlConverter<'_> {
                     ValueKind::Array(items.into_iter().map(|item| self.convert_value(item, depth + 1)).collect_vec())
                 }
                 DeValue::Table(table) => ValueKind::Table(self.convert_table(table, place, depth + 1)),
-                scalar if self.syntax.has_error_touching(&range) => {
-                    drop(scalar);
-                    ValueKind::Invalid
-                }
+                _ if self.syntax.has_error_touching(&range) => ValueKind::Invalid,
                 DeValue::String(text) => ValueKind::String(text.into_owned()),
                 DeValue::Boolean(flag) => ValueKind::Bool(flag),
                 DeValue::Integer(digits) => self.convert_integer(digits.as_str(), digits.radix(), place),
@@ -189,12 +183,7 @@ impl TomlConverter<'_> {
         }
     }
 
-    fn convert_datetime(
-        &self,
-        date: &toml::value::Datetime,
-        range: &std::ops::Range<usize>,
-        place: InputLocation,
-    ) -> ValueKind {
+    fn convert_datetime(&self, date: &Datetime, range: &Range<usize>, place: InputLocation) -> ValueKind {
         let written = self.text.get(range.clone()).unwrap_or_default();
         if date.time.is_some_and(|time| time.second.is_some_and(|second| second > 59)) {
             let message = format!("`{}` is a leap second, which is not accepted", truncate_with_ellipsis(written));

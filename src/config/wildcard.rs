@@ -7,6 +7,9 @@ use crate::base::Collect;
 
 const WILDCARD_CHAR: char = '*';
 
+/// A value that matches a wildcard, and the path segment that selects it.
+type WildcardMatch<'t> = (OverridePathSegment, &'t Value);
+
 /// Returns the paths in `root` that the wildcards in `path` match. The keys up to the last wildcard must exist. Later
 /// keys need not, because setting the value creates them.
 pub(super) fn expand_wildcard_path(
@@ -36,19 +39,13 @@ pub(super) fn expand_wildcard_path(
     Ok(found.into_iter().map(|(steps, _)| [steps.as_slice(), rest].concat()).collect_vec())
 }
 
-fn matching_table_entries<'t>(
-    segment: &OverridePathSegment,
-    table: &'t Table,
-) -> Vec<(OverridePathSegment, &'t Value)> {
+fn matching_table_entries<'t>(segment: &OverridePathSegment, table: &'t Table) -> Vec<WildcardMatch<'t>> {
     let matching =
         table.entries.iter().filter(|(key, _)| !segment.is_index && matches_wildcard(&segment.key.name, &key.name));
     matching.map(|(key, value)| (segment_for_wildcard_match(segment, key.name.clone(), false), value)).collect_vec()
 }
 
-fn matching_toml_children<'t>(
-    segment: &OverridePathSegment,
-    parent: &'t Value,
-) -> Vec<(OverridePathSegment, &'t Value)> {
+fn matching_toml_children<'t>(segment: &OverridePathSegment, parent: &'t Value) -> Vec<WildcardMatch<'t>> {
     if let ValueKind::Table(table) = &parent.kind {
         return matching_table_entries(segment, table);
     }

@@ -148,10 +148,8 @@ static LOAD_BALANCER_LAG_SETTINGS: [Setting; 1] = [Setting {
 
 fn load_balancer_lag_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Cluster = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Api(ApiDisturbance::BalancerLags(values.span("by"))),
-        repair: Some(Disturbance::Api(ApiDisturbance::BalancerLags(Span::ZERO))),
-    })
+    let lag = |by| Disturbance::Api(ApiDisturbance::BalancerLags(by));
+    Some(FaultActions { disturbance: lag(values.span("by")), repair: Some(lag(Span::ZERO)) })
 }
 
 pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
@@ -186,8 +184,6 @@ pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
 fn api_partition_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Api = victim else { return None };
     let from_etcd = values.flag("from_etcd");
-    Some(FaultActions {
-        disturbance: Disturbance::CutApi { from_etcd },
-        repair: Some(Disturbance::MendApi { from_etcd }),
-    })
+    let repair = Some(Disturbance::MendApi { from_etcd });
+    Some(FaultActions { disturbance: Disturbance::CutApi { from_etcd }, repair })
 }

@@ -80,10 +80,8 @@ pub struct UnknownFault {
 /// Returns an error with a suggestion if no kind has this name.
 pub fn find(name: &str) -> Result<&'static FaultEntry, UnknownFault> {
     let known = CATALOG.iter().find(|kind| kind.entry.name == name);
-    known.copied().ok_or_else(|| UnknownFault {
-        name: name.to_owned(),
-        nearest: nearest(name, CATALOG.iter().map(|kind| kind.entry.name)),
-    })
+    let names = CATALOG.iter().map(|kind| kind.entry.name);
+    known.copied().ok_or_else(|| UnknownFault { name: name.to_owned(), nearest: nearest(name, names) })
 }
 
 #[cfg(test)]

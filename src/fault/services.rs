@@ -92,10 +92,8 @@ pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
 
 fn registry_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Cluster = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Down)),
-        repair: Some(Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(1)))),
-    })
+    let registry = |state| Disturbance::Kubelet(KubeletDisturbance::RegistryIs(state));
+    Some(FaultActions { disturbance: registry(Registry::Down), repair: Some(registry(Registry::Slower(1))) })
 }
 
 pub(super) static IMAGE_MISSING: FaultEntry = FaultEntry {
@@ -158,10 +156,6 @@ static REGISTRY_THROTTLED_SETTINGS: [Setting; 1] = [Setting {
 
 fn registry_throttled_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Cluster = victim else { return None };
-    Some(FaultActions {
-        disturbance: Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(
-            values.count("factor") as u32
-        ))),
-        repair: Some(Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(1)))),
-    })
+    let slow_down = |factor| Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(factor)));
+    Some(FaultActions { disturbance: slow_down(values.count("factor") as u32), repair: Some(slow_down(1)) })
 }

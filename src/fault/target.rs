@@ -5,7 +5,7 @@ use std::fmt;
 use crate::base::{Collect, Id};
 use crate::config::nearest;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
-use crate::world::spec::Spec;
+use crate::world::spec::{AppSpec, PoolSpec, Spec};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{FaultTarget as Target, FaultTargetKind as Aim, ResolvedTarget as Victim};
@@ -156,8 +156,8 @@ impl FaultTarget {
                 .or_else(|| parse_leader_role(label))
                 .or_else(|| parse_node_target(label, spec))
                 .or_else(|| {
-                    parse_pod_target(label.strip_prefix(FAULT_TARGET_PREFIX_FOR_NODE_OF_POD)?, spec)
-                        .and_then(host_node_target_of)
+                    let pod = label.strip_prefix(FAULT_TARGET_PREFIX_FOR_NODE_OF_POD)?;
+                    host_node_target_of(parse_pod_target(pod, spec)?)
                 }),
             FaultTargetKind::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
             FaultTargetKind::Pod => parse_pod_target(label, spec),
@@ -173,6 +173,7 @@ impl FaultTarget {
     /// Returns every target of type `aim` in the initial cluster. Roles such as `etcd-leader` are not included.
     pub fn all(aim: FaultTargetKind, spec: &Spec) -> Vec<FaultTarget> {
         let masters = (0..spec.control_plane.replicas).map(|slot| FaultTarget::Master(MasterId(slot)));
+        let has_attached_volume = || spec.apps.iter().any(|app| app.volume.is_some_and(|volume| !volume.on_node));
         match aim {
             FaultTargetKind::Api => vec![FaultTarget::Api],
             FaultTargetKind::Account => vec![FaultTarget::Account],
@@ -186,21 +187,15 @@ impl FaultTarget {
             }
             FaultTargetKind::Zone => (0..zone_count(spec)).map(|zone| FaultTarget::Zone(ZoneId(zone))).collect_vec(),
             FaultTargetKind::Master => masters.collect_vec(),
-            FaultTargetKind::VolumeHost
-                if !spec.apps.iter().any(|app| app.volume.is_some_and(|volume| !volume.on_node)) =>
-            {
-                Vec::new()
-            }
+            FaultTargetKind::VolumeHost if !has_attached_volume() => Vec::new(),
             FaultTargetKind::Node | FaultTargetKind::VolumeHost => {
-                let machines = |(pool, group): (PoolId, &crate::world::spec::PoolSpec)| {
-                    (0..group.count).map(move |slot| FaultTarget::Machine { pool, slot })
-                };
+                let machines =
+                    |(pool, of): (PoolId, &PoolSpec)| (0..of.count).map(move |slot| Self::Machine { pool, slot });
                 masters.chain(spec.pools.entries().flat_map(machines)).collect_vec()
             }
             FaultTargetKind::Pod => {
-                let pods = |(app, of): (AppId, &crate::world::spec::AppSpec)| {
-                    (0..of.replicas).map(move |ordinal| FaultTarget::Pod { app, ordinal })
-                };
+                let pods =
+                    |(app, of): (AppId, &AppSpec)| (0..of.replicas).map(move |ordinal| Self::Pod { app, ordinal });
                 spec.apps.entries().flat_map(pods).collect_vec()
             }
         }
@@ -229,19 +224,31 @@ impl FaultTarget {
     }
 }
 
+impl FaultTargetKind {
+    /// Returns the only possible target of a kind of fault that has no `target` key.
+    pub(crate) const fn implicit_target(self) -> Option<FaultTarget> {
+        match self {
+            Self::Api => Some(FaultTarget::Api),
+            Self::Plan => Some(FaultTarget::Plan),
+            Self::Account => Some(FaultTarget::Account),
+            Self::Cluster => Some(FaultTarget::Cluster),
+            Self::Node | Self::VolumeHost | Self::Master | Self::Pod => None,
+            Self::Zone | Self::Group | Self::App | Self::Webhook => None,
+        }
+    }
+}
+
 impl fmt::Display for FaultTargetKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            FaultTargetKind::Node | FaultTargetKind::VolumeHost => "a node such as `master-1`",
-            FaultTargetKind::Master => "a control-plane node such as `master-1`",
-            FaultTargetKind::Pod => "a pod such as `web-0`",
-            FaultTargetKind::Zone => "a zone such as `zone-1`",
-            FaultTargetKind::Group => "a node group: `masters` or the name of a node pool",
-            FaultTargetKind::App => "a workload such as `web`",
-            FaultTargetKind::Webhook => "the name of a webhook",
-            FaultTargetKind::Api | FaultTargetKind::Account | FaultTargetKind::Plan | FaultTargetKind::Cluster => {
-                "no target"
-            }
+            Self::Node | Self::VolumeHost => "a node such as `master-1`",
+            Self::Master => "a control-plane node such as `master-1`",
+            Self::Pod => "a pod such as `web-0`",
+            Self::Zone => "a zone such as `zone-1`",
+            Self::Group => "a node group: `masters` or the name of a node pool",
+            Self::App => "a workload such as `web`",
+            Self::Webhook => "the name of a webhook",
+            Self::Api | Self::Account | Self::Plan | Self::Cluster => "no target",
         })
     }
 }
@@ -308,62 +315,34 @@ fn parse_webhook_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
 }
 
 fn host_node_target_of(pod: FaultTarget) -> Option<FaultTarget> {
-    match pod {
-        FaultTarget::Pod { app, ordinal } => Some(FaultTarget::HostOf { app, ordinal }),
-        FaultTarget::Master(_)
-        | FaultTarget::Machine { .. }
-        | FaultTarget::EtcdLeader
-        | FaultTarget::ControllerManagerLeader
-        | FaultTarget::SchedulerLeader
-        | FaultTarget::Api
-        | FaultTarget::Plan
-        | FaultTarget::Zone(_)
-        | FaultTarget::Group(_)
-        | FaultTarget::Account
-        | FaultTarget::App(_)
-        | FaultTarget::Webhook(_)
-        | FaultTarget::Cluster
-        | FaultTarget::HostOf { .. } => None,
-    }
+    let FaultTarget::Pod { app, ordinal } = pod else { return None };
+    Some(FaultTarget::HostOf { app, ordinal })
 }
 
 /// Returns the valid names of node groups, workloads or webhooks, depending on `target_type`. Leader roles are not
 /// included.
 fn fault_target_names_without_number_suffix(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
+    use FaultTargetKind::{Account, Api, App, Cluster, Group, Master, Node, Plan, Pod, VolumeHost, Webhook, Zone};
     match target_type {
-        FaultTargetKind::Group => {
+        Group => {
             spec.pools.iter().map(|pool| pool.name.clone()).chain([CONTROL_PLANE_TARGET_NAME.to_owned()]).collect_vec()
         }
-        FaultTargetKind::App => spec.apps.iter().map(|app| app.name.clone()).collect_vec(),
-        FaultTargetKind::Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect_vec(),
-        FaultTargetKind::Node
-        | FaultTargetKind::VolumeHost
-        | FaultTargetKind::Master
-        | FaultTargetKind::Pod
-        | FaultTargetKind::Zone => Vec::new(),
-        FaultTargetKind::Api | FaultTargetKind::Plan | FaultTargetKind::Account | FaultTargetKind::Cluster => {
-            Vec::new()
-        }
+        App => spec.apps.iter().map(|app| app.name.clone()).collect_vec(),
+        Webhook => spec.webhooks.iter().map(|webhook| webhook.name.clone()).collect_vec(),
+        Node | VolumeHost | Master | Pod | Zone | Api | Plan | Account | Cluster => Vec::new(),
     }
 }
 
 fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> UnknownTarget {
+    use FaultTargetKind::{Account, Api, App, Cluster, Group, Master, Node, Plan, Pod, VolumeHost, Webhook, Zone};
     let groups: Vec<(String, u32, u32)> = match aim {
-        FaultTargetKind::Api
-        | FaultTargetKind::Account
-        | FaultTargetKind::Group
-        | FaultTargetKind::Plan
-        | FaultTargetKind::Cluster
-        | FaultTargetKind::App
-        | FaultTargetKind::Webhook => Vec::new(),
-        FaultTargetKind::Zone => vec![("zone".to_owned(), 1, zone_count(spec))],
-        FaultTargetKind::Master => vec![("master".to_owned(), 1, spec.control_plane.replicas)],
-        FaultTargetKind::Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect_vec(),
-        FaultTargetKind::Node | FaultTargetKind::VolumeHost => {
-            std::iter::once(("master".to_owned(), 1, spec.control_plane.replicas))
-                .chain(spec.pools.iter().map(|pool| (pool.name.clone(), 1, pool.count)))
-                .collect_vec()
-        }
+        Api | Account | Group | Plan | Cluster | App | Webhook => Vec::new(),
+        Zone => vec![("zone".to_owned(), 1, zone_count(spec))],
+        Master => vec![("master".to_owned(), 1, spec.control_plane.replicas)],
+        Pod => spec.apps.iter().map(|app| (app.name.clone(), 0, app.replicas)).collect_vec(),
+        Node | VolumeHost => std::iter::once(("master".to_owned(), 1, spec.control_plane.replicas))
+            .chain(spec.pools.iter().map(|pool| (pool.name.clone(), 1, pool.count)))
+            .collect_vec(),
     };
     let what = format!("invalid target `{label}`: this fault takes {aim}");
     if let Some((stem, number)) = split_number_suffix(label)
@@ -379,7 +358,7 @@ fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> Unkno
     let roles = LEADER_FAULT_TARGETS_BY_NAME
         .iter()
         .map(|(name, _)| (*name).to_owned())
-        .filter(|_| matches!(aim, FaultTargetKind::Node | FaultTargetKind::VolumeHost | FaultTargetKind::Master));
+        .filter(|_| matches!(aim, Node | VolumeHost | Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
     let known = samples.chain(roles).chain(fault_target_names_without_number_suffix(aim, spec)).collect_vec();
     let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
@@ -389,7 +368,7 @@ fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> Unkno
     });
     let help = match near {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None if aim == FaultTargetKind::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
+        None if aim == Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
         None if known.is_empty() => "remove `target`".to_owned(),
         None => {
             let shown = known.iter().take(MAX_LISTED_FAULT_TARGETS).map(|name| format!("`{name}`")).collect_vec();

@@ -130,10 +130,8 @@ fn parse_node_pool_or_cluster_ref(name: &str, spec: &Spec) -> Result<UpgradeUnit
             .map(|slot| UpgradeUnitRef::Master(MasterId(slot))),
         (stem, number) => {
             let pool = pool_named(stem)?;
-            Some(UpgradeUnitRef::Machine {
-                pool,
-                slot: checked_one_based_to_zero_based(number, spec.pools[pool].count)?,
-            })
+            let slot = checked_one_based_to_zero_based(number, spec.pools[pool].count)?;
+            Some(UpgradeUnitRef::Machine { pool, slot })
         }
     };
     whole.or_else(single).ok_or_else(|| {

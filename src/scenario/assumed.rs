@@ -53,22 +53,14 @@ pub(crate) struct ReplicationSettingMetadata {
 
 impl AssumedReplicationValueKind {
     pub(crate) const fn setting_metadata(self) -> ReplicationSettingMetadata {
-        let (id, keys, noun) = match self {
-            AssumedReplicationValueKind::CatchUpTime => {
-                ("catch-up", &["catch_up"], "the time for a restarted member to catch up")
-            }
-            AssumedReplicationValueKind::SwitchoverTime => {
-                ("switchover-time", &["switchover_time"], "the time to hand over the leadership")
-            }
-            AssumedReplicationValueKind::FailoverTime => {
-                ("failover-time", &["failover_time"], "the time to replace a lost leader")
-            }
-            AssumedReplicationValueKind::ClientRetry => {
-                ("client-retry", &["client_retry"], "the time for which clients retry")
-            }
-            AssumedReplicationValueKind::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
+        let (id, keys, description) = match self {
+            Self::CatchUpTime => ("catch-up", &["catch_up"], "the time for a restarted member to catch up"),
+            Self::SwitchoverTime => ("switchover-time", &["switchover_time"], "the time to hand over the leadership"),
+            Self::FailoverTime => ("failover-time", &["failover_time"], "the time to replace a lost leader"),
+            Self::ClientRetry => ("client-retry", &["client_retry"], "the time for which clients retry"),
+            Self::DataCopies => ("copies", &["copies"], "the number of copies of the data"),
         };
-        ReplicationSettingMetadata { id, keys, description: noun }
+        ReplicationSettingMetadata { id, keys, description }
     }
 }
 
@@ -128,26 +120,20 @@ impl AssumedValueKind {
     /// `[strategy]`. Each comes with the name by which `[assumed]` refers to it.
     pub(crate) fn toml_tables_for_this_setting(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
-            AssumedValueKind::Strategy => root
-                .child_table_mut(STRATEGY_TABLE_KEY)
-                .map(|table| (STRATEGY_TABLE_KEY.to_owned(), table))
-                .into_iter()
-                .collect_vec(),
-            AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => {
+            Self::Strategy => {
+                let strategy = root.child_table_mut(STRATEGY_TABLE_KEY);
+                Vec::from_iter(strategy.map(|table| (STRATEGY_TABLE_KEY.to_owned(), table)))
+            }
+            Self::NodeCount | Self::NodeSize => {
                 let pools = root.tables_in_array_mut("node_pool");
                 pools.filter_map(|pool| Some((pool.get("name")?.as_str()?.to_owned(), pool))).collect_vec()
             }
-            AssumedValueKind::PreStop
-            | AssumedValueKind::Lameduck
-            | AssumedValueKind::Sigterm
-            | AssumedValueKind::StartUp => named_child_tables_mut(root, "app").collect_vec(),
-            AssumedValueKind::LoadBalancer => named_child_tables_mut(root, "app")
-                .filter_map(|(name, app)| Some((name, app.child_table_mut("load_balancer")?)))
-                .collect_vec(),
-            AssumedValueKind::Replication(_) => named_child_tables_mut(root, "app")
-                .filter_map(|(name, app)| Some((name, app.child_table_mut("replication")?)))
-                .collect_vec(),
-            AssumedValueKind::KeepAlive | AssumedValueKind::RequestRate => named_child_tables_mut(root, "app")
+            Self::PreStop | Self::Lameduck | Self::Sigterm | Self::StartUp => {
+                named_child_tables_mut(root, "app").collect_vec()
+            }
+            Self::LoadBalancer => workload_subtables_mut(root, "load_balancer"),
+            Self::Replication(_) => workload_subtables_mut(root, "replication"),
+            Self::KeepAlive | Self::RequestRate => named_child_tables_mut(root, "app")
                 .flat_map(|(name, app)| {
                     named_child_tables_mut(app, "traffic").map(move |(group, it)| (format!("{name}/{group}"), it))
                 })
@@ -173,6 +159,10 @@ fn named_child_tables_mut<'t>(
 ) -> impl Iterator<Item = (String, &'t mut Table)> {
     let entries = parent.child_table_mut(key).into_iter().flat_map(|table| &mut table.entries);
     entries.filter_map(|(key, value)| Some((key.name.clone(), value.as_table_mut()?)))
+}
+
+fn workload_subtables_mut<'t>(root: &'t mut Table, key: &'static str) -> Vec<(String, &'t mut Table)> {
+    named_child_tables_mut(root, "app").filter_map(|(name, app)| Some((name, app.child_table_mut(key)?))).collect_vec()
 }
 
 /// `[assumed]` lists the values that were guessed when manifests were imported. This removes those that the user has
@@ -221,8 +211,7 @@ pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'
     ctx.resolved_toml.write_table_header("[assumed]");
     let mut all = Vec::new();
     for topic in AssumedValueKind::ALL {
-        let entries = reader.optional(topic.id());
-        ctx.resolved_toml.write_key_if_set(topic.id(), &entries);
+        let entries = ctx.read_optional_and_record(&mut reader, topic.id());
         all.extend(entries.tables().into_iter().map(|reader| read_assumed_values_entry(topic, reader)));
     }
     reader.finish();
@@ -230,21 +219,14 @@ pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'
 }
 
 fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) -> GuessedSettingValues {
-    let values =
-        topic.scenario_keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
-    let values = values.collect_vec();
-    let of = match topic == AssumedValueKind::Strategy {
+    let read_value = |&key| Some((key, printed_value(reader.required(key).value()?)));
+    let values = topic.scenario_keys().iter().filter_map(read_value).collect_vec();
+    let applies_to = match topic == AssumedValueKind::Strategy {
         true => vec![STRATEGY_TABLE_KEY.to_owned()],
-        false => reader
-            .required(ASSUMPTION_APPLIES_TO_KEY)
-            .items()
-            .iter()
-            .filter_map(Item::string)
-            .map(str::to_owned)
-            .collect_vec(),
+        false => reader.required(ASSUMPTION_APPLIES_TO_KEY).owned_strings(),
     };
     reader.finish();
-    GuessedSettingValues { topic, values, applies_to: of }
+    GuessedSettingValues { topic, values, applies_to }
 }
 
 const fn describe_assumed_value_kind(topic: AssumedValueKind) -> &'static str {
@@ -267,15 +249,11 @@ pub(super) fn assumed_values_json_schema() -> Json {
     let of = "The workloads, client groups (WORKLOAD/GROUP) or node pools that have the assumed value.";
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
     let entries = |topic: AssumedValueKind| {
-        let about = format!(
-            "The import assumed {}, because the manifests do not specify it.",
-            describe_assumed_value_kind(topic)
-        );
+        let subject = describe_assumed_value_kind(topic);
+        let about = format!("The import assumed {subject}, because the manifests do not specify it.");
         let value = |key: &&'static str| {
-            (
-                *key,
-                json!({ "description": format!("{about} This is the value that it chose for the setting `{key}`.") }),
-            )
+            let description = format!("{about} This is the value that it chose for the setting `{key}`.");
+            (*key, json!({ "description": description }))
         };
         let mut keys = topic.scenario_keys().iter().map(value).collect_vec();
         keys.extend((topic != AssumedValueKind::Strategy).then(|| (ASSUMPTION_APPLIES_TO_KEY, of.clone())));

@@ -34,8 +34,8 @@ fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
 
 /// Whether kOps created the cluster: `strategy.name` starts with `kops`, or a runbook's settings name a kOps release.
 pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
-    let release = strategy_string_setting(root, KOPS_RELEASE_SETTING_KEY)
-        .filter(|_| strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name));
+    let is_runbook = strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name);
+    let release = strategy_string_setting(root, KOPS_RELEASE_SETTING_KEY).filter(|_| is_runbook);
     release.or(strategy_name(root)).is_some_and(|name| name.starts_with("kops"))
 }
 

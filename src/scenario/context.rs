@@ -10,7 +10,9 @@ use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::settings::section::SelectedPreset;
 use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
-use crate::config::{CatalogEntry, Diagnostics, InputLocation, Key, Value, ValueKind, schema as entry_schema};
+use crate::config::{
+    CatalogEntry, Diagnostics, InputLocation, Item, Key, Reader, Value, ValueKind, schema as entry_schema,
+};
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
@@ -43,6 +45,20 @@ impl ReadContext<'_> {
             self.presets.insert(format!("`{}` {setting_label}", preset.preset));
         }
     }
+
+    /// Reads `key`, and copies it to the resolved TOML if it is set.
+    pub(crate) fn read_optional_and_record<'r>(&mut self, reader: &mut Reader<'r>, key: &'static str) -> Item<'r> {
+        let item = reader.optional(key);
+        self.resolved_toml.write_key_if_set(key, &item);
+        item
+    }
+
+    /// Like [`Self::read_optional_and_record`], but a missing key is an error.
+    pub(crate) fn read_required_and_record<'r>(&mut self, reader: &mut Reader<'r>, key: &'static str) -> Item<'r> {
+        let item = reader.required(key);
+        self.resolved_toml.write_key_if_set(key, &item);
+        item
+    }
 }
 
 /// Returns the help text for an unknown name: the `nearest` known name if there is one, or else the names of `entries`.
@@ -59,7 +75,7 @@ pub(super) fn unknown_name_help(
 }
 
 pub(super) fn toml_string_literal(text: &str) -> String {
-    printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: InputLocation::Nowhere })
+    printed_value(&toml_string(text, InputLocation::Nowhere))
 }
 
 pub(super) fn toml_key(name: &str, place: InputLocation) -> Key {
@@ -76,11 +92,8 @@ pub(super) fn closed_object_schema(properties: Json, required: &[&str]) -> Json 
 
 /// Returns the JSON Schema `properties` object for the settings that `entry` declares.
 pub(super) fn json_schema_properties(entry: &CatalogEntry) -> Map<String, Json> {
-    match entry_schema(entry) {
-        Json::Object(mut fields) => match fields.remove("properties") {
-            Some(Json::Object(properties)) => properties,
-            Some(_) | None => Map::new(),
-        },
-        Json::Null | Json::Bool(_) | Json::Number(_) | Json::String(_) | Json::Array(_) => Map::new(),
+    match entry_schema(entry).get_mut("properties").map(Json::take) {
+        Some(Json::Object(properties)) => properties,
+        Some(_) | None => Map::new(),
     }
 }

@@ -41,8 +41,7 @@ impl Gap {
 /// Reads the `[[gap]]` tables, which list the manifests that could not be simulated, and marks those that `accept`
 /// names.
 pub(super) fn read_unsimulated_input_tables(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
-    let accept = root.optional("accept");
-    ctx.resolved_toml.write_key_if_set("accept", &accept);
+    let accept = ctx.read_optional_and_record(root, "accept");
     let mut gaps =
         root.optional("gap").tables().into_iter().map(|table| read_unsimulated_input_table(ctx, table)).collect_vec();
     let known = gaps.iter().map(|gap| gap.id.as_str()).collect_set();
@@ -55,13 +54,9 @@ pub(super) fn read_unsimulated_input_tables(ctx: &mut ReadContext<'_>, root: &mu
 
 fn read_unsimulated_input_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     ctx.resolved_toml.write_table_header("[[gap]]");
-    let [id, message, fix] = ["id", "message", "fix"].map(|key| {
-        let item = reader.required(key);
-        ctx.resolved_toml.write_key_if_set(key, &item);
-        item.string().unwrap_or_default().to_owned()
-    });
-    let location = reader.optional("location");
-    ctx.resolved_toml.write_key_if_set("location", &location);
+    let read_text = |key| ctx.read_required_and_record(&mut reader, key).string().unwrap_or_default().to_owned();
+    let [id, message, fix] = ["id", "message", "fix"].map(read_text);
+    let location = ctx.read_optional_and_record(&mut reader, "location");
     reader.finish();
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
@@ -75,12 +70,13 @@ fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids
     }
     // An older scenario may accept `operator:NAME` as unsupported input although rollproof now simulates that operator.
     // Such an id no longer matches anything, so only warn about it.
-    if id.starts_with("operator:") && nearest(id, known_ids.iter().copied()).is_none() {
+    let meant = nearest(id, known_ids.iter().copied());
+    if id.starts_with("operator:") && meant.is_none() {
         let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
         ctx.problems.report(Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));
         return None;
     }
-    let help = match nearest(id, known_ids.iter().copied()) {
+    let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),
         None if known_ids.is_empty() => {
             "all of this input is simulated; remove the id, or use that of a finding, such as outage:shop/redis"

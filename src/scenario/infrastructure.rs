@@ -48,10 +48,8 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
         ManagedProvider::of_strategy(&name(root)).or(is_managed.then_some(ManagedProvider::Other))
     };
     let base_provider = provider(&base.table);
-    let Some(common_provider) = common_cloud_provider(variants.iter().filter_map(|root| provider(root)), base_provider)
-    else {
-        return Vec::new();
-    };
+    let providers = variants.iter().filter_map(|root| provider(root));
+    let Some(common_provider) = common_cloud_provider(providers, base_provider) else { return Vec::new() };
     // If the base scenario is self-hosted and some variant's strategy needs a self-hosted control plane, do not move
     // the provider-independent strategies to a managed one.
     let stays_self_hosted =
@@ -68,12 +66,8 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
             ManagedProvider::Other => (ValueKind::Bool(true), "a managed control plane"),
         };
         let value = Value { kind: value, place: InputLocation::Nowhere };
-        notes.insert(format!(
-            "{} runs on {cluster} ({}={})",
-            name(root),
-            MANAGED_CONTROL_PLANE_KEY_PATH.join("."),
-            printed_value(&value)
-        ));
+        let setting = format!("{}={}", MANAGED_CONTROL_PLANE_KEY_PATH.join("."), printed_value(&value));
+        notes.insert(format!("{} runs on {cluster} ({setting})", name(root)));
         set_managed_control_plane_key(root, value);
     }
     notes.into_iter().collect_vec()
@@ -82,9 +76,8 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
 /// Sets `cluster.control_plane.managed`, if it is unset, to the cloud provider that `strategy_name` belongs to, or to
 /// `true` if that is not EKS, GKE or AKS.
 fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
-    let named = cloud::MANAGED_PROVIDERS_BY_NAME
-        .iter()
-        .find(|(_, provider)| Some(*provider) == ManagedProvider::of_strategy(strategy_name));
+    let provider = ManagedProvider::of_strategy(strategy_name);
+    let named = cloud::MANAGED_PROVIDERS_BY_NAME.iter().find(|(_, known)| Some(*known) == provider);
     let kind = named.map_or(ValueKind::Bool(true), |(name, _)| ValueKind::String((*name).to_owned()));
     if !sets_managed_control_plane_key(root) {
         set_managed_control_plane_key(root, Value { kind, place: InputLocation::Nowhere });
@@ -109,10 +102,8 @@ pub(super) fn keep_provider_implied_by_old_strategy(root: &mut Table, old_strate
             }
         }
         if table.get(KOPS_RELEASE_SETTING_KEY).is_none() {
-            table.entries.push((
-                toml_key(KOPS_RELEASE_SETTING_KEY, InputLocation::Nowhere),
-                toml_string(old_strategy, InputLocation::Nowhere),
-            ));
+            let key = toml_key(KOPS_RELEASE_SETTING_KEY, InputLocation::Nowhere);
+            table.entries.push((key, toml_string(old_strategy, InputLocation::Nowhere)));
         }
     }
 }
@@ -132,8 +123,7 @@ fn common_cloud_provider(
     providers: impl Iterator<Item = ManagedProvider>,
     base_provider: Option<ManagedProvider>,
 ) -> Option<ManagedProvider> {
-    let (unnamed, named): (Vec<ManagedProvider>, Vec<ManagedProvider>) =
-        providers.partition(|it| *it == ManagedProvider::Other);
+    let (unnamed, named): (Vec<_>, Vec<_>) = providers.partition(|it| *it == ManagedProvider::Other);
     match named.split_first() {
         Some((first, others)) if others.iter().all(|other| other == first) => Some(*first),
         Some(_) => base_provider,

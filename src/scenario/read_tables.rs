@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::accepted::{self, AcceptedFindings};
 use super::assumed::{self, GuessedSettingValues};
 use super::cloud::{self, ManagedKubernetesCloud};
-use super::context::{ReadContext, SCHEMA, toml_string_literal};
+use super::context::{ReadContext, SCHEMA};
 use super::gaps::{self, Gap};
 use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
@@ -205,11 +205,8 @@ impl<'a> ReadContext<'a> {
     ) -> ControlPlaneHosting {
         let plane = ControlPlaneHosting::resolve(cluster.control_plane_options.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();
-        self.resolve_intermediate_versions(
-            cluster,
-            strategy,
-            SkewPolicy::for_strategy(strategy.name(), plane.provider()),
-        );
+        let skew = SkewPolicy::for_strategy(strategy.name(), plane.provider());
+        self.resolve_intermediate_versions(cluster, strategy, skew);
         plane
     }
 
@@ -240,8 +237,7 @@ impl<'a> ReadContext<'a> {
     }
 
     fn read_input_gaps_and_assumptions(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
-        let strict = reader.optional("strict");
-        self.resolved_toml.write_key_if_set("strict", &strict);
+        let strict = self.read_optional_and_record(reader, "strict");
         let gaps = gaps::read_unsimulated_input_tables(self, reader);
         let assumed = assumed::read_assumed_values_table(self, &reader.optional(assumed::ASSUMED_VALUES_TOML_KEY));
         InputGapsAndAssumptions { assumptions_prevent_pass: strict.bool().unwrap_or(false), gaps, assumed }
@@ -254,8 +250,8 @@ impl<'a> ReadContext<'a> {
             reader.optional("name").name().map_or_else(|| scenario_name_from_file_stem(file_stem), str::to_owned);
         let about = reader.optional("about").string().unwrap_or_default().to_owned();
         self.resolved_toml.write_line(&format!("schema = {SCHEMA}"));
-        self.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
-        self.resolved_toml.write_line(&format!("about = {}", toml_string_literal(&about)));
+        self.resolved_toml.write_string("name", &name);
+        self.resolved_toml.write_string("about", &about);
         super::variant::check_variant_tables(self, &reader.optional(super::variant::VARIANT_TABLE_KEY));
         (name, about)
     }

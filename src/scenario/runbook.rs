@@ -42,10 +42,8 @@ impl RunbookFile {
 
     pub(in crate::scenario) fn to_scenario_overrides(&self) -> [Override; 2] {
         self.strategy_table_entries().map(|(name, value)| {
-            Override::from_keys(
-                &[&toml_key("strategy", InputLocation::Nowhere), &toml_key(name, InputLocation::Nowhere)],
-                value,
-            )
+            let keys = ["strategy", name].map(|key| toml_key(key, InputLocation::Nowhere));
+            Override::from_keys(&keys.each_ref(), value)
         })
     }
 }
@@ -76,12 +74,8 @@ impl Scenario {
         let runbook = RunbookFile { name: file.to_owned(), text: text.trim_start_matches('\u{feff}').to_owned() };
         runbook.to_scenario_overrides().iter().for_each(|change| _ = change.apply(&mut root, &[], &problems));
         strategy::replace_scenario_strategy(&mut root, RUNBOOK_STRATEGY.entry.name, &self.own, &mut sources, &problems);
-        let mut changed = validate_and_build_scenario(
-            root,
-            ScenarioSources { sources, file: SourceId(0), default_name: &self.name },
-            problems,
-            &self.own,
-        )?;
+        let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name };
+        let mut changed = validate_and_build_scenario(root, origin, problems, &self.own)?;
         changed.manifest_locations.clone_from(&self.manifest_locations);
         Ok(changed)
     }
@@ -110,24 +104,18 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     if !parts.strategy.is_runbook_strategy() {
         return;
     }
-    let (file, text) = (
-        parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY),
-        parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY),
-    );
+    let file = parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
+    let text = parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
     let runbook = Runbook::parse(text);
     let syntax = runbook.errors.iter().map(|error| {
         (error.line, Diagnostic::error(code::VALUE, &error.message, InputLocation::Nowhere).help(&error.help))
     });
     let mut errors = syntax.collect_vec();
     let mut faults = Vec::new();
+    let cluster = FaultTargetLookupContext { spec: &parts.spec, layout: &parts.layout };
     for command in &runbook.faults {
         let found = Diagnostics::new();
-        faults.extend(parse_fault_command(
-            command,
-            custom_catalog,
-            FaultTargetLookupContext { spec: &parts.spec, layout: &parts.layout },
-            &found,
-        ));
+        faults.extend(parse_fault_command(command, custom_catalog, cluster, &found));
         errors.extend(found.sorted().into_iter().map(|problem| (command.line, problem)));
     }
     let source = sources.filter(|_| !errors.is_empty()).map(|sources| sources.add(file, text));

@@ -24,6 +24,9 @@ use super::workload::app_records::{
 use super::workload::network_records::{
     CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE,
 };
+use super::workload::operators::{
+    APP_DATA_REPLICATION_TOML_TABLE, EVICTION_WEBHOOK_TOML_TABLE, WORKLOAD_OPERATOR_TOML_TABLE,
+};
 use super::workload::pdb::PDB_TABLE;
 use super::workload::rollout_records::{
     DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
@@ -34,7 +37,7 @@ use super::workload::webhook::WEBHOOK_TABLE;
 use super::workload::{network, operators};
 use crate::base::Collect;
 use crate::config::CatalogEntry;
-use crate::fault::{CATALOG as FAULTS, FaultTargetKind};
+use crate::fault::CATALOG as FAULTS;
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
@@ -120,11 +123,8 @@ fn preset_key_json_schema(presets: &SettingPresetCatalog, other_choices: &[&str]
         }
     }
     set_schema_keyword(&mut table, "description", json!(presets.description));
-    set_schema_keyword(
-        &mut table,
-        "default",
-        json!(other_choices.iter().find(|word| **word == "none").unwrap_or(&names[0])),
-    );
+    let default = other_choices.iter().find(|word| **word == "none").unwrap_or(&names[0]);
+    set_schema_keyword(&mut table, "default", json!(default));
     keyword_or_table_schema(&[&names, other_choices].concat(), table)
 }
 
@@ -149,10 +149,8 @@ fn version_schema() -> Json {
 
 fn duration_schema() -> Json {
     let fields = json_schema_properties(CONTAINER_PROBE_TABLE.entry);
-    fields
-        .get("initial_delay")
-        .and_then(|field| field.get("pattern"))
-        .map_or_else(|| json!({ "type": "string" }), |pattern| json!({ "type": "string", "pattern": pattern }))
+    let pattern = fields.get("initial_delay").and_then(|field| field.get("pattern"));
+    pattern.map_or_else(|| json!({ "type": "string" }), |pattern| json!({ "type": "string", "pattern": pattern }))
 }
 
 fn table_or_none_json_schema(table_schema: Json) -> Json {
@@ -197,10 +195,8 @@ fn pool_schema() -> Json {
     ]);
     more.push(("strategy", super::upgrade::pool_strategy::pool_strategy_json_schema()));
     let about = "Price of one of the pool's nodes for one hour, in any currency. It gives the cost of extra nodes.";
-    more.push((
-        PRICE_PER_HOUR_KEY,
-        json!({ "type": "number", "minimum": 0, "maximum": MAX_NODE_PRICE_PER_HOUR, "description": about }),
-    ));
+    let price = json!({ "type": "number", "minimum": 0, "maximum": MAX_NODE_PRICE_PER_HOUR, "description": about });
+    more.push((PRICE_PER_HOUR_KEY, price));
     section_json_schema(&NODE_POOL_TABLE, &more, &["name"])
 }
 
@@ -217,11 +213,8 @@ fn int_or_percent_schema() -> Json {
 fn pdb_json_schema_with_properties(extra_properties: &[(&str, Json)], required: &[&str]) -> Json {
     let bounds = [("min_available", int_or_percent_schema()), ("max_unavailable", int_or_percent_schema())];
     let mut schema = section_json_schema(&PDB_TABLE, &[&bounds[..], extra_properties].concat(), required);
-    set_schema_keyword(
-        &mut schema,
-        "oneOf",
-        json!([{ "required": ["min_available"] }, { "required": ["max_unavailable"] }]),
-    );
+    let exactly_one_bound = json!([{ "required": ["min_available"] }, { "required": ["max_unavailable"] }]);
+    set_schema_keyword(&mut schema, "oneOf", exactly_one_bound);
     schema
 }
 
@@ -241,6 +234,8 @@ fn workload_table_schema() -> Json {
         "additionalProperties": client_group_schema()
     });
     let removed = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect_vec();
+    let replication_fields = operators::data_replication_json_schema_fields();
+    let operator_fields = operators::operator_schema_properties();
     let mut more = layout::workload_schema_properties();
     more.extend([
         ("role", super::workload::role::workload_role_json_schema()),
@@ -257,22 +252,8 @@ fn workload_table_schema() -> Json {
         ("pdb", table_or_none_json_schema(pdb_json_schema_with_properties(&[], &[]))),
         ("hpa", table_or_none_json_schema(section_json_schema(&HPA_TABLE, &[], &[]))),
         ("load_balancer", preset_key_json_schema(&SERVICE_LOAD_BALANCER_PRESETS, &[])),
-        (
-            "replication",
-            section_json_schema(
-                &operators::APP_DATA_REPLICATION_TOML_TABLE,
-                &operators::data_replication_json_schema_fields(),
-                &[],
-            ),
-        ),
-        (
-            "operator",
-            section_json_schema(
-                &operators::WORKLOAD_OPERATOR_TOML_TABLE,
-                &operators::operator_schema_properties(),
-                &[],
-            ),
-        ),
+        ("replication", section_json_schema(&APP_DATA_REPLICATION_TOML_TABLE, &replication_fields, &[])),
+        ("operator", section_json_schema(&WORKLOAD_OPERATOR_TOML_TABLE, &operator_fields, &[])),
         (network::L2_ANNOUNCEMENT_KEY, preset_key_json_schema(&L2_ANNOUNCEMENT_PRESETS, &["none"])),
         (network::L2_SPEAKER_KEY, network::l2_speaker_schema()),
         ("traffic", groups),
@@ -313,18 +294,15 @@ fn client_group_schema() -> Json {
         "type": "string",
         "description": "The workload that requests pass through first, such as an ingress controller or a frontend.",
     });
-    section_json_schema(
-        &CLIENT_GROUP_TABLE,
-        &[
-            ("from", from),
-            ("via", via),
-            ("steps", steps),
-            ("wave", table_or_none_json_schema(section_json_schema(&REQUEST_RATE_CYCLE_TABLE, &[], &[]))),
-            ("dns_queries", table_or_none_json_schema(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
-            ("address_cache", table_or_none_json_schema(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
-        ],
-        &["from"],
-    )
+    let more = [
+        ("from", from),
+        ("via", via),
+        ("steps", steps),
+        ("wave", table_or_none_json_schema(section_json_schema(&REQUEST_RATE_CYCLE_TABLE, &[], &[]))),
+        ("dns_queries", table_or_none_json_schema(section_json_schema(&DNS_QUERIES_TABLE, &[], &[]))),
+        ("address_cache", table_or_none_json_schema(section_json_schema(&CLIENT_ADDRESS_CACHE_TABLE, &[], &[]))),
+    ];
+    section_json_schema(&CLIENT_GROUP_TABLE, &more, &["from"])
 }
 
 /// The schema of a table whose allowed keys depend on the value of `tag_key`. `json_pointer` is its JSON Pointer in the
@@ -339,22 +317,14 @@ fn tagged_union_schema(tag_key: &str, json_pointer: &str, variants: impl Iterato
     let names = variants.iter().map(name).collect_vec();
     let mut schema = json!({});
     for (at, name) in names.iter().enumerate().rev() {
-        schema = Json::Object(if_key_equals_schema(
-            tag_key,
-            name,
-            json!({ "$ref": format!("{json_pointer}/anyOf/{at}") }),
-            schema,
-        ));
+        let variant = json!({ "$ref": format!("{json_pointer}/anyOf/{at}") });
+        schema = Json::Object(if_key_equals_schema(tag_key, name, variant, schema));
     }
     variants.push(json!({}));
-    for (keyword, value) in [
-        ("type", json!("object")),
-        ("required", json!([tag_key])),
-        ("properties", json!({ tag_key: { "enum": names } })),
-        ("anyOf", Json::Array(variants)),
-    ] {
-        set_schema_keyword(&mut schema, keyword, value);
-    }
+    set_schema_keyword(&mut schema, "type", json!("object"));
+    set_schema_keyword(&mut schema, "required", json!([tag_key]));
+    set_schema_keyword(&mut schema, "properties", json!({ tag_key: { "enum": names } }));
+    set_schema_keyword(&mut schema, "anyOf", Json::Array(variants));
     schema
 }
 
@@ -371,10 +341,8 @@ fn union_alternative_schema(entry: &CatalogEntry, tag_key: &str, extra: Vec<(&st
 /// Builds `if`/`then`/`else` keywords that branch on whether `key` equals `name`.
 fn if_key_equals_schema(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<String, Json> {
     let chosen = json!({ "properties": { key: { "const": name } }, "required": [key] });
-    [("if", chosen), ("then", then), ("else", otherwise)]
-        .map(|(keyword, schema)| (keyword.to_owned(), schema))
-        .into_iter()
-        .collect()
+    let keywords = [("if", chosen), ("then", then), ("else", otherwise)];
+    keywords.into_iter().map(|(keyword, schema)| (keyword.to_owned(), schema)).collect()
 }
 
 fn strategy_schema() -> Json {
@@ -407,11 +375,8 @@ fn webhook_schema() -> Json {
         "items": { "type": "string" },
         "description": "Workloads that the webhook's namespaceSelector excludes.",
     });
-    let evictions = section_json_schema(
-        &operators::EVICTION_WEBHOOK_TOML_TABLE,
-        &operators::eviction_hook_schema_properties(),
-        &["of"],
-    );
+    let eviction_fields = operators::eviction_hook_schema_properties();
+    let evictions = section_json_schema(&EVICTION_WEBHOOK_TOML_TABLE, &eviction_fields, &["of"]);
     let more = [
         ("name", dns_label_schema()),
         ("app", json!({ "type": "string" })),
@@ -447,10 +412,7 @@ fn fault_schema() -> Json {
         let about = "Injects the fault repeatedly at random times, with this mean time between failures.";
         set_schema_keyword(&mut every, "description", json!(about));
         extra.push(("every", every));
-        if !matches!(
-            kind.aim,
-            FaultTargetKind::Api | FaultTargetKind::Account | FaultTargetKind::Plan | FaultTargetKind::Cluster
-        ) {
+        if kind.aim.implicit_target().is_none() {
             required.push("target");
             let target = "Name of the node, pod or other object to inject the fault into. \"each\" creates a separate \
                 fault for every possible target.";
@@ -480,11 +442,8 @@ fn probe_table_schema() -> Json {
         "enum": kinds,
         "description": "Request that the synthetic probe sends: a put to etcd, or a write through an API server.",
     });
-    section_json_schema(
-        &SYNTHETIC_PROBE_TABLE,
-        &[("name", dns_label_schema()), ("kind", kind), ("target", target)],
-        &["name", "kind", "target"],
-    )
+    let more = [("name", dns_label_schema()), ("kind", kind), ("target", target)];
+    section_json_schema(&SYNTHETIC_PROBE_TABLE, &more, &["name", "kind", "target"])
 }
 
 fn pass_criteria_json_schema() -> Json {
@@ -498,9 +457,6 @@ fn pass_criteria_json_schema() -> Json {
         "additionalProperties": with_faults,
     });
     let max_duration = section_json_schema(&UPGRADE_TIME_LIMIT_TABLE, &[], &[])["properties"]["max_duration"].clone();
-    section_json_schema(
-        &PASS_CRITERIA_TABLE,
-        &[("max_duration", max_duration), ("laws", laws), ("faults", faults)],
-        &[],
-    )
+    let more = [("max_duration", max_duration), ("laws", laws), ("faults", faults)];
+    section_json_schema(&PASS_CRITERIA_TABLE, &more, &[])
 }

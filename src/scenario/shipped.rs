@@ -1,6 +1,6 @@
 //! The built-in scenarios: the files in `scenarios/`, embedded so that they are available without the repository.
 
-use crate::config::{Diagnostics, Sources, ValueKind, nearest, parse};
+use crate::config::{Diagnostics, Sources, Value, nearest, parse};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{BuiltinScenario as Shipped, closest_name as meant};
@@ -32,10 +32,7 @@ pub fn about(text: &str) -> Option<String> {
     let id = sources.add("", text);
     let table = parse(&sources, id, &Diagnostics::new());
     table.get("schema")?;
-    match table.get("about").map(|about| &about.kind) {
-        Some(ValueKind::String(about)) => Some(about.clone()),
-        Some(_) | None => Some(String::new()),
-    }
+    Some(table.get("about").and_then(Value::as_str).unwrap_or_default().to_owned())
 }
 
 /// Looks up a built-in scenario by its name, its path in the repository, or its short name if that is unique.

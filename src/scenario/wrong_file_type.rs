@@ -32,9 +32,8 @@ pub(super) fn errors_if_not_a_scenario(sources: &Sources, parse_errors: &Diagnos
     problems.report(Diagnostic::error(code::MISSING, text, InputLocation::Whole(file)).help(help));
     // Keep the errors about encoding and size, which cannot leak the file's contents. Drop their positions, so that no
     // line of the file is quoted.
-    for problem in
-        parse_errors.sorted().into_iter().filter(|problem| matches!(problem.code, code::ENCODING | code::TOO_MUCH))
-    {
+    let parse_errors = parse_errors.sorted().into_iter();
+    for problem in parse_errors.filter(|problem| matches!(problem.code, code::ENCODING | code::TOO_MUCH)) {
         problems.report(Diagnostic { place: InputLocation::Whole(file), labels: Vec::new(), ..problem });
     }
     Some(problems)

@@ -41,21 +41,17 @@ pub(super) fn run_cross_table_checks(input: &CrossTableCheckInput<'_, '_>, probl
     skew::check_kubelet_skew(input, problems);
     check_control_plane_surge(input, problems);
     check_strategy_settings(input, problems);
-    ControlPlaneHosting::warn_if_plan_mishandles_control_plane(
-        input.strategy,
-        &input.spec.control_plane,
-        input.cluster.target_version,
-        problems,
-    );
+    let (plane, target) = (&input.spec.control_plane, input.cluster.target_version);
+    ControlPlaneHosting::warn_if_plan_mishandles_control_plane(input.strategy, plane, target, problems);
     for app in input.apps {
-        apis::warn_about_removed_apis(app, input.spec.control_plane.from, input.spec.control_plane.to, problems);
+        apis::warn_about_removed_apis(app, plane.from, plane.to, problems);
         check_workload_settings(app, problems);
         if !input.layout.allows_pending {
             check_pods_fit_on_a_node(input, app, problems);
         }
         check_workload_is_reachable(input, app, problems);
     }
-    if input.pools.is_empty() && !input.spec.control_plane.schedulable && !input.apps.is_empty() {
+    if input.pools.is_empty() && !plane.schedulable && !input.apps.is_empty() {
         let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
         let help = "add a `[[node_pool]]`, or set `cluster.control_plane.schedulable = true`";
         let place = input.apps.first().map_or(InputLocation::Nowhere, |app| app.place);
@@ -80,33 +76,22 @@ fn report_if_over_limit(
 /// Reports a scenario with more than [`MAX_APPS`] workloads before any is read, because reading them takes seconds.
 pub(super) fn has_too_many_workloads(root: &Table, problems: &Diagnostics) -> bool {
     let Some(apps) = root.child_table("app") else { return false };
-    let (count, last) =
-        (apps.entries.len() as u64, apps.entries.last().map_or(InputLocation::Nowhere, |(key, _)| key.place));
+    let count = apps.entries.len() as u64;
+    let last = apps.entries.last().map_or(InputLocation::Nowhere, |(key, _)| key.place);
     report_if_over_limit("workloads", "MAX_APPS", count, MAX_APPS, last, problems);
     count > MAX_APPS
 }
 
 fn check_size_limits(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
-    let cap = |what, name, count, most, place| report_if_over_limit(what, name, count, most, place, problems);
     let nodes = input.pools.iter().map(|pool| u64::from(pool.spec.count)).sum::<u64>();
     let largest_pool = input.pools.iter().max_by_key(|pool| pool.spec.count);
     let masters = u64::from(input.spec.control_plane.replicas);
-    cap(
-        "nodes",
-        "MAX_NODES",
-        nodes + masters,
-        MAX_NODES,
-        largest_pool.map_or(InputLocation::Nowhere, |pool| pool.count_location),
-    );
+    let place = largest_pool.map_or(InputLocation::Nowhere, |pool| pool.count_location);
+    report_if_over_limit("nodes", "MAX_NODES", nodes + masters, MAX_NODES, place, problems);
     let pods = input.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
     let largest_app = input.apps.iter().max_by_key(|app| app.spec.replicas);
-    cap(
-        "pods",
-        "MAX_PODS",
-        pods,
-        MAX_PODS,
-        largest_app.map_or(InputLocation::Nowhere, |app| app.key_location("replicas")),
-    );
+    let place = largest_app.map_or(InputLocation::Nowhere, |app| app.key_location("replicas"));
+    report_if_over_limit("pods", "MAX_PODS", pods, MAX_PODS, place, problems);
 }
 
 /// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
@@ -147,11 +132,12 @@ fn check_strategy_settings(input: &CrossTableCheckInput<'_, '_>, problems: &Diag
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
         // Node pools inherit settings from `[strategy]`, so one bad value can show up in several pools. Report it once.
-        let objections =
-            check_upgrade_settings(&values, nodes).into_iter().map(|objection| objection.into_diagnostic(&values));
-        objections
-            .filter(|problem| reported.insert((problem.place, problem.message.clone())))
-            .for_each(|problem| problems.report(problem));
+        for objection in check_upgrade_settings(&values, nodes) {
+            let problem = objection.into_diagnostic(&values);
+            if reported.insert((problem.place, problem.message.clone())) {
+                problems.report(problem);
+            }
+        }
     }
 }
 
@@ -166,7 +152,7 @@ fn check_control_plane_surge(input: &CrossTableCheckInput<'_, '_>, problems: &Di
 }
 
 fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
-    let spec = &app.spec;
+    let (spec, header) = (&app.spec, &app.table_header);
     if !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace {
         let message = format!(
             "the preStop hook of `{}` sleeps {}, but the termination grace period is only {}: the process gets at \
@@ -179,9 +165,8 @@ fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let uses_max_skew = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
     // Warn about an unused `max_skew` only if it is above 1. `rollproof check --resolved` prints `max_skew = 1` for
     // every workload, and that output must load again without warnings.
-    if let (Some(place), false, 2..) =
-        (app.fields.location_if_set("max_skew"), uses_max_skew, app.fields.values.count("max_skew"))
-    {
+    let max_skew = app.fields.location_if_set("max_skew").filter(|_| app.fields.values.count("max_skew") > 1);
+    if let Some(place) = max_skew.filter(|_| !uses_max_skew) {
         let message = "`max_skew` has no effect unless `spread` is \"hosts\" or \"zones\"";
         problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
@@ -189,14 +174,13 @@ fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     // pkg/apis/apps/validation, ValidateRollingUpdateDeployment.
     let (no_surge, no_unavailable) = (is_zero(spec.rollout.max_surge), is_zero(spec.rollout.max_unavailable));
     if no_surge && no_unavailable && !spec.is_stateful() {
-        let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.table_header);
+        let message = format!("`{header}.rollout`: max_surge and max_unavailable cannot both be 0");
         problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
     // A DaemonSet cannot have both maxSurge and maxUnavailable above 0. Source: kubernetes pkg/apis/apps/validation,
     // ValidateRollingUpdateDaemonSet.
     if spec.is_daemon() && !no_surge && !no_unavailable {
-        let message =
-            format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.table_header);
+        let message = format!("`{header}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0");
         problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
     check_daemon_and_stateful_set_settings(app, problems);
@@ -205,7 +189,7 @@ fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
 
 /// Checks for settings that bare pods and Jobs do not support.
 fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
-    let spec = &app.spec;
+    let (spec, header) = (&app.spec, &app.table_header);
     let who = match spec.keeper {
         PodController::Controller => return,
         PodController::Job => "a Job",
@@ -216,8 +200,7 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
         (spec.hpa.is_some(), "hpa", "cannot be autoscaled"),
     ] {
         if given {
-            let message =
-                format!("`{}.{key}` is not allowed: `{}` is {who}, which {what}", app.table_header, spec.name);
+            let message = format!("`{header}.{key}` is not allowed: `{}` is {who}, which {what}", spec.name);
             problems.report(Diagnostic::error(code::VALUE, message, app.key_location(key)));
         }
     }
@@ -235,10 +218,10 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
 }
 
 fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
-    let spec = &app.spec;
+    let (spec, header) = (&app.spec, &app.table_header);
     let warn_if_set = |key: &str, of: &str| {
         if let Some(place) = app.fields.location_if_set(key) {
-            let message = format!("`{}.{key}` has no effect: it applies only to a {of}", app.table_header);
+            let message = format!("`{header}.{key}` has no effect: it applies only to a {of}");
             problems.report(Diagnostic::warning(code::VALUE, message, place));
         }
     };
@@ -246,15 +229,13 @@ fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &D
         warn_if_set("pod_management", "StatefulSet");
     }
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
-        let message =
-            format!("`{}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`", app.table_header);
+        let message = format!("`{header}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`");
         problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
     }
     if spec.is_cni && !(spec.host_network && spec.kind == WorkloadKind::DaemonSet { everywhere: true }) {
         let message = format!(
-            "`{}`: a CNI plugin must be a DaemonSet with `host_network = true` and `tolerate_all = true`, because a \
-             node without it never becomes Ready",
-            app.table_header
+            "`{header}`: a CNI plugin must be a DaemonSet with `host_network = true` and `tolerate_all = true`, \
+             because a node without it never becomes Ready"
         );
         problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
     }
@@ -263,8 +244,7 @@ fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &D
         return;
     }
     if let Some(place) = app.fields.location_if_set("replicas") {
-        let message =
-            format!("`{}.replicas` has no effect: a DaemonSet runs one pod on each eligible node", app.table_header);
+        let message = format!("`{header}.replicas` has no effect: a DaemonSet runs one pod on each eligible node");
         problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
     if spec.host_port && !is_zero(spec.rollout.max_surge) {

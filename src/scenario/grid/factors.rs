@@ -32,12 +32,8 @@ impl ComparisonAxis {
 }
 
 impl ComparisonAxisValue {
-    fn from_name_strategy_and_changes(
-        name: &str,
-        strategy: Option<String>,
-        changes: Vec<VariantOverride>,
-    ) -> ComparisonAxisValue {
-        ComparisonAxisValue { value: name.to_owned(), name: name.to_owned(), label: name.to_owned(), strategy, changes }
+    fn from_name_strategy_and_changes(name: &str, strategy: Option<String>, changes: Vec<VariantOverride>) -> Self {
+        Self { value: name.to_owned(), name: name.to_owned(), label: name.to_owned(), strategy, changes }
     }
 }
 
@@ -84,11 +80,9 @@ pub(super) fn read_comparison_axes(
         |name: &String| ComparisonAxisValue::from_name_strategy_and_changes(name, Some(name.clone()), Vec::new());
     let strategies =
         request.strategies.iter().map(of_strategy).chain(request.runbooks.iter().map(runbook_to_comparison_axis_value));
+    let variants = variant_tables.into_iter().map(of_table).collect_vec();
     let mut axes = vec![
-        ComparisonAxis {
-            name: VARIANT_TABLE_KEY.to_owned(),
-            values: variant_tables.into_iter().map(of_table).collect_vec(),
-        },
+        ComparisonAxis { name: VARIANT_TABLE_KEY.to_owned(), values: variants },
         ComparisonAxis { name: "strategy".to_owned(), values: strategies.collect_vec() },
     ];
     let paths = keys.iter().map(|(path, _)| *path).collect_vec();
@@ -111,31 +105,23 @@ fn parse_vary_flag_value(
 ) -> ComparisonAxisValue {
     let text = format!("{key_path}={value}");
     let strategy = (key_path == STRATEGY_NAME_KEY_PATH).then(|| value.trim_matches(['"', '\'']).to_owned());
-    let change = Override::parse(&text, "--vary", sources, problems).filter(|_| strategy.is_none());
+    let parsed = Override::parse(&text, "--vary", sources, problems).filter(|_| strategy.is_none());
+    let change = parsed.map(|parsed| VariantOverride { parsed, text: text.clone(), place: InputLocation::Nowhere });
     ComparisonAxisValue {
         value: value.to_owned(),
         label: format!("{short_key_path}={value}"),
         strategy,
-        changes: Vec::from_iter(change.map(|apply| VariantOverride {
-            parsed: apply,
-            text: text.clone(),
-            place: InputLocation::Nowhere,
-        })),
+        changes: Vec::from_iter(change),
         name: text,
     }
 }
 
 fn runbook_to_comparison_axis_value(runbook: &RunbookFile) -> ComparisonAxisValue {
-    let change = |apply| VariantOverride {
-        parsed: apply,
-        text: format!("strategy.file={}", runbook.name),
-        place: InputLocation::Nowhere,
-    };
-    let value = ComparisonAxisValue::from_name_strategy_and_changes(
-        &runbook.name,
-        Some(RUNBOOK_STRATEGY.entry.name.to_owned()),
-        runbook.to_scenario_overrides().map(change).into(),
-    );
+    let text = format!("strategy.file={}", runbook.name);
+    let change = |parsed| VariantOverride { parsed, text: text.clone(), place: InputLocation::Nowhere };
+    let changes = runbook.to_scenario_overrides().map(change).into();
+    let strategy = Some(RUNBOOK_STRATEGY.entry.name.to_owned());
+    let value = ComparisonAxisValue::from_name_strategy_and_changes(&runbook.name, strategy, changes);
     ComparisonAxisValue { label: runbook.name.rsplit('/').next().unwrap_or_default().to_owned(), ..value }
 }
 

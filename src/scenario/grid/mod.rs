@@ -136,14 +136,8 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
         return Err(ScenarioError::new(sources, merge_variant_problems(&errors, cells.len())));
     }
     add_suffix_to_duplicate_variant_names(&mut cells);
-    Ok((
-        Grid {
-            factors: axes.iter().map(ComparisonAxis::to_name_and_value_list).collect_vec(),
-            cells,
-            shared_infrastructure,
-        },
-        scenarios,
-    ))
+    let factors = axes.iter().map(ComparisonAxis::to_name_and_value_list).collect_vec();
+    Ok((Grid { factors, cells, shared_infrastructure }, scenarios))
 }
 
 /// Every combination of one value from each comparison axis, as indices. The last axis varies fastest.
@@ -261,8 +255,7 @@ fn build_variant_with_load_factor(
     load_factor: Option<f64>,
     sources: &Sources,
 ) -> Result<Scenario, ScenarioError> {
-    let origin =
-        |sources: Sources| ScenarioSources { sources, file: SCENARIO_FILE_SOURCE_ID, default_name: &base.name };
+    let origin = |sources| ScenarioSources { sources, file: SCENARIO_FILE_SOURCE_ID, default_name: &base.name };
     let scenario = validate_and_build_scenario(root, origin(sources.clone()), problems.clone(), &base.own)?;
     let Some(times) = load_factor else { return Ok(scenario) };
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());

@@ -238,15 +238,14 @@ fn api_liveness_failure_threshold(is_kops: bool, start_version: Version) -> u64 
 
 fn build_api_server_spec(fields: &TableValues, default_liveness_failures: u64) -> ApiServerSpec {
     let values = &fields.values;
+    let liveness_failures = fields.get_setting_if_enabled("liveness_failures", SettingValues::count);
     ApiServerSpec {
         shutdown_delay: values.span("shutdown_delay"),
         listen: values.dist("listen"),
         ready: values.dist("ready"),
         grace: values.span("grace"),
         liveness: values.flag("liveness"),
-        liveness_failures: fields
-            .setting_values_if_enabled("liveness_failures")
-            .map_or(default_liveness_failures, |own| own.count("liveness_failures")) as u32,
+        liveness_failures: liveness_failures.unwrap_or(default_liveness_failures) as u32,
         etcd_of_all: values.choice("etcd_servers") == "all",
     }
 }

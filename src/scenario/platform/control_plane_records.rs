@@ -89,18 +89,16 @@ pub(crate) static API_SERVER_TABLE: TomlTableDefinition = TomlTableDefinition::n
 ))
 .with_optional_keys(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
 /// The failureThreshold of kube-apiserver's liveness probe. Source: kops upup/models/nodeup.
-static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-tool",
-    &count_setting(
-        "liveness_failures",
-        "probes",
-        1..=1000,
-        "8",
-        "Failed liveness probes, 10 s apart, after which the kubelet restarts an API server that cannot reach etcd \
-         (failureThreshold). `by-tool` uses the upgrade tool's default.",
-        "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
-    ),
-);
+static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = count_setting(
+    "liveness_failures",
+    "probes",
+    1..=1000,
+    "8",
+    "Failed liveness probes, 10 s apart, after which the kubelet restarts an API server that cannot reach etcd \
+     (failureThreshold). `by-tool` uses the upgrade tool's default.",
+    "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
+)
+.disabled_by_default("by-tool");
 static API_SERVER_SETTINGS: [Setting; 6] = [
     duration_setting(
         "shutdown_delay",
@@ -270,37 +268,31 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
 ];
 /// kube-controller-manager's `--node-monitor-grace-period`. Source: kubernetes
 /// pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
-static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-version",
-    &interval_setting(
-        "node_monitor_grace",
-        "\"40s\"",
-        "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
-        "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
-    ),
-);
+static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = interval_setting(
+    "node_monitor_grace",
+    "\"40s\"",
+    "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
+    "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
+)
+.disabled_by_default("by-version");
 /// Whether pods are evicted from a failed node by a NoExecute taint or after `--pod-eviction-timeout`. Source:
 /// kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
-static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-version",
-    &setting(
-        "eviction",
-        SettingKind::Choice(&["taints", "timeout"]),
-        "\"taints\"",
-        "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
-         `timeout`: after --pod-eviction-timeout.",
-        "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
-    ),
-);
-static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = OptionalSetting::enabled_by_default(
-    "never",
-    &dist_setting(
-        "restart",
-        "{ uniform = [\"1s\", \"3s\"] }",
-        "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
-        "kubernetes pkg/kubelet/kuberuntime: after its first exit, a container is restarted at the kubelet's next sync",
-    ),
-);
+static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = setting(
+    "eviction",
+    SettingKind::Choice(&["taints", "timeout"]),
+    "\"taints\"",
+    "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
+     `timeout`: after --pod-eviction-timeout.",
+    "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
+)
+.disabled_by_default("by-version");
+static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = dist_setting(
+    "restart",
+    "{ uniform = [\"1s\", \"3s\"] }",
+    "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
+    "kubernetes pkg/kubelet/kuberuntime: after its first exit, a container is restarted at the kubelet's next sync",
+)
+.enabled_by_default("never");
 
 pub(crate) static ETCD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "etcd",
@@ -335,52 +327,44 @@ static ETCD_SETTINGS: [Setting; 3] = [
     ),
 ];
 /// Whether etcd runs a Raft pre-vote before each election (`--pre-vote`). Source: etcd embed/config.go.
-static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-version",
-    &bool_setting(
-        "pre_vote",
-        "true",
-        "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
-        "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
-    ),
-);
+static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = bool_setting(
+    "pre_vote",
+    "true",
+    "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
+    "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
+)
+.disabled_by_default("by-version");
 
-static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &dist_setting(
-        "fsync_busy",
-        "{ uniform = [\"10ms\", \"100ms\"] }",
-        "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
-         Set it only if etcd shares a disk with the container runtimes.",
-        "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd, because with ext4 data=ordered \
-         an fsync waits for the running transaction. rollproof assumes dedicated etcd disks unless this is set",
-    ),
-);
+static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = dist_setting(
+    "fsync_busy",
+    "{ uniform = [\"10ms\", \"100ms\"] }",
+    "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
+     Set it only if etcd shares a disk with the container runtimes.",
+    "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd, because with ext4 data=ordered \
+     an fsync waits for the running transaction. rollproof assumes dedicated etcd disks unless this is set",
+)
+.disabled_by_default("none");
 
 pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition =
     TomlTableDefinition::new(&COMPONENT_LATENCIES_CATALOG_ENTRY)
         .with_optional_keys(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
-static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-version",
-    &duration_setting(
-        "proxy_min_sync",
-        "\"1s\"",
-        "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
-        "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set \
-         10 s (cluster/gce/gci/configure-helper.sh)",
-    ),
-);
+static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = duration_setting(
+    "proxy_min_sync",
+    "\"1s\"",
+    "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
+    "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set \
+     10 s (cluster/gce/gci/configure-helper.sh)",
+)
+.disabled_by_default("by-version");
 /// How long the kubelet takes to reclaim a terminated pod's resources. Source: kubernetes pkg/kubelet/kubelet.go.
-static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-version",
-    &dist_setting(
-        "reclaim",
-        "{ uniform = [\"500ms\", \"3s\"] }",
-        "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
-        "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to \
-         1.1 s by the pod worker",
-    ),
-);
+static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = dist_setting(
+    "reclaim",
+    "{ uniform = [\"500ms\", \"3s\"] }",
+    "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
+    "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to \
+     1.1 s by the pod worker",
+)
+.disabled_by_default("by-version");
 static COMPONENT_LATENCIES_CATALOG_ENTRY: CatalogEntry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",

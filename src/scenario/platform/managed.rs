@@ -45,16 +45,15 @@ impl ControlPlaneHosting {
         let asked = managed_setting.and_then(|managed_setting| managed_setting.provider);
         let own = ManagedProvider::of_strategy(strategy.name()).filter(|_| strategy.entry.hides_etcd);
         let plane = match (own, asked) {
-            (Some(own), _) => ControlPlaneHosting::UpgradedByStrategy(own),
+            (Some(own), _) => Self::UpgradedByStrategy(own),
             (None, None | Some(ManagedProvider::Other)) if strategy.entry.hides_etcd => {
-                ControlPlaneHosting::UpgradedByStrategy(ManagedProvider::Other)
+                Self::UpgradedByStrategy(ManagedProvider::Other)
             }
-            (None, Some(provider)) => ControlPlaneHosting::UpgradedBeforeStrategy(provider),
-            (None, None) => ControlPlaneHosting::SelfHosted,
+            (None, Some(provider)) => Self::UpgradedBeforeStrategy(provider),
+            (None, None) => Self::SelfHosted,
         };
-        if let Some(managed_setting) =
-            managed_setting.filter(|_| asked != plane.provider() && asked != Some(ManagedProvider::Other))
-        {
+        let is_ignored = asked != plane.provider() && asked != Some(ManagedProvider::Other);
+        if let Some(managed_setting) = managed_setting.filter(|_| is_ignored) {
             let name = strategy.name();
             let message = format!(
                 "`{MANAGED_CONTROL_PLANE_KEY}` is ignored: strategy `{name}` brings its own managed control plane"
@@ -66,9 +65,8 @@ impl ControlPlaneHosting {
 
     pub(crate) const fn provider(self) -> Option<ManagedProvider> {
         match self {
-            ControlPlaneHosting::SelfHosted => None,
-            ControlPlaneHosting::UpgradedByStrategy(provider)
-            | ControlPlaneHosting::UpgradedBeforeStrategy(provider) => Some(provider),
+            Self::SelfHosted => None,
+            Self::UpgradedByStrategy(provider) | Self::UpgradedBeforeStrategy(provider) => Some(provider),
         }
     }
 

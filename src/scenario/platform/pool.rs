@@ -5,7 +5,7 @@ use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE}
 use crate::base::{Collect, Id, Span};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, SettingValues, code};
 use crate::scenario::cloud::ManagedKubernetesCloud;
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::upgrade::pool_strategy::{self, ParsedPoolStrategy};
 use crate::strategy::rebalancing::ZoneRebalancer;
@@ -36,15 +36,11 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         let name = name_item.name().unwrap_or_default().to_owned();
         let fields = TableValues::read(&NODE_POOL_TABLE, &mut reader);
         let nodes = ParsedNodeGroup::read(&mut reader);
-        let machines = INSTANCE_PRESETS.read_with_default(
-            &reader.optional("machine"),
-            ctx.cloud.map(ManagedKubernetesCloud::default_instance_preset),
-        );
+        let default_machines = ctx.cloud.map(ManagedKubernetesCloud::default_instance_preset);
+        let machines = INSTANCE_PRESETS.read_with_default(&reader.optional("machine"), default_machines);
         ctx.record_cloud_provider_default_if_used("instances", &machines);
-        let groups = NODE_GROUP_PRESETS.read_with_default(
-            &reader.optional("group"),
-            ctx.cloud.map(ManagedKubernetesCloud::default_node_group_preset),
-        );
+        let default_groups = ctx.cloud.map(ManagedKubernetesCloud::default_node_group_preset);
+        let groups = NODE_GROUP_PRESETS.read_with_default(&reader.optional("group"), default_groups);
         ctx.record_cloud_provider_default_if_used("node groups", &groups);
         let (place, strategy) = (reader.place(), reader.optional("strategy"));
         let price = reader.optional(PRICE_PER_HOUR_KEY);
@@ -60,7 +56,7 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
             ctx.problems.report(Diagnostic::error(code::VALUE, message, name_item.place()));
         }
         ctx.resolved_toml.write_table_header("[[node_pool]]");
-        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+        ctx.resolved_toml.write_string("name", &name);
         ctx.resolved_toml.write_lines(&fields.to_toml_lines());
         ctx.resolved_toml.write_key_if_set(PRICE_PER_HOUR_KEY, &price);
         ctx.resolved_toml.write_lines(&nodes.toml_lines);
@@ -70,16 +66,10 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         let size = read_autoscaling_range(ctx, &fields, place);
         places.push(name_item.place());
         let spec = PoolSpec { size, ..build_pool_spec(name, &fields, &machines, ctx.shutdown_grace, &groups) };
-        let count = fields.location_if_set("count").unwrap_or(place);
-        let rebalance_drain = groups.fields.values.span("rebalance_drain");
-        pools.push(ParsedPool {
-            spec,
-            nodes,
-            strategy,
-            count_location: count,
-            rebalance_drain_timeout: rebalance_drain,
-            price: price.f64_in_range(0.0..=MAX_NODE_PRICE_PER_HOUR),
-        });
+        let count_location = fields.location_if_set("count").unwrap_or(place);
+        let rebalance_drain_timeout = groups.fields.values.span("rebalance_drain");
+        let price = price.f64_in_range(0.0..=MAX_NODE_PRICE_PER_HOUR);
+        pools.push(ParsedPool { spec, nodes, strategy, count_location, rebalance_drain_timeout, price });
     }
     pools
 }
@@ -87,9 +77,8 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
 /// Builds the simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
 pub(crate) fn build_zone_rebalancer(pools: &[ParsedPool]) -> ZoneRebalancer {
     let rebalanced = pools.iter().enumerate().filter(|(_, pool)| pool.spec.group.rebalance);
-    ZoneRebalancer::new(
-        rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain_timeout)).collect_map(),
-    )
+    let drain_timeouts = rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain_timeout));
+    ZoneRebalancer::new(drain_timeouts.collect_map())
 }
 
 /// The pools that have a price, each with that price. Warns if only some of the upgraded pools have a price.
@@ -149,16 +138,14 @@ fn build_pool_spec(
 /// `shutdown_grace`.
 pub(crate) fn build_machine_spec(preset: &SelectedPreset, default_shutdown_grace: Span) -> MachineSpec {
     let values = &preset.fields.values;
+    let shutdown_grace = preset.fields.get_setting_if_enabled("shutdown_grace", SettingValues::span);
     MachineSpec {
         shutdown: values.dist("shutdown"),
         launch: values.dist("launch"),
         boot: values.dist("boot"),
         join: values.dist("join"),
         volume_attach: values.dist("volume_attach"),
-        shutdown_grace: preset
-            .fields
-            .setting_values_if_enabled("shutdown_grace")
-            .map_or(default_shutdown_grace, |own| own.span("shutdown_grace")),
+        shutdown_grace: shutdown_grace.unwrap_or(default_shutdown_grace),
         closes_sockets: values.flag("closes_sockets"),
     }
 }

@@ -241,41 +241,35 @@ static IN_PLACE_NODE_RESTART_SETTINGS: [Setting; 6] = machine_settings(&MachineL
 });
 
 /// How long a node delays its shutdown so that pods can terminate. Source: kubernetes pkg/kubelet/nodeshutdown.
-static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = OptionalSetting::disabled_by_default(
-    "by-tool",
-    &duration_setting(
-        "shutdown_grace",
-        "\"20s\"",
-        "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
-         shutdownGracePeriodCriticalPods); 0s disables the wait. `by-tool` uses the upgrade tool's default.",
-        "graceful node shutdown is off by default; since 1.23, kOps sets 30 s, of which 10 s is for critical pods \
-         (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
-    ),
-);
+static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = duration_setting(
+    "shutdown_grace",
+    "\"20s\"",
+    "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
+     shutdownGracePeriodCriticalPods); 0s disables the wait. `by-tool` uses the upgrade tool's default.",
+    "graceful node shutdown is off by default; since 1.23, kOps sets 30 s, of which 10 s is for critical pods \
+     (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
+)
+.disabled_by_default("by-tool");
 
-static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &count_setting(
-        "min_size",
-        "nodes",
-        0..=100_000,
-        "1",
-        "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
-        AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
-    ),
-);
-static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &count_setting(
-        "max_size",
-        "nodes",
-        1..=100_000,
-        "10",
-        "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not \
-         autoscaled.",
-        AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
-    ),
-);
+static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = count_setting(
+    "min_size",
+    "nodes",
+    0..=100_000,
+    "1",
+    "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
+    AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
+)
+.disabled_by_default("none");
+static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = count_setting(
+    "max_size",
+    "nodes",
+    1..=100_000,
+    "10",
+    "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not \
+     autoscaled.",
+    AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
+)
+.disabled_by_default("none");
 const AUTOSCALER_POOL_SIZE_LIMITS_CITATION: &str =
     "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
@@ -452,17 +446,15 @@ static AZURE_SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGr
     rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
 });
 
-static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = OptionalSetting::disabled_by_default(
-    "unlimited",
-    &count_setting(
-        "zone_capacity",
-        "instances",
-        1..=100_000,
-        "10",
-        "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
-        "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
-    ),
-);
+static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = count_setting(
+    "zone_capacity",
+    "instances",
+    1..=100_000,
+    "10",
+    "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
+    "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
+)
+.disabled_by_default("unlimited");
 
 pub(crate) static CLOUD_SETTINGS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "cloud",
@@ -472,16 +464,14 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TomlTableDefinition = TomlTableDefinitio
 ))
 .with_optional_keys(&[&OPTIONAL_INSTANCE_QUOTA]);
 /// How many instances the cloud account may run at once. Source: AWS Service Quotas; Compute Engine quotas.
-static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = OptionalSetting::disabled_by_default(
-    "unlimited",
-    &count_setting(
-        "quota",
-        "instances",
-        1..=200_000,
-        "10",
-        "Maximum number of instances that the cloud account can run at once, including control-plane nodes and \
-         instances that are still shutting down.",
-        "rollproof's choice: there is no instance quota unless configured, because quotas differ between cloud \
-         accounts",
-    ),
-);
+static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = count_setting(
+    "quota",
+    "instances",
+    1..=200_000,
+    "10",
+    "Maximum number of instances that the cloud account can run at once, including control-plane nodes and \
+     instances that are still shutting down.",
+    "rollproof's choice: there is no instance quota unless configured, because quotas differ between cloud \
+     accounts",
+)
+.disabled_by_default("unlimited");

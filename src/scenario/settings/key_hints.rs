@@ -72,9 +72,8 @@ pub(crate) fn add_kubernetes_key_hint(problem: &mut Diagnostic) {
     }
     let mut quoted = problem.message.split('`').skip(1).step_by(2);
     let (key, place) = (quoted.next().unwrap_or_default(), quoted.next().unwrap_or_default());
-    if let Some((_, here)) =
-        hints_for_table(place).iter().find(|(theirs, _)| keys_equal_ignoring_case_and_separators(theirs, key))
-    {
+    let is_same_key = |theirs| keys_equal_ignoring_case_and_separators(theirs, key);
+    if let Some((_, here)) = hints_for_table(place).iter().find(|(theirs, _)| is_same_key(theirs)) {
         problem.help = Some(format!("instead of `{key}`, write {here}"));
     }
 }

@@ -23,11 +23,8 @@ impl TomlTableDefinition {
         TomlTableDefinition { entry, optionals: &[] }
     }
 
-    pub(crate) const fn with_optional_keys(
-        self,
-        optionals: &'static [&'static OptionalSetting],
-    ) -> TomlTableDefinition {
-        TomlTableDefinition { optionals, ..self }
+    pub(crate) const fn with_optional_keys(self, optionals: &'static [&'static OptionalSetting]) -> Self {
+        Self { optionals, ..self }
     }
 }
 
@@ -42,19 +39,21 @@ pub(crate) struct OptionalSetting {
     pub(crate) is_unset_by_default: bool,
 }
 
-impl OptionalSetting {
+impl Setting {
     /// Defines a setting that has no value unless the scenario gives one.
-    pub(crate) const fn disabled_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
-        let (settings, sources) = (slice::from_ref(setting), slice::from_ref(&setting.source));
-        let entry = define_table("optional-setting", setting.about, settings, sources);
+    pub(crate) const fn disabled_by_default(&'static self, disabling_keyword: &'static str) -> OptionalSetting {
+        let (settings, sources) = (slice::from_ref(self), slice::from_ref(&self.source));
+        let entry = define_table("optional-setting", self.about, settings, sources);
         OptionalSetting { entry, disabling_keyword, is_unset_by_default: true }
     }
 
     /// Defines a setting that has its default value unless the scenario gives another value or `disabling_keyword`.
-    pub(crate) const fn enabled_by_default(disabling_keyword: &'static str, setting: &'static Setting) -> Self {
-        OptionalSetting { is_unset_by_default: false, ..Self::disabled_by_default(disabling_keyword, setting) }
+    pub(crate) const fn enabled_by_default(&'static self, disabling_keyword: &'static str) -> OptionalSetting {
+        OptionalSetting { is_unset_by_default: false, ..self.disabled_by_default(disabling_keyword) }
     }
+}
 
+impl OptionalSetting {
     pub(crate) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
     }
@@ -114,18 +113,13 @@ impl TableValues {
 
     /// Reads the table in `item`, or returns the defaults if `item` is absent or not a table.
     pub(crate) fn read_or_defaults(section: &'static TomlTableDefinition, item: &Item<'_>) -> TableValues {
-        item.table().map_or_else(
-            || TableValues::defaults(section),
-            |reader| TableValues::read_rejecting_unknown_keys(section, reader),
-        )
+        item.table()
+            .map_or_else(|| Self::defaults(section), |reader| Self::read_rejecting_unknown_keys(section, reader))
     }
 
     /// Reads a table that has only the settings of `section`, and reports any other key.
-    pub(crate) fn read_rejecting_unknown_keys(
-        section: &'static TomlTableDefinition,
-        mut reader: Reader<'_>,
-    ) -> TableValues {
-        let fields = TableValues::read(section, &mut reader);
+    pub(crate) fn read_rejecting_unknown_keys(section: &'static TomlTableDefinition, mut reader: Reader<'_>) -> Self {
+        let fields = Self::read(section, &mut reader);
         reader.finish();
         fields
     }
@@ -142,13 +136,9 @@ impl TableValues {
         field.and_then(|field| field.values.as_ref())
     }
 
-    /// Applies `typed_getter`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
-    pub(crate) fn get_setting_if_enabled<T>(
-        &self,
-        key: &str,
-        typed_getter: fn(&SettingValues, &str) -> T,
-    ) -> Option<T> {
-        self.setting_values_if_enabled(key).map(|values| typed_getter(values, key))
+    /// Applies `getter`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
+    pub(crate) fn get_setting_if_enabled<T>(&self, key: &str, getter: fn(&SettingValues, &str) -> T) -> Option<T> {
+        self.setting_values_if_enabled(key).map(|values| getter(values, key))
     }
 
     pub(crate) fn location_if_set(&self, key: &str) -> Option<InputLocation> {
@@ -210,11 +200,8 @@ impl SettingPresetCatalog {
         }
         let Some(mut reader) = item.table() else { return chosen(first, None, false) };
         let preset = reader.optional("preset");
-        let (section, named) = match preset.is_given() {
-            true => (self.find_preset(&preset).unwrap_or(first), true),
-            false => (first, false),
-        };
-        chosen(section, Some(TableValues::read_rejecting_unknown_keys(section, reader)), named)
+        let section = if preset.is_given() { self.find_preset(&preset).unwrap_or(first) } else { first };
+        chosen(section, Some(TableValues::read_rejecting_unknown_keys(section, reader)), preset.is_given())
     }
 
     fn find_preset(&self, item: &Item<'_>) -> Option<&'static TomlTableDefinition> {

@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 use crate::config::{Diagnostic, Item, Reader, SettingValues, code, resolved};
-use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
+use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::strategy::Actor;
 use crate::strategy::beside::{BackgroundActorEntry, CATALOG, find};
 use crate::world::spec::Spec;
@@ -41,7 +41,7 @@ fn read_actor_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>, spec: &Sp
         ctx.problems.report(Diagnostic::warning(code::VALUE, message, item.place()).help(help));
     }
     ctx.resolved_toml.write_table_header("[[actor]]");
-    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
+    ctx.resolved_toml.write_string("name", entry.entry.name);
     let values = crate::config::read(entry.entry, &mut reader);
     reader.finish();
     ctx.resolved_toml.write_lines(&resolved(&values));

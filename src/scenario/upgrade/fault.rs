@@ -6,8 +6,8 @@
 use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::quantity::{MAX_DURATION, span};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
-use crate::fault::{FaultEntry, FaultSpec, FaultTarget, FaultTargetKind, Trigger, UpgradeUnitRef};
-use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
+use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger, UpgradeUnitRef};
+use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::world::messages::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 
@@ -102,7 +102,7 @@ pub(crate) fn read_fault(
         return None;
     };
     ctx.resolved_toml.write_table_header("[[fault]]");
-    ctx.resolved_toml.write_line(&format!("kind = {}", toml_string_literal(kind.entry.name)));
+    ctx.resolved_toml.write_string("kind", kind.entry.name);
     let targets = read_fault_targets(ctx, &mut reader, kind, cluster);
     let trigger = read_fault_timing(ctx, &mut reader, cluster);
     let lasting = match &kind.lasting {
@@ -133,24 +133,18 @@ fn read_fault_targets(
     kind: &FaultEntry,
     cluster: FaultTargetLookupContext<'_>,
 ) -> Option<Vec<FaultTarget>> {
-    match kind.aim {
-        FaultTargetKind::Api => return Some(vec![FaultTarget::Api]),
-        FaultTargetKind::Plan => return Some(vec![FaultTarget::Plan]),
-        FaultTargetKind::Account => return Some(vec![FaultTarget::Account]),
-        FaultTargetKind::Cluster => return Some(vec![FaultTarget::Cluster]),
-        FaultTargetKind::Node | FaultTargetKind::VolumeHost | FaultTargetKind::Master | FaultTargetKind::Pod => {}
-        FaultTargetKind::Zone | FaultTargetKind::Group | FaultTargetKind::App | FaultTargetKind::Webhook => {}
+    if let Some(target) = kind.aim.implicit_target() {
+        return Some(vec![target]);
     }
     let item = reader.required("target");
     let label = item.string()?;
-    ctx.resolved_toml.write_line(&format!("target = {}", toml_string_literal(label)));
+    ctx.resolved_toml.write_string("target", label);
     if label == ALL_FAULT_TARGETS_KEYWORD {
         return Some(FaultTarget::all(kind.aim, cluster.spec));
     }
     let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
-    match resolve(label)
-        .or_else(|unknown| cluster.node_name_as_pool_and_number(label).map_or(Err(unknown), |label| resolve(&label)))
-    {
+    let by_node_name = || cluster.node_name_as_pool_and_number(label).map(|label| resolve(&label));
+    match resolve(label).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
             let problem = Diagnostic::error(code::UNKNOWN_CHOICE, unknown.what, item.place());
@@ -180,11 +174,8 @@ fn read_recurring_fault_trigger(
 ) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
-            let problem = Diagnostic::error(
-                code::VALUE,
-                "a recurring fault (`every`) cannot also set `at` or `offset`",
-                other.place(),
-            );
+            let message = "a recurring fault (`every`) cannot also set `at` or `offset`";
+            let problem = Diagnostic::error(code::VALUE, message, other.place());
             ctx.problems.report(problem.help("use `every` for a recurring fault, or `at` for a single one"));
         }
     }
@@ -229,7 +220,7 @@ fn read_one_time_fault_trigger(
         }
         Some(_) | None => at.span().map(|span| Trigger::At(Time::ZERO + span + offset).into()),
     };
-    ctx.resolved_toml.write_line(&format!("at = {}", toml_string_literal(text.unwrap_or_default())));
+    ctx.resolved_toml.write_string("at", text.unwrap_or_default());
     ctx.resolved_toml.write_line(&format!("offset = \"{offset}\""));
     trigger
 }

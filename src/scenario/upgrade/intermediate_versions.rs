@@ -33,10 +33,7 @@ pub(in crate::scenario) fn read_intermediate_versions(
     let jump = nodes.choice(&[("walk", false), ("jump", true)]).unwrap_or(false);
     let path = match hops.value().map(|value| &value.kind) {
         None => UpgradePath::Direct,
-        Some(ValueKind::String(_)) => match hops.choice(&[("each-minor", ())]) {
-            Some(()) => UpgradePath::EachMinor,
-            None => UpgradePath::Direct,
-        },
+        Some(ValueKind::String(_)) => hops.choice(&[("each-minor", UpgradePath::EachMinor)]).unwrap_or_default(),
         Some(_) => UpgradePath::Listed(hops.items().iter().filter_map(|item| item.version()).collect_vec()),
     };
     match &path {
@@ -126,11 +123,10 @@ pub(in crate::scenario) fn check_etcd_upgrade(
     control_plane: &ControlPlaneSpec,
     target_location: InputLocation,
 ) {
-    let steps = [control_plane.etcd.from]
-        .into_iter()
-        .chain(control_plane.hops.iter().map(|(_, etcd)| *etcd))
-        .chain([control_plane.etcd.to]);
-    let steps = steps.collect_vec();
+    let intermediate = control_plane.hops.iter().map(|(_, etcd)| *etcd);
+    let steps = [control_plane.etcd.from].into_iter().chain(intermediate).chain([control_plane.etcd.to]).collect_vec();
+    let upgrade_first =
+        |least: Version| format!("upgrade etcd to {least} first, and set `cluster.etcd.version.from` to match");
     for pair in steps.windows(2) {
         let (from, to) = (pair[0], pair[1]);
         if from.major == to.major && to.minor > from.minor + 1 {
@@ -143,9 +139,7 @@ pub(in crate::scenario) fn check_etcd_upgrade(
                 "upgrading etcd from {from} to {to} can fail: members that originally joined as learners may revert \
                  to learners and be rejected by the cluster (kubeadm 1.29 and later adds members as learners)"
             );
-            let help = format!(
-                "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_6} first, and set `cluster.etcd.version.from` to match"
-            );
+            let help = upgrade_first(MIN_ETCD_FOR_UPGRADE_TO_3_6);
             ctx.problems.report(Diagnostic::warning(code::VALUE, message, target_location).help(help));
         }
         if to.at_least(3, 7) && from < MIN_ETCD_FOR_UPGRADE_TO_3_7 {
@@ -153,9 +147,7 @@ pub(in crate::scenario) fn check_etcd_upgrade(
                 "upgrading etcd from {from} to {to} is not supported: every member must run \
                  {MIN_ETCD_FOR_UPGRADE_TO_3_7} or later first"
             );
-            let help = format!(
-                "upgrade etcd to {MIN_ETCD_FOR_UPGRADE_TO_3_7} first, and set `cluster.etcd.version.from` to match"
-            );
+            let help = upgrade_first(MIN_ETCD_FOR_UPGRADE_TO_3_7);
             ctx.problems.report(Diagnostic::warning(code::VALUE, message, target_location).help(help));
         }
     }

@@ -50,57 +50,47 @@ static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
      (`may-stop-safely`).",
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )];
-static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = OptionalSetting::enabled_by_default(
-    UNLIMITED_THRESHOLD_KEYWORD,
-    &count_setting(
-        "max_lost",
-        "requests",
-        0..=i64::MAX as u64,
-        "0",
-        "Maximum number of client requests that may be lost. `any` means no limit.",
-        ZERO_DOWNTIME_DEFAULT_CITATION,
-    ),
-);
-static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = OptionalSetting::enabled_by_default(
-    UNLIMITED_THRESHOLD_KEYWORD,
-    &duration_setting(
-        "max_exposed",
-        "\"0s\"",
-        "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
-         if you set only `max_lost`.",
-        ZERO_DOWNTIME_DEFAULT_CITATION,
-    ),
-);
-static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = OptionalSetting::enabled_by_default(
-    UNLIMITED_THRESHOLD_KEYWORD,
-    &count_setting(
-        "quorum_breaks",
-        "quorum losses",
-        0..=i64::MAX as u64,
-        "0",
-        "Maximum number of times that etcd may lose quorum. `any` means no limit.",
-        ZERO_DOWNTIME_DEFAULT_CITATION,
-    ),
-);
-static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = OptionalSetting::disabled_by_default(
-    UNLIMITED_THRESHOLD_KEYWORD,
-    &duration_setting(
-        "max_api_gap",
-        "\"5s\"",
-        "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
-        ZERO_DOWNTIME_DEFAULT_CITATION,
-    ),
-);
-static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = OptionalSetting::disabled_by_default(
-    UNLIMITED_THRESHOLD_KEYWORD,
-    &duration_setting(
-        "max_api_degraded",
-        "\"0s\"",
-        "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
-         means no limit.",
-        ZERO_DOWNTIME_DEFAULT_CITATION,
-    ),
-);
+static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = count_setting(
+    "max_lost",
+    "requests",
+    0..=i64::MAX as u64,
+    "0",
+    "Maximum number of client requests that may be lost. `any` means no limit.",
+    ZERO_DOWNTIME_DEFAULT_CITATION,
+)
+.enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
+static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = duration_setting(
+    "max_exposed",
+    "\"0s\"",
+    "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
+     if you set only `max_lost`.",
+    ZERO_DOWNTIME_DEFAULT_CITATION,
+)
+.enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
+static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = count_setting(
+    "quorum_breaks",
+    "quorum losses",
+    0..=i64::MAX as u64,
+    "0",
+    "Maximum number of times that etcd may lose quorum. `any` means no limit.",
+    ZERO_DOWNTIME_DEFAULT_CITATION,
+)
+.enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
+static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = duration_setting(
+    "max_api_gap",
+    "\"5s\"",
+    "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
+    ZERO_DOWNTIME_DEFAULT_CITATION,
+)
+.disabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
+static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = duration_setting(
+    "max_api_degraded",
+    "\"0s\"",
+    "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
+     means no limit.",
+    ZERO_DOWNTIME_DEFAULT_CITATION,
+)
+.disabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
 
 /// Defines `objective.max_duration`, the time limit for the whole upgrade. `[objective.faults.N]` has no such key.
 pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -111,16 +101,14 @@ pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TomlTableDefinition = TomlTableDefin
 ))
 .with_optional_keys(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
 const NO_UPGRADE_TIME_LIMIT_CITATION: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = OptionalSetting::disabled_by_default(
-    UNLIMITED_THRESHOLD_KEYWORD,
-    &interval_setting(
-        "max_duration",
-        "\"4h\"",
-        "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
-         to runs in which `prove` injects faults. `any` means no limit.",
-        NO_UPGRADE_TIME_LIMIT_CITATION,
-    ),
-);
+static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = interval_setting(
+    "max_duration",
+    "\"4h\"",
+    "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
+     to runs in which `prove` injects faults. `any` means no limit.",
+    NO_UPGRADE_TIME_LIMIT_CITATION,
+)
+.disabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
 
 /// If the upgrade runs only in recurring maintenance windows, the default limit on simulated time is extended to cover
 /// this many of them. Estimate: a week of daily windows.
@@ -316,11 +304,8 @@ fn build_fault_free_pass_criteria(
 
 fn write_invariant_names_to_toml(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
     let names = objective.laws.iter().map(|law| toml_string_literal(law)).collect_vec();
-    ctx.resolved_toml.write_line(&format!(
-        "laws = [{}]{}",
-        names.join(", "),
-        toml_comment_if_defaulted(is_set_in_scenario)
-    ));
+    let comment = toml_comment_if_defaulted(is_set_in_scenario);
+    ctx.resolved_toml.write_line(&format!("laws = [{}]{comment}", names.join(", ")));
 }
 
 /// The `# default:` TOML comment for a key of `[objective]` (the pass criteria). Empty if the scenario sets the key.
@@ -332,14 +317,8 @@ fn toml_comment_if_defaulted(is_set_in_scenario: bool) -> String {
 fn read_invariant_names(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
     item.value()?;
     let known = laws::CATALOG.iter().map(laws::BuiltinInvariant::name);
-    let mut found = Vec::new();
-    for law in item.items() {
-        let index = law
-            .string()
-            .and_then(|name| find_name_index_or_report(ctx.problems, &law, name, "invariant", known.clone()));
-        found.extend(index.map(|index| laws::CATALOG[index].name()));
-    }
-    Some(found)
+    let find = |law: &Item<'_>| find_name_index_or_report(ctx.problems, law, law.string()?, "invariant", known.clone());
+    Some(item.items().iter().filter_map(find).map(|index| laws::CATALOG[index].name()).collect_vec())
 }
 
 /// Reads `[limits]`. The default time limit is extended if the upgrade is expected or allowed to take longer.

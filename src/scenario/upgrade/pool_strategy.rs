@@ -4,10 +4,8 @@ use serde_json::{Map, Value as Json, json};
 
 use super::strategy::SelectedStrategy;
 use crate::base::{Collect, Id};
-use crate::config::{
-    Diagnostic, Diagnostics, Item, Key, SettingValues, Table, Value, ValueKind, code, nearest, resolved,
-};
-use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties, toml_string_literal};
+use crate::config::{Diagnostic, Diagnostics, Item, SettingValues, Table, Value, ValueKind, code, nearest, resolved};
+use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties};
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::Actor;
 use crate::strategy::per_pool::{
@@ -52,11 +50,8 @@ pub(crate) fn read_pool_strategy(
         reader.abandon();
         return None;
     };
-    let values = SettingValues::read_given_keys_and_default_the_rest(
-        tool.strategy.entry,
-        tool.per_pool_setting_keys,
-        &mut reader,
-    );
+    let keys = tool.per_pool_setting_keys;
+    let values = SettingValues::read_given_keys_and_default_the_rest(tool.strategy.entry, keys, &mut reader);
     reader.finish();
     if !is_upgraded {
         let message = format!("`{}` has no effect: the node pool has `upgrade = false`", item.path());
@@ -64,11 +59,11 @@ pub(crate) fn read_pool_strategy(
     }
     ctx.resolved_toml.write_table_header("[node_pool.strategy]");
     if name.is_given() {
-        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(tool.strategy_name())));
+        ctx.resolved_toml.write_string("name", tool.strategy_name());
     }
     let inherits = ctx.strategy.as_deref() == Some(tool.strategy_name());
     for (setting, line) in tool.strategy.entry.settings.iter().zip(resolved(&values)) {
-        if !tool.per_pool_setting_keys.contains(&setting.key) {
+        if !keys.contains(&setting.key) {
             continue;
         }
         match inherits && values.given(setting.key).is_none() {
@@ -91,11 +86,8 @@ fn select_pool_upgrade_tool(
     let Some(cluster) = PER_POOL_UPGRADE_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
         let message =
             format!("strategy `{}` cannot upgrade one node pool differently from the others", strategy.entry.name);
-        let help = format!(
-            "remove `{}`, or use one of these strategies: {}",
-            table.path(),
-            backticked_upgrade_tool_names(PER_POOL_UPGRADE_TOOLS.iter())
-        );
+        let tools = backticked_upgrade_tool_names(PER_POOL_UPGRADE_TOOLS.iter());
+        let help = format!("remove `{}`, or use one of these strategies: {tools}", table.path());
         ctx.problems.report(Diagnostic::error(code::VALUE, message, table.place()).help(help));
         return None;
     };
@@ -107,16 +99,11 @@ fn select_pool_upgrade_tool(
     if let Some(tool) = accepted().find(|tool| tool.strategy_name() == given) {
         return Some(tool);
     }
-    let choices = format!(
-        "with `{}`, a node pool can use {}",
-        cluster.strategy_name(),
-        backticked_upgrade_tool_names(accepted())
-    );
+    let cluster_tool = cluster.strategy_name();
+    let choices = format!("with `{cluster_tool}`, a node pool can use {}", backticked_upgrade_tool_names(accepted()));
     let problem = if ctx.custom_catalog.find_strategy(given).is_ok() {
-        let message = format!(
-            "a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{}`",
-            cluster.strategy_name()
-        );
+        let message =
+            format!("a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{cluster_tool}`");
         Diagnostic::error(code::VALUE, message, name.place()).help(choices)
     } else {
         let meant = nearest(given, accepted().map(StrategyWithNodePoolOverrides::strategy_name));
@@ -176,34 +163,24 @@ fn drop_pool_keys_new_strategy_lacks(
     new_strategy: &str,
     problems: &Diagnostics,
 ) -> bool {
-    let own = table.entries.iter().find_map(|(key, value)| match &value.kind {
-        ValueKind::String(name) if key.name == "name" && Some(name.as_str()) != old_strategy => Some(name.clone()),
-        _ => None,
-    });
+    let own = table.get("name").and_then(Value::as_str).filter(|name| Some(*name) != old_strategy).map(str::to_owned);
     if own.as_deref().is_some_and(|own| is_pool_strategy_allowed_in_cluster(new_strategy, own)) {
         return true;
     }
     let keys = StrategyWithNodePoolOverrides::find(new_strategy).map_or(&[][..], |tool| tool.per_pool_setting_keys);
-    table.entries.retain(|(key, _): &(Key, Value)| {
+    table.entries.retain(|(key, _)| {
         let name = key.name.as_str();
+        let is_known = PER_POOL_UPGRADE_TOOLS.iter().any(|tool| tool.per_pool_setting_keys.contains(&name));
         let message = match &own {
-            Some(own) if name == "name" => {
-                format!(
-                    "this node pool is upgraded by `{new_strategy}`, because `{own}` cannot be simulated \
-                     together with it"
-                )
-            }
+            Some(own) if name == "name" => format!(
+                "this node pool is upgraded by `{new_strategy}`, because `{own}` cannot be simulated together with it"
+            ),
             None if name == "name" => return false,
             // Keep the keys that `new_strategy` supports per node pool. Also keep keys that no upgrade tool supports,
             // such as typos, so that they are later reported as unknown.
-            _ if keys.contains(&name)
-                || !PER_POOL_UPGRADE_TOOLS.iter().any(|tool| tool.per_pool_setting_keys.contains(&name)) =>
-            {
-                return true;
-            }
+            _ if keys.contains(&name) || !is_known => return true,
             _ => format!(
-                "`node_pool.strategy.{name}` is ignored: strategy `{new_strategy}` has no such node pool \
-                 setting"
+                "`node_pool.strategy.{name}` is ignored: strategy `{new_strategy}` has no such node pool setting"
             ),
         };
         problems.report(Diagnostic::warning(code::UNKNOWN_KEY, message, key.place));
@@ -217,13 +194,12 @@ fn drop_pool_keys_new_strategy_lacks(
 pub(crate) fn pool_strategy_json_schema() -> Json {
     let mut all = Map::new();
     for tool in PER_POOL_UPGRADE_TOOLS {
-        for (key, mut schema) in json_schema_properties(tool.strategy.entry)
-            .into_iter()
-            .filter(|(key, _)| tool.per_pool_setting_keys.contains(&key.as_str()))
-        {
-            let tools = backticked_upgrade_tool_names(
-                PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| tool.per_pool_setting_keys.contains(&key.as_str())),
-            );
+        for (key, mut schema) in json_schema_properties(tool.strategy.entry) {
+            if !tool.per_pool_setting_keys.contains(&key.as_str()) {
+                continue;
+            }
+            let tools = PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| tool.per_pool_setting_keys.contains(&key.as_str()));
+            let tools = backticked_upgrade_tool_names(tools);
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
                 let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);

@@ -6,7 +6,7 @@ use crate::config::constructors::{
 };
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingValues, code};
 use crate::fault::{FaultTarget, FaultTargetKind};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{OptionalSetting, TableValues, TomlTableDefinition};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
@@ -55,26 +55,22 @@ static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
         SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
 ];
-static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &count_setting(
-        "in_flight_max",
-        "requests",
-        1..=1_000_000,
-        "100",
-        "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-        SYNTHETIC_PROBE_DEFAULTS_CITATION,
-    ),
-);
-static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = OptionalSetting::disabled_by_default(
-    "end",
-    &duration_setting(
-        "until",
-        "\"1h\"",
-        "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-        SYNTHETIC_PROBE_DEFAULTS_CITATION,
-    ),
-);
+static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = count_setting(
+    "in_flight_max",
+    "requests",
+    1..=1_000_000,
+    "100",
+    "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
+    SYNTHETIC_PROBE_DEFAULTS_CITATION,
+)
+.disabled_by_default("none");
+static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = duration_setting(
+    "until",
+    "\"1h\"",
+    "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
+    SYNTHETIC_PROBE_DEFAULTS_CITATION,
+)
+.disabled_by_default("end");
 
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
     [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
@@ -111,11 +107,10 @@ fn read_synthetic_probe(
     let kind = kind_item.choice(&PROBE_KINDS_BY_NAME)?;
     let target = read_probe_target(ctx, &target_item, kind, spec)?;
     ctx.resolved_toml.write_table_header("[[probe]]");
-    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+    ctx.resolved_toml.write_string("name", &name);
     let known = PROBE_KINDS_BY_NAME.iter().find(|(_, other)| *other == kind).map_or("", |(name, _)| *name);
-    ctx.resolved_toml.write_line(&format!("kind = {}", toml_string_literal(known)));
-    ctx.resolved_toml
-        .write_line(&format!("target = {}", toml_string_literal(target_item.string().unwrap_or_default())));
+    ctx.resolved_toml.write_string("kind", known);
+    ctx.resolved_toml.write_string("target", target_item.string().unwrap_or_default());
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(ControlPlaneProbeSpec {
         name,

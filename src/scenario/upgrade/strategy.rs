@@ -97,7 +97,7 @@ pub(crate) fn read_strategy_table(
     }
     let stages = std::ptr::eq(entry, &own_plan::PLAN).then(|| reader.required(UPGRADE_PLAN_STAGES_KEY));
     ctx.resolved_toml.write_table_header("[strategy]");
-    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(entry.entry.name)));
+    ctx.resolved_toml.write_string("name", entry.entry.name);
     let hops = intermediate_versions::read_intermediate_versions(ctx, &mut reader);
     reader.finish();
     ctx.resolved_toml.write_lines(&resolved(&values));
@@ -172,9 +172,8 @@ fn drop_values_invalid_for_new_strategy(
     let mut reader = Reader::new(table, &unreported);
     let values = crate::config::read(new_strategy, &mut reader);
     reader.abandon();
-    for objection in
-        check_upgrade_settings(&values, 0).into_iter().filter(|objection| objection.severity == Severity::Error)
-    {
+    let objections = check_upgrade_settings(&values, 0);
+    for objection in objections.into_iter().filter(|objection| objection.severity == Severity::Error) {
         if let Some(place) = values.given(objection.key).filter(|place| source(*place) == own_source) {
             let message = format!("`strategy.{}` is ignored: {}", objection.key, objection.message);
             problems.report(Diagnostic::warning(code::VALUE, message, place));
@@ -187,10 +186,8 @@ fn drop_values_invalid_for_new_strategy(
 fn is_setting_of_other_strategy_only(key: &str, strategy: &CatalogEntry, all_strategies: &[&CatalogEntry]) -> bool {
     let has = |entry: &CatalogEntry| entry.settings.iter().any(|setting| setting.key == key);
     let foreign = all_strategies.iter().any(|entry| has(entry)) || key == UPGRADE_PLAN_STAGES_KEY;
-    key != "name"
-        && !has(strategy)
-        && foreign
-        && !(key == UPGRADE_PLAN_STAGES_KEY && strategy.name == own_plan::PLAN.entry.name)
+    let is_stages_of_plan = key == UPGRADE_PLAN_STAGES_KEY && strategy.name == own_plan::PLAN.entry.name;
+    key != "name" && !has(strategy) && foreign && !is_stages_of_plan
 }
 
 #[cfg(test)]

@@ -11,21 +11,18 @@ pub(crate) fn read_used_api_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>)
     let mut uses = Vec::new();
     for item in item.items() {
         let Some(name) = item.string() else { continue };
-        match removed_api(name) {
-            Some(api) => uses.push(api),
-            None => {
-                let help = match nearest(name, REMOVED_APIS.iter().map(|api| api.name)) {
-                    Some(meant) => format!("did you mean \"{meant}\"?"),
-                    None => {
-                        "write each `uses_apis` entry in the form \"extensions/v1beta1/Ingress\", and list only API \
-                         versions that Kubernetes has removed"
-                            .to_owned()
-                    }
-                };
-                let message = format!("`uses_apis` lists \"{name}\", which is not a known removed API version");
-                ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
-            }
+        if let Some(api) = removed_api(name) {
+            uses.push(api);
+            continue;
         }
+        let help = match nearest(name, REMOVED_APIS.iter().map(|api| api.name)) {
+            Some(meant) => format!("did you mean \"{meant}\"?"),
+            None => "write each `uses_apis` entry in the form \"extensions/v1beta1/Ingress\", and list only API \
+                     versions that Kubernetes has removed"
+                .to_owned(),
+        };
+        let message = format!("`uses_apis` lists \"{name}\", which is not a known removed API version");
+        ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     }
     if !uses.is_empty() {
         let names = uses.iter().map(|api| format!("\"{}\"", api.name)).collect_vec();

@@ -229,50 +229,42 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
     ),
 ];
 /// The node pools that a workload's pods may be scheduled in. Source: kubernetes: nodeSelector.
-static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = OptionalSetting::disabled_by_default(
-    "any",
-    &setting(
-        "pool",
-        SettingKind::Names,
-        "\"workers\"",
-        "Node pools that the pods may be scheduled in, as with a nodeSelector. `any` means every pool with `runs_apps \
-         = true`.",
-        "kubernetes: a pod without a nodeSelector can run on any node",
-    ),
-);
-static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &count_setting(
-        "concurrency",
-        "requests",
-        1..=1_000_000,
-        "100",
-        "Maximum number of requests that one pod processes at a time; further requests wait in a queue. `none` means \
-         no limit.",
-        "Go net/http: one goroutine per connection, with no limit",
-    ),
-);
-static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &dist_setting(
-        "latency_busy",
-        "{ uniform = [\"10ms\", \"50ms\"] }",
-        "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
-         up containers. Set it only if the nodes share CPUs.",
-        "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this \
-         is set",
-    ),
-);
-static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = OptionalSetting::disabled_by_default(
-    "never",
-    &duration_setting(
-        "restart_at",
-        "\"1m\"",
-        "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
-         restart`.",
-        "rollproof's choice: a workload is not restarted unless the scenario schedules it",
-    ),
-);
+static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = setting(
+    "pool",
+    SettingKind::Names,
+    "\"workers\"",
+    "Node pools that the pods may be scheduled in, as with a nodeSelector. `any` means every pool with `runs_apps \
+     = true`.",
+    "kubernetes: a pod without a nodeSelector can run on any node",
+)
+.disabled_by_default("any");
+static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = count_setting(
+    "concurrency",
+    "requests",
+    1..=1_000_000,
+    "100",
+    "Maximum number of requests that one pod processes at a time; further requests wait in a queue. `none` means \
+     no limit.",
+    "Go net/http: one goroutine per connection, with no limit",
+)
+.disabled_by_default("none");
+static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = dist_setting(
+    "latency_busy",
+    "{ uniform = [\"10ms\", \"50ms\"] }",
+    "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
+     up containers. Set it only if the nodes share CPUs.",
+    "Linux sched(7): a runnable thread waits for other threads on its CPU; nodes have dedicated CPUs unless this \
+     is set",
+)
+.disabled_by_default("none");
+static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = duration_setting(
+    "restart_at",
+    "\"1m\"",
+    "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
+     restart`.",
+    "rollproof's choice: a workload is not restarted unless the scenario schedules it",
+)
+.disabled_by_default("never");
 
 /// The settings of a workload's `readiness`, `liveness` and `startup` probes.
 pub(crate) static CONTAINER_PROBE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -421,27 +413,23 @@ static HPA_SETTINGS: [Setting; 4] = [
     ),
 ];
 /// The HPA's target in requests per second per pod. Source: kubernetes pkg/apis/autoscaling/v2/defaults.go.
-static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = OptionalSetting::disabled_by_default(
-    "cpu",
-    &setting(
-        "target",
-        SettingKind::Rate,
-        "100",
-        "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
-        "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
-    ),
-);
-static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = OptionalSetting::disabled_by_default(
-    "always",
-    &setting(
-        "metrics",
-        SettingKind::Text,
-        "\"metrics-server\"",
-        "Name of the workload that serves the HPA's metrics. The HPA cannot scale while that workload has no Ready \
-         pod. `always` means metrics are always available.",
-        "metrics-server README.md: a single-replica Deployment unless configured for high availability",
-    ),
-);
+static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = setting(
+    "target",
+    SettingKind::Rate,
+    "100",
+    "The HPA's target in requests per second per pod (averageValue). `cpu` uses `target_cpu` instead.",
+    "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
+)
+.disabled_by_default("cpu");
+static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = setting(
+    "metrics",
+    SettingKind::Text,
+    "\"metrics-server\"",
+    "Name of the workload that serves the HPA's metrics. The HPA cannot scale while that workload has no Ready \
+     pod. `always` means metrics are always available.",
+    "metrics-server README.md: a single-replica Deployment unless configured for high availability",
+)
+.disabled_by_default("always");
 
 /// The ingress controller presets for `[app.NAME.router]`.
 pub(crate) static INGRESS_CONTROLLER_PRESETS: SettingPresetCatalog = SettingPresetCatalog {

@@ -37,8 +37,7 @@ impl<'a> ParsedLameduckAndL2Announcement<'a> {
             let message = "`lameduck_fails_readiness` has no effect without `lameduck`";
             ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
         }
-        let speaker = reader.optional(L2_SPEAKER_KEY);
-        ctx.resolved_toml.write_key_if_set(L2_SPEAKER_KEY, &speaker);
+        let speaker = ctx.read_optional_and_record(reader, L2_SPEAKER_KEY);
         ParsedLameduckAndL2Announcement {
             lameduck: (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness }),
             announcement_item: reader.optional(L2_ANNOUNCEMENT_KEY),
@@ -58,10 +57,9 @@ impl<'a> ParsedLameduckAndL2Announcement<'a> {
         let values = &chosen.fields.values;
         self.announcement = Some(L2Announcement {
             speaker: None,
-            election: if values.choice("election") == "lease" {
-                L2AnnouncerElection::Lease
-            } else {
-                L2AnnouncerElection::Hash
+            election: match values.choice("election") {
+                "lease" => L2AnnouncerElection::Lease,
+                _ => L2AnnouncerElection::Hash,
             },
             failover: values.dist("failover"),
             handover: values.dist("handover"),
@@ -80,11 +78,8 @@ pub(super) struct UnparsedClientDnsKeys<'a> {
 }
 
 impl<'a> UnparsedClientDnsKeys<'a> {
-    pub(super) fn take_from_client_table(reader: &mut Reader<'a>) -> UnparsedClientDnsKeys<'a> {
-        UnparsedClientDnsKeys {
-            dns_queries: reader.optional("dns_queries"),
-            address_cache: reader.optional("address_cache"),
-        }
+    pub(super) fn take_from_client_table(reader: &mut Reader<'a>) -> Self {
+        Self { dns_queries: reader.optional("dns_queries"), address_cache: reader.optional("address_cache") }
     }
 
     /// Parses `dns_queries` and `address_cache`, and reports those that conflict with the other settings of `group`.

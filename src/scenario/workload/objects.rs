@@ -60,8 +60,7 @@ impl fmt::Display for ObjectName {
 }
 
 pub(crate) fn read_kubernetes_object_ref(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
-    let item = reader.optional("object");
-    ctx.resolved_toml.write_key_if_set("object", &item);
+    let item = ctx.read_optional_and_record(reader, "object");
     let object = ObjectName::parse(item.string()?);
     if object.is_none() {
         let problem = Diagnostic::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());
@@ -88,11 +87,8 @@ impl Scenario {
 
     /// Returns the `FILE:LINE` at which each workload is defined, by workload name.
     pub fn locations(&self) -> BTreeMap<String, String> {
-        self.spec
-            .apps
-            .entries()
-            .filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?)))
-            .collect_map()
+        let apps = self.spec.apps.entries();
+        apps.filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?))).collect_map()
     }
 
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {

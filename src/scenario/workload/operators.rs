@@ -7,7 +7,7 @@ use super::parsed::{ParsedDataReplicationSettings, ParsedOperatorAndReplication,
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
@@ -40,10 +40,9 @@ pub(crate) fn read_operator_settings<'a>(
         let (lists, place) = (REPLICATION_LIST_KEYS_AND_HELP.map(|(key, _)| reader.optional(key)), reader.place());
         let fields = TableValues::read_rejecting_unknown_keys(&APP_DATA_REPLICATION_TOML_TABLE, reader);
         ctx.resolved_toml.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
-        REPLICATION_LIST_KEYS_AND_HELP
-            .iter()
-            .zip(&lists)
-            .for_each(|((key, _), item)| ctx.resolved_toml.write_key_if_set(key, item));
+        for ((key, _), item) in REPLICATION_LIST_KEYS_AND_HELP.iter().zip(&lists) {
+            ctx.resolved_toml.write_key_if_set(key, item);
+        }
         ParsedDataReplicationSettings { values: fields.values, peer_voter_and_client_lists: lists, place }
     });
     let mut keys = ParsedOperatorAndReplication {
@@ -59,9 +58,9 @@ pub(crate) fn read_operator_settings<'a>(
     keys.pdb_location = reader.place_of("pdb");
     let own = TableValues::read_rejecting_unknown_keys(&WORKLOAD_OPERATOR_TOML_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
-    fields.iter().for_each(|(key, field)| {
-        ctx.resolved_toml.write_line(&format!("fields.{} = {}", printed_key(key), toml_string_literal(field)))
-    });
+    for (key, field) in &fields {
+        ctx.resolved_toml.write_string(&format!("fields.{}", printed_key(key)), field);
+    }
     let name = own.values.text("resource").to_owned();
     keys.resource = (!name.is_empty()).then_some(CustomResource { name, fields });
     keys.pdb = read_operator_pdb_mode(&own.values);
@@ -106,21 +105,16 @@ pub(crate) fn read_webhook_evictions_table(
         let problem = Diagnostic::error(code::VALUE, "`evictions` needs a rule that matches evictions", item.place());
         ctx.problems.report(problem.help("add \"CREATE pods/eviction\" to the webhook's `rules`"));
     }
-    let mut of = resolve_workload_names(ctx.problems, &list, apps);
-    of.retain(|app| !spec.exempt.contains(app));
-    let answer = match fields.values.choice("answer") {
+    let mut workloads = resolve_workload_names(ctx.problems, &list, apps);
+    workloads.retain(|app| !spec.exempt.contains(app));
+    let response = match fields.values.choice("answer") {
         "retry" => EvictionHookResponse::TooManyRequests,
         "allow" => EvictionHookResponse::Allow,
         _ => EvictionHookResponse::Deny,
     };
-    let moves_every = Some(fields.values.span("moves_every")).filter(|period| !period.is_zero());
-    Some(EvictionHook {
-        webhook,
-        workloads: of,
-        response: answer,
-        reconcile_period: moves_every,
-        admit_setting: fields.values.text("field").to_owned(),
-    })
+    let reconcile_period = Some(fields.values.span("moves_every")).filter(|period| !period.is_zero());
+    let admit_setting = fields.values.text("field").to_owned();
+    Some(EvictionHook { webhook, workloads, response, reconcile_period, admit_setting })
 }
 
 /// Resolves and checks the `replication` and `operator` tables of all workloads, and stores them in `layout.operators`.
@@ -147,11 +141,8 @@ pub(crate) fn resolve_operators_and_data_replication(
         let taken = application.workloads().find(|app| operators.application_index.contains_key(app));
         let taken =
             taken.map(|app| format!("workload `{}` already belongs to another application", spec.apps[app].name));
-        for conflict in replication_setting_conflicts(&application, &replication.values, spec)
-            .into_iter()
-            .map(str::to_owned)
-            .chain(taken)
-        {
+        let conflicts = replication_setting_conflicts(&application, &replication.values, spec);
+        for conflict in conflicts.into_iter().map(str::to_owned).chain(taken) {
             let message = format!("`{}.replication`: {conflict}", parsed.table_header);
             problems.report(Diagnostic::error(code::VALUE, message, replication.place));
         }
@@ -167,9 +158,8 @@ pub(crate) fn resolve_operators_and_data_replication(
 /// as opening a new connection per request, unless they use streams. They lose no request when a connection closes, so
 /// their connection pools do not matter.
 fn use_new_connections_for_retrying_clients(operators: &OperatorManagedAppsSpec, spec: &mut Spec) {
-    for group in
-        spec.groups.iter_mut().filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside)
-    {
+    let groups = spec.groups.iter_mut();
+    for group in groups.filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside) {
         let retries = operators.replicated_app_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
         if retries && !matches!(group.connections, Connections::Stream { .. }) {
             group.connections = Connections::New;
@@ -265,24 +255,18 @@ fn replication_setting_conflicts(
         || values.choice("service") != "all"
         || !values.text("leader_node").is_empty();
     let has_member_keys = has_leader || !application.voters.is_empty() || application.members.len() > 1;
+    let has_pdb_by_role = application.pdb == OperatorPdbPolicy::ByRole;
+    let has_pdb_per_node = matches!(application.pdb, OperatorPdbPolicy::PerNode(_));
+    let has_hpa = application.workloads().any(|app| spec.apps[app].hpa.is_some());
     let rules = [
         (is_about_leader && !has_leader, "`switchover`, `service` and `leader_node` need `leader = true`"),
-        (
-            application.pdb == OperatorPdbPolicy::ByRole && !has_leader,
-            "`operator.pdb = \"by-role\"` needs `leader = true`",
-        ),
-        (
-            matches!(application.pdb, OperatorPdbPolicy::PerNode(_)) && !is_daemon,
-            "`operator.pdb = \"per-node\"` is only for a DaemonSet",
-        ),
+        (has_pdb_by_role && !has_leader, "`operator.pdb = \"by-role\"` needs `leader = true`"),
+        (has_pdb_per_node && !is_daemon, "`operator.pdb = \"per-node\"` is only for a DaemonSet"),
         (values.count("volumes") > 0 && !is_daemon, "`volumes` is only for a DaemonSet"),
         (is_daemon && has_member_keys, "a DaemonSet stores volumes, and cannot have `leader`, `quorum` or `with`"),
         (others.any(|app| spec.apps[app].is_daemon()), "`with` and `voters` cannot name a DaemonSet"),
         (!application.voters.is_empty() && values.choice("quorum") == "none", "`voters` needs `quorum = \"majority\"`"),
-        (
-            application.workloads().any(|app| spec.apps[app].hpa.is_some()),
-            "the number of members is fixed, so their workloads cannot have an `hpa`",
-        ),
+        (has_hpa, "the number of members is fixed, so their workloads cannot have an `hpa`"),
     ];
     rules.into_iter().filter(|(is_broken, _)| *is_broken).map(|(_, conflict)| conflict).collect_vec()
 }

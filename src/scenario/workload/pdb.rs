@@ -76,7 +76,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         }
         let Some(pdb) = pdb else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");
-        ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
+        ctx.resolved_toml.write_string("name", &name);
         let names = chosen.iter().map(|(name, _)| name.as_str()).collect_vec();
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
         ctx.resolved_toml.write_lines(&pdb.toml_lines);

@@ -9,9 +9,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::{RolloutKind, Spec};
 
 pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadRole> {
-    let item = reader.optional("role");
-    ctx.resolved_toml.write_key_if_set("role", &item);
-    item.choice(&WorkloadRole::roles_with_names())
+    ctx.read_optional_and_record(reader, "role").choice(&WorkloadRole::roles_with_names())
 }
 
 impl Scenario {

@@ -3,7 +3,7 @@
 use super::parsed::ParsedWorkload;
 use crate::base::{Id, Time};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
-use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_help};
+use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::scenario::settings::section::find_name_index_or_report;
 use crate::strategy::delivery::{CATALOG, Rollout, RolloutRequest, find};
 use crate::world::ids::AppId;
@@ -64,8 +64,8 @@ fn read_rollout(
         ctx.problems.report(Diagnostic::error(code::VALUE, message, app_item.place()).help(help));
     }
     ctx.resolved_toml.write_table_header("[[rollout]]");
-    ctx.resolved_toml.write_line(&format!("app = {}", toml_string_literal(name)));
-    ctx.resolved_toml.write_line(&format!("tool = {}", toml_string_literal(entry.entry.name)));
+    ctx.resolved_toml.write_string("app", name);
+    ctx.resolved_toml.write_string("tool", entry.entry.name);
     ctx.resolved_toml.write_line(&format!("at = \"{at}\""));
     ctx.resolved_toml.write_lines(&resolved(&values));
     Some(Rollout { asked: RolloutRequest { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })

@@ -9,7 +9,7 @@ use crate::base::{Collect, Id, IdVec, Ratio};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::ReadContext;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId, PoolId};
@@ -65,10 +65,8 @@ struct ClientGroupReadContext<'k, 'a> {
 impl ClientGroupReadContext<'_, '_> {
     fn resolve_workload_name(&self, name: &str, item: &Item<'_>, problems: &Diagnostics) -> Option<AppId> {
         let names = self.apps.iter().map(|app| app.spec.name.as_str());
-        self.app_ids_by_name
-            .get(name)
-            .copied()
-            .or_else(|| find_name_index_or_report(problems, item, name, "workload", names).map(AppId::from_index))
+        let id = self.app_ids_by_name.get(name).copied();
+        id.or_else(|| find_name_index_or_report(problems, item, name, "workload", names).map(AppId::from_index))
     }
 }
 
@@ -92,15 +90,12 @@ fn read_client_group(
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     let wave = read_request_rate_cycle(ctx, &wave);
     let values = &fields.values;
+    let target_app = &scope.apps[via.unwrap_or(scope.app).index()].spec;
     ClientGroupSpec {
         name,
         app: scope.app,
         via,
-        connections: effective_connection_mode(
-            read_client_connection_mode(values),
-            place,
-            &scope.apps[via.unwrap_or(scope.app).index()].spec,
-        ),
+        connections: effective_connection_mode(read_client_connection_mode(values), place, target_app),
         place,
         rate: values.rate("rps"),
         steps,
@@ -134,14 +129,8 @@ fn read_client_connection_mode(values: &SettingValues) -> Connections {
 /// keep-alive connections from outside the cluster act like new ones. A stream stays with its pod.
 fn effective_connection_mode(connections: Connections, place: ClientPlacement, target_app: &AppSpec) -> Connections {
     let per_request = target_app.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
-    match connections {
-        Connections::KeptAlive { .. } | Connections::LastUsed if per_request && place == ClientPlacement::Outside => {
-            Connections::New
-        }
-        Connections::New | Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => {
-            connections
-        }
-    }
+    let is_kept_alive = matches!(connections, Connections::KeptAlive { .. } | Connections::LastUsed);
+    if is_kept_alive && per_request && place == ClientPlacement::Outside { Connections::New } else { connections }
 }
 
 /// Reads `via`: the workload that proxies the requests, such as an ingress controller.
@@ -151,17 +140,13 @@ fn read_proxy_workload(
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> Option<AppId> {
     let name = item.string()?;
-    ctx.resolved_toml.write_line(&format!("via = {}", toml_string_literal(name)));
+    ctx.resolved_toml.write_string("via", name);
     let via = scope.resolve_workload_name(name, item, ctx.problems)?;
-    let refused = if via == scope.app {
-        Some("`via` must name a different workload: a workload cannot proxy its own traffic")
+    if via == scope.app {
+        item.error(code::VALUE, "`via` must name a different workload: a workload cannot proxy its own traffic");
     } else if scope.apps[via.index()].spec.concurrency.is_some() {
-        Some("a workload named in `via` cannot set `concurrency`: request queues in a proxy are not simulated")
-    } else {
-        None
-    };
-    if let Some(message) = refused {
-        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
+        let message = "a workload named in `via` cannot set `concurrency`: request queues in a proxy are not simulated";
+        item.error(code::VALUE, message);
     }
     Some(via)
 }
@@ -174,7 +159,7 @@ fn read_client_location(
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> Option<ClientPlacement> {
     let text = item.string()?;
-    ctx.resolved_toml.write_line(&format!("from = {}", toml_string_literal(text)));
+    ctx.resolved_toml.write_string("from", text);
     let problems = ctx.problems;
     match text.split_once(':') {
         Some(("pool", name)) => {
@@ -236,7 +221,6 @@ fn read_request_rate_cycle(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option
     }
     let fields = TableValues::read_or_defaults(&REQUEST_RATE_CYCLE_TABLE, item);
     let wave = Wave { period: fields.values.span("period"), amplitude: fields.values.ratio("amplitude") };
-    let header = item.path().to_owned();
-    ctx.resolved_toml.write_table(&format!("[{header}]"), &fields.to_toml_lines());
+    ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
     (wave.amplitude > Ratio::ZERO).then_some(wave)
 }

@@ -101,16 +101,14 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
          gives the same distribution",
     ),
 ];
-static OPTIONAL_RETRY_BUDGET: OptionalSetting = OptionalSetting::disabled_by_default(
-    "none",
-    &setting(
-        "retry_budget",
-        SettingKind::Ratio,
-        "0.2",
-        "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
-        "Envoy: budget_percent 20",
-    ),
-);
+static OPTIONAL_RETRY_BUDGET: OptionalSetting = setting(
+    "retry_budget",
+    SettingKind::Ratio,
+    "0.2",
+    "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
+    "Envoy: budget_percent 20",
+)
+.disabled_by_default("none");
 
 /// The settings of a client group's `wave`: a periodic variation of its request rate.
 pub(crate) static REQUEST_RATE_CYCLE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(

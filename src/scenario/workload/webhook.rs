@@ -4,7 +4,7 @@ use super::parsed::ParsedWorkload;
 use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
-use crate::scenario::context::{ReadContext, toml_string_literal};
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
@@ -102,8 +102,8 @@ fn read_webhook(
     }
     let app = of(ctx, &app_item)?;
     ctx.resolved_toml.write_table_header("[[webhook]]");
-    ctx.resolved_toml.write_line(&format!("name = {}", toml_string_literal(&name)));
-    ctx.resolved_toml.write_line(&format!("app = {}", toml_string_literal(app_item.string().unwrap_or_default())));
+    ctx.resolved_toml.write_string("name", &name);
+    ctx.resolved_toml.write_string("app", app_item.string().unwrap_or_default());
     ctx.resolved_toml.write_key_if_set("rules", &rules_item);
     ctx.resolved_toml.write_key_if_set("exempt", &exempt_item);
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
@@ -121,25 +121,20 @@ fn read_webhook(
 /// Parses a webhook rule of the form `OPERATION RESOURCE`, such as `CREATE pods/eviction`.
 fn parse_webhook_rule(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<WebhookRule> {
     let text = item.string()?;
-    let words = text.split_once(' ').map(|(operation, resource)| (operation, resource.trim()));
-    match words.filter(|(operation, resource)| {
-        WEBHOOK_RULE_OPERATIONS.contains(operation) && WEBHOOK_RULE_RESOURCES.contains(resource)
-    }) {
-        Some((operation, resource)) => {
-            Some(WebhookRule { operation: operation.to_owned(), resource: resource.to_owned() })
-        }
-        None => {
-            let message = format!("`{text}` is not a supported webhook rule");
-            let help = format!(
-                "write an operation ({}) and a resource ({}), such as \"CREATE pods\"; `leases` matches only node \
-                 Leases",
-                WEBHOOK_RULE_OPERATIONS.join(", "),
-                WEBHOOK_RULE_RESOURCES.join(", ")
-            );
-            ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
-            None
-        }
+    if let Some((operation, resource)) = text.split_once(' ')
+        && WEBHOOK_RULE_OPERATIONS.contains(&operation)
+        && WEBHOOK_RULE_RESOURCES.contains(&resource.trim())
+    {
+        return Some(WebhookRule { operation: operation.to_owned(), resource: resource.trim().to_owned() });
     }
+    let message = format!("`{text}` is not a supported webhook rule");
+    let help = format!(
+        "write an operation ({}) and a resource ({}), such as \"CREATE pods\"; `leases` matches only node Leases",
+        WEBHOOK_RULE_OPERATIONS.join(", "),
+        WEBHOOK_RULE_RESOURCES.join(", ")
+    );
+    ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
+    None
 }
 
 #[cfg(test)]

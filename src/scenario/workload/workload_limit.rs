@@ -17,8 +17,7 @@ pub(crate) fn read_request_loss_risk_time_limit(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
 ) -> Option<MaxTimeAtRiskOfRequestLoss> {
-    let item = reader.optional(MAX_TIME_AT_RISK_TOML_KEY);
-    ctx.resolved_toml.write_key_if_set(MAX_TIME_AT_RISK_TOML_KEY, &item);
+    let item = ctx.read_optional_and_record(reader, MAX_TIME_AT_RISK_TOML_KEY);
     Some(MaxTimeAtRiskOfRequestLoss { max_duration: item.span()?, place: item.place() })
 }
 

@@ -46,11 +46,8 @@ pub(in crate::scenario) fn compile_cluster_layout(
         || parsed_layout.apps.iter().any(|app| !app.toml_lines.is_empty());
     if is_given {
         let mut compiler = LayoutCompiler::new(&parsed_layout, spec, problems);
-        let mut groups = parsed_layout
-            .node_groups()
-            .map(|(pool, group)| compiler.compile_node_group_layout(pool, group))
-            .collect_vec()
-            .into_iter();
+        let compile_group = |(pool, group)| compiler.compile_node_group_layout(pool, group);
+        let mut groups = parsed_layout.node_groups().map(compile_group).collect_vec().into_iter();
         layout.control_plane = groups.next().unwrap_or_default();
         layout.pools = groups.collect_vec();
         layout.apps = compiler.compile_workload_layouts(&parsed_layout.apps);
@@ -114,29 +111,25 @@ impl<'k> LayoutCompiler<'k> {
         }
     }
 
-    fn compile_node_group_layout(
-        &mut self,
-        pool: Option<PoolId>,
-        parsed_group: &'k ParsedNodeGroup,
-    ) -> NodeGroupLayout {
+    fn compile_node_group_layout(&mut self, pool: Option<PoolId>, group: &'k ParsedNodeGroup) -> NodeGroupLayout {
         let plane = &self.spec.control_plane;
         let pool_spec = pool.map(|pool| &self.spec.pools[pool]);
         let (count, zone_count) = pool_spec.map_or((plane.replicas, plane.zones), |pool| (pool.count, pool.zones));
-        if let Some(extra) = parsed_group.nodes.get(count as usize) {
-            let message = format!("`nodes` lists {} nodes, but the group has only {count}", parsed_group.nodes.len());
+        if let Some(extra) = group.nodes.get(count as usize) {
+            let message = format!("`nodes` lists {} nodes, but the group has only {count}", group.nodes.len());
             let help = "raise the group's node count, or remove entries from `nodes` and the pods that run on them";
             self.problems.report(Diagnostic::error(code::VALUE, message, extra.name.place).help(help));
         }
         let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
-        let taints = parsed_group.taints.clone().unwrap_or_else(|| implied.into_iter().collect_vec());
+        let taints = group.taints.clone().unwrap_or_else(|| implied.into_iter().collect_vec());
         let (capacity, first_node) = (NodeCapacity::of_node_group(self.spec, pool), self.next_node);
         self.next_node = first_node.saturating_add(count);
         let (mut nodes, mut labels) = (Vec::new(), Vec::new());
-        for (slot, node) in (0..count).zip(&parsed_group.nodes) {
+        for (slot, node) in (0..count).zip(&group.nodes) {
             self.register_node_name(node, NodeId(first_node.saturating_add(slot)));
             let named_zone = node.zone.as_ref().and_then(|zone| self.zones.binary_search(&zone.as_str()).ok());
             let zone = named_zone.map_or(ZoneId(slot % zone_count.max(1)), ZoneId::from_index);
-            let own_labels = effective_node_labels(parsed_group, node);
+            let own_labels = effective_node_labels(group, node);
             let own_capacity = NodeCapacity {
                 cpu: node.cpu.unwrap_or(capacity.cpu),
                 memory: node.memory.unwrap_or(capacity.memory),
@@ -148,20 +141,16 @@ impl<'k> LayoutCompiler<'k> {
             nodes.push(InitialNode { name, zone, version, cordoned, do_not_disrupt: node.do_not_disrupt, profile });
             labels.push((zone, own_labels));
         }
-        let zones: BTreeSet<ZoneId> = match parsed_group.nodes.iter().any(|node| node.zone.is_some()) {
+        let zones: BTreeSet<ZoneId> = match group.nodes.iter().any(|node| node.zone.is_some()) {
             true => nodes.iter().map(|node| node.zone).collect_set(),
             false => (0..zone_count.max(1)).map(ZoneId).collect_set(),
         };
         let mut launched = |zone: ZoneId| {
-            let labels = self.labels_for_new_node(parsed_group, zone, &labels);
+            let labels = self.labels_for_new_node(group, zone, &labels);
             (zone, self.compile_node_scheduling_profile(&labels, &taints, capacity))
         };
-        NodeGroupLayout {
-            first_node,
-            zones: zones.into_iter().map(&mut launched).collect_vec(),
-            nodes,
-            hidden_from_scheduler: false,
-        }
+        let zones = zones.into_iter().map(&mut launched).collect_vec();
+        NodeGroupLayout { first_node, zones, nodes, hidden_from_scheduler: false }
     }
 
     fn register_node_name(&mut self, node: &'k ParsedNode, id: NodeId) {
@@ -175,14 +164,14 @@ impl<'k> LayoutCompiler<'k> {
     /// their name and hostname. If there are none in the zone, returns the group's labels and the zone label.
     fn labels_for_new_node(
         &self,
-        parsed_group: &ParsedNodeGroup,
+        group: &ParsedNodeGroup,
         zone: ZoneId,
         existing_nodes: &[(ZoneId, Labels)],
     ) -> Labels {
         let mut peers = existing_nodes.iter().filter(|(other, _)| *other == zone).map(|(_, labels)| labels);
         let Some(mut shared) = peers.next().cloned() else {
             let name = self.zones.get(zone.index()).map_or_else(|| format!("zone-{}", zone.0 + 1), ToString::to_string);
-            return std::iter::once((ZONE_LABEL.to_owned(), name)).chain(parsed_group.labels.clone()).collect_map();
+            return std::iter::once((ZONE_LABEL.to_owned(), name)).chain(group.labels.clone()).collect_map();
         };
         peers.for_each(|labels| shared.retain(|key, value| labels.get(key) == Some(value)));
         shared.retain(|key, _| key != HOSTNAME_LABEL && key != NODE_NAME_SELECTOR_KEY);
@@ -204,25 +193,17 @@ impl<'k> LayoutCompiler<'k> {
             let next = known.len() as u32;
             labels.get(*key).map(|value| *known.entry(value.clone()).or_insert(next))
         };
-        let domains = self.topologies.iter_mut().map(domain).collect_vec();
-        NodeSchedulingProfile {
-            capacity,
-            topology_domains: domains,
-            eligibility_by_class: self.classes.iter().map(access).collect_vec(),
-        }
+        let topology_domains = self.topologies.iter_mut().map(domain).collect_vec();
+        let eligibility_by_class = self.classes.iter().map(access).collect_vec();
+        NodeSchedulingProfile { capacity, topology_domains, eligibility_by_class }
     }
 
     fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement]) -> Vec<WorkloadSchedulingProfile> {
         let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
-        let mut apps = self
-            .spec
-            .apps
-            .ids()
-            .zip(placements)
-            .map(|(id, app)| self.compile_workload_layout(id, app, &names))
-            .collect_vec();
+        let placements_by_id = || self.spec.apps.ids().zip(placements);
+        let mut apps = placements_by_id().map(|(id, app)| self.compile_workload_layout(id, app, &names)).collect_vec();
         let mut by_port: BTreeMap<&str, Vec<AppId>> = BTreeMap::new();
-        for (id, app) in self.spec.apps.ids().zip(placements) {
+        for (id, app) in placements_by_id() {
             app.host_ports.iter().for_each(|port| by_port.entry(port).or_default().push(id));
         }
         let declared = apps.iter().map(|app| app.rules.clone()).collect_vec();

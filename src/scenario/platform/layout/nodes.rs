@@ -43,9 +43,8 @@ impl ParsedNodeGroup {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedNodeGroup {
         let mut keys = TomlLineRecordingReader { reader, toml_lines: Vec::new() };
         let labels = read_labels(&keys.read_optional_and_record("labels"));
-        let taints = Some(keys.read_optional_and_record("taints"))
-            .filter(Item::is_given)
-            .map(|item| parse_string_or_array(&item));
+        let taints = keys.read_optional_and_record("taints");
+        let taints = taints.is_given().then(|| parse_string_or_array(&taints));
         let listed = keys.read_optional_and_record("nodes");
         let tables = match listed.value().map(|value| &value.kind) {
             Some(ValueKind::Integer(_)) => listed.report_invalid(

@@ -64,28 +64,18 @@ impl ParsedPodPlacement {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedPodPlacement {
         let mut keys = TomlLineRecordingReader { reader, toml_lines: Vec::new() };
         let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect_vec();
+        let spreads = |item: Item<'_>| item.tables().into_iter().map(read_spread_constraint).collect_vec();
         let pods = keys.read_optional_and_record("pods");
         ParsedPodPlacement {
             node_selector: parse_string_or_array(&keys.read_optional_and_record("node_selector")),
             tolerations: parse_string_or_array(&keys.read_optional_and_record("tolerations")),
-            host_ports: keys
-                .read_optional_and_record("host_ports")
-                .items()
-                .iter()
-                .filter_map(Item::string)
-                .map(str::to_owned)
-                .collect_vec(),
+            host_ports: keys.read_optional_and_record("host_ports").owned_strings(),
             preempts: keys.read_optional_and_record("preempts").bool().unwrap_or(true),
             do_not_disrupt: read_do_not_disrupt(&keys.read_optional_and_record("do_not_disrupt")),
             safe_to_evict: keys.read_optional_and_record("safe_to_evict").bool(),
             affinity: terms(keys.read_optional_and_record("pod_affinity")),
             anti_affinity: terms(keys.read_optional_and_record("pod_anti_affinity")),
-            spreads: keys
-                .read_optional_and_record("topology_spread")
-                .tables()
-                .into_iter()
-                .map(read_spread_constraint)
-                .collect_vec(),
+            spreads: spreads(keys.read_optional_and_record("topology_spread")),
             pods: pods.items().iter().filter_map(read_initial_pod).collect_vec(),
             pods_location: pods.place(),
             toml_lines: keys.toml_lines,
@@ -137,9 +127,6 @@ fn read_initial_pod(item: &Item<'_>) -> Option<ParsedInitialPod> {
         node.error(code::VALUE, "a pod with `state = \"pending\"` is not scheduled, so it cannot have a `node`");
     }
     reader.finish();
-    Some(ParsedInitialPod {
-        node: NameReference::read(&node),
-        health: state.unwrap_or(PodHealth::Ready),
-        is_pending: state.is_none(),
-    })
+    let health = state.unwrap_or(PodHealth::Ready);
+    Some(ParsedInitialPod { node: NameReference::read(&node), health, is_pending: state.is_none() })
 }

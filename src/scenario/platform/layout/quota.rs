@@ -15,21 +15,15 @@ pub(in crate::scenario) fn read_quotas(ctx: &mut ReadContext<'_>, item: &Item<'_
     let apps = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {
         ctx.resolved_toml.write_table_header("[[resource_quota]]");
-        let [name, hard, per_pod] = ["name", "hard", "per_pod"].map(|key| {
-            let item = reader.required(key);
-            ctx.resolved_toml.write_key_if_set(key, &item);
-            item
-        });
-        let kind = reader
-            .optional("kind")
-            .choice(&QUOTA_OBJECT_KINDS.map(|kind| (kind, kind)))
-            .unwrap_or(QUOTA_OBJECT_KINDS[0]);
+        let [name, hard, per_pod] =
+            ["name", "hard", "per_pod"].map(|key| ctx.read_required_and_record(&mut reader, key));
+        let kinds = QUOTA_OBJECT_KINDS.map(|kind| (kind, kind));
+        let kind = reader.optional("kind").choice(&kinds).unwrap_or(QUOTA_OBJECT_KINDS[0]);
         ctx.resolved_toml.write_line(&format!("kind = \"{kind}\""));
         reader.finish();
         let per_pod = per_pod.entries().into_iter().filter_map(|(key, amount)| {
-            let app =
-                NameReference { name: key.name.clone(), place: key.place }.resolve(&apps, "workload", ctx.problems);
-            app.zip(amount.u64(0..=u64::MAX))
+            let app = NameReference { name: key.name.clone(), place: key.place };
+            app.resolve(&apps, "workload", ctx.problems).zip(amount.u64(0..=u64::MAX))
         });
         let (name, hard) = (name.string().unwrap_or_default().to_owned(), hard.u64(0..=u64::MAX).unwrap_or(0));
         quotas.push(QuotaLimit { kind, name, hard, per_pod: per_pod.collect_vec() });

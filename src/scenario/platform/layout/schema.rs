@@ -80,6 +80,7 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
         "node_affinity_policy": policy("Honor", "With Honor, the topology spread constraint ignores nodes that \
             node_selector excludes (nodeAffinityPolicy)."),
     });
+    let spread = closed_object_schema(spread, &["apps", "topology"]);
     let state = "The pod's state: unready is Running but never Ready, not-starting is scheduled but never Running, and \
                  pending is not scheduled. The replacement of an unready or not-starting pod is in the same state. \
                  A pending pod that the simulated scheduler could place is treated as not-starting.";
@@ -100,6 +101,7 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
                           that counts from each pod's creation.";
     let safe_to_evict = "The annotation cluster-autoscaler.kubernetes.io/safe-to-evict. If false, the cluster \
                          autoscaler does not remove the pods' nodes, and GKE Autopilot keeps a pod for 7 days.";
+    let anti_affinity = "Required pod anti-affinity: matching pods cannot share the pod's domain.";
     vec![
         ("do_not_disrupt", json!({ "type": ["boolean", "string"], "default": false, "description": do_not_disrupt })),
         ("safe_to_evict", json!({ "type": "boolean", "description": safe_to_evict })),
@@ -108,17 +110,8 @@ pub(in crate::scenario) fn workload_schema_properties() -> Vec<(&'static str, Js
         ("host_ports", array_schema(&name, ports)),
         ("preempts", json!({ "type": "boolean", "default": true, "description": preempts })),
         ("pod_affinity", array_schema(&term, "Required pod affinity: the pod needs a domain that has a matching pod.")),
-        (
-            "pod_anti_affinity",
-            array_schema(&term, "Required pod anti-affinity: matching pods cannot share the pod's domain."),
-        ),
-        (
-            "topology_spread",
-            array_schema(
-                &closed_object_schema(spread, &["apps", "topology"]),
-                "Topology spread constraints with DoNotSchedule.",
-            ),
-        ),
+        ("pod_anti_affinity", array_schema(&term, anti_affinity)),
+        ("topology_spread", array_schema(&spread, "Topology spread constraints with DoNotSchedule.")),
         ("pods", array_schema(&pod, pods)),
     ]
 }

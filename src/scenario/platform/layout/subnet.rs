@@ -2,7 +2,6 @@
 
 use super::NameReference;
 use crate::base::Collect;
-use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Item, code};
 use crate::scenario::context::ReadContext;
 use crate::world::spec::{Spec, Subnet};
@@ -15,13 +14,8 @@ pub(in crate::scenario) fn read_subnets(ctx: &mut ReadContext<'_>, item: &Item<'
     let pools = spec.pools.entries().map(|(id, pool)| (pool.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {
         ctx.resolved_toml.write_table_header("[[subnet]]");
-        let [name, addresses, per_node] = ["name", "addresses", "per_node"].map(|key| {
-            let item = reader.required(key);
-            item.value()
-                .into_iter()
-                .for_each(|value| ctx.resolved_toml.write_line(&format!("{key} = {}", printed_value(value))));
-            item
-        });
+        let keys = ["name", "addresses", "per_node"];
+        let [name, addresses, per_node] = keys.map(|key| ctx.read_required_and_record(&mut reader, key));
         reader.finish();
         let per_node = per_node.entries().into_iter().filter_map(|(key, amount)| {
             let pool = NameReference { name: key.name.clone(), place: key.place };
