@@ -33,10 +33,8 @@ pub fn finding(outcome: &Outcome) -> String {
         parts.push(format!("{name} lost quorum for {}", format_duration(figures.quorum_lost_s)));
     }
     if requests.lost == 0 && requests.exposed_s > 0.0 {
-        parts.push(format!(
-            "no requests lost with this seed, but at risk of dropping requests for {}",
-            format_duration(requests.exposed_s)
-        ));
+        let at_risk = format_duration(requests.exposed_s);
+        parts.push(format!("no requests lost with this seed, but at risk of dropping requests for {at_risk}"));
     }
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push(counted(outcome.pdb_violations, "PodDisruptionBudget violation"));

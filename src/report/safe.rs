@@ -18,19 +18,10 @@ pub fn fit(text: &str, room: usize) -> String {
     if columns(&safe) <= room {
         return safe.into_owned();
     }
-    let mut cut = String::new();
-    let mut used = 0;
-    for c in safe.chars() {
-        if used + width(c) + 1 > room {
-            break;
-        }
-        used += width(c);
-        cut.push(c);
+    match room {
+        0 => String::new(),
+        _ => format!("{}…", &safe[..fitting_prefix_len(&safe, room - 1)]),
     }
-    if room > 0 {
-        cut.push('…');
-    }
-    cut
 }
 
 /// Like [`fit`], but pads the text with spaces on the right to exactly `room` columns.

@@ -70,10 +70,10 @@ pub(super) struct ToolAndControllerRunners {
 
 impl ToolAndControllerRunners {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> ToolAndControllerRunners {
-        let mut actors = ToolAndControllerRunners {
+        let mut actors = Self {
             must_reach_target_version: end_state::must_upgrade_to_target_version(scenario),
             zone_rebalancer: Some(scenario.rebalancing.clone()),
-            ..ToolAndControllerRunners::default()
+            ..Self::default()
         };
         actors.add_actor(scenario.build_upgrade_tool(), None, world);
         actors.runners[0].initial_state = Some(scenario.build_upgrade_tool().into());
@@ -235,9 +235,8 @@ impl ToolAndControllerRunners {
             }
             Some(Disturbance::StartPlan) if runner.is_crashed => {
                 runner.is_crashed = false;
-                if let Some(restarted) =
-                    runner.actor.resumed().or_else(|| Some(runner.initial_state.as_ref()?.boxed_clone()))
-                {
+                let from_scratch = || Some(runner.initial_state.as_ref()?.boxed_clone());
+                if let Some(restarted) = runner.actor.resumed().or_else(from_scratch) {
                     runner.actor = restarted;
                 }
                 runner.commands_before_restart = runner.commands_issued;
@@ -305,13 +304,11 @@ impl ToolAndControllerRunners {
         if api.is_err() && world.may_answer(runner.client) {
             // The API request failed, but a new connection may succeed. Wake the actor at its next poll to retry.
             let again = runner.wait.looks().map(|(poll, _)| poll.after(world.now()));
-            let next = again.chain(runner.wait.alarm).min();
-            runner.wait.alarm = next;
+            runner.wait.alarm = again.chain(runner.wait.alarm).min();
         }
         runner.polls_any_change = runner.wait.looks_at_anything();
         runner.last_acted_at = Some(world.now());
         let actor = ActorId::from_index(actor_index);
-        let client = runner.client;
         if !orders.blocked.is_empty() || !orders.commands.is_empty() {
             runner.wait_reasons.clear();
             std::mem::swap(&mut runner.wait_reasons, &mut orders.blocked);
@@ -335,7 +332,7 @@ impl ToolAndControllerRunners {
         for (order, command) in orders.commands.drain(..) {
             let number = runner.commands_before_restart + order;
             runner.commands_issued = number + 1;
-            world.order(actor, client, number, command);
+            world.order(actor, runner.client, number, command);
         }
         if let Some(ended) = orders.ended.take() {
             // Check that all nodes reached the target version only now, after the upgrade tool's last commands above,
@@ -377,12 +374,8 @@ pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World)
         let group = refused[at].pool.map_or("the control plane", |pool| &world.spec().pools[pool].name);
         format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, reason(at))
     };
-    let more: String = (0..refused.len())
-        .filter(first_of_its_group)
-        .filter(is_unreported)
-        .map(told)
-        .take(MAX_NODE_GROUPS_IN_MESSAGE)
-        .collect();
+    let unreported = (0..refused.len()).filter(first_of_its_group).filter(is_unreported);
+    let more: String = unreported.map(told).take(MAX_NODE_GROUPS_IN_MESSAGE).collect();
     let waiting =
         describe_first_pending_pod(world.spec().apps.ids(), world).filter(|pending| !blocker_message.contains(pending));
     let hooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
@@ -432,8 +425,7 @@ fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> String {
                 return format!("the eviction of pod {pod} was refused");
             }
             let budgets = world.store().budgets_of(object.app).iter();
-            let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone());
-            let names = names.collect_vec();
+            let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone()).collect_vec();
             let pending = pending_pod_explanation_suffix(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }

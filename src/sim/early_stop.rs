@@ -28,12 +28,7 @@ impl FaultFreeReference {
     /// # Errors
     /// If a simulator self-check fails.
     pub fn of(scenario: &Scenario, seed: u64) -> Result<Option<FaultFreeReference>, RunError> {
-        FaultFreeReference::record_fault_free_run(
-            scenario,
-            seed,
-            RecoveryCheckGranularity::PodsPerNode,
-            RunOptions::default(),
-        )
+        Self::record_fault_free_run(scenario, seed, RecoveryCheckGranularity::PodsPerNode, RunOptions::default())
     }
 
     /// Records the fault-free run. `granularity` sets how closely a faulted run must match it to count as recovered.
@@ -52,12 +47,8 @@ impl FaultFreeReference {
         // Runs with replicated applications must not stop early: the comparison with the fault-free run does not cover
         // their leaders and replication lag.
         let has_hidden_state = !scenario.layout.operators.is_empty();
-        if totals_only
-            || has_hidden_state
-            || !scenario.rollouts.is_empty()
-            || !scenario.faults.is_empty()
-            || !scenario.own.laws().is_empty()
-        {
+        let has_rollouts_or_faults = !scenario.rollouts.is_empty() || !scenario.faults.is_empty();
+        if totals_only || has_hidden_state || has_rollouts_or_faults || !scenario.own.laws().is_empty() {
             return Ok(None);
         }
         let mut phases = Vec::new();
@@ -80,10 +71,8 @@ impl FaultFreeReference {
         let same = |(unit, phase, _): &&(UpgradeUnitRef, StepPhase, ClusterHealth)| {
             Some(*unit) == started_phase.unit && *phase == started_phase.phase
         };
-        self.health_at_phase_start
-            .iter()
-            .find(same)
-            .is_some_and(|(_, _, state)| state.has_cluster_recovered_to_this_health(run))
+        let at_phase_start = self.health_at_phase_start.iter().find(same);
+        at_phase_start.is_some_and(|(_, _, state)| state.has_cluster_recovered_to_this_health(run))
     }
 }
 
@@ -112,29 +101,27 @@ impl Simulation {
         }
     }
 
-    /// Runs until the cluster is as healthy as in the fault-free run (`fault_free_health`), or else to the end. The
+    /// Runs until the cluster is as healthy as in the fault-free run (`reference`), or else to the end. The
     /// flag says whether it stopped early. Returns `None` if it stopped early but only a complete run can give the
     /// verdict.
     pub(crate) fn run_until_cluster_recovers_from_fault(
         mut self,
         scenario: &Scenario,
-        fault_free_health: &FaultFreeReference,
+        reference: &FaultFreeReference,
         options: RunOptions<'_>,
     ) -> Result<Option<(FinishedRun, bool)>, RunError> {
-        if self.fault_has_no_effect(scenario, fault_free_health)? {
+        if self.fault_has_no_effect(scenario, reference)? {
             return self.stop_early_if_verdict_is_known(scenario);
         }
         let mut since: Option<(UpgradeUnitRef, Time)> = None;
         while let PauseReason::Phases(begun) = self.advance(scenario, Time::NEVER)? {
             self.report_progress(options)?;
-            let over = !self.is_exposed() && !self.has_active_faults(fault_free_health);
+            let over = !self.is_exposed() && !self.has_active_faults(reference);
             let now = self.world.now();
             let is_later_step = |(first, at): (UpgradeUnitRef, Time), unit| first != unit || at < now;
             for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
                 match since {
-                    _ if !over || !fault_free_health.matches_fault_free_run_at_phase_start(begun, &self) => {
-                        since = None
-                    }
+                    _ if !over || !reference.matches_fault_free_run_at_phase_start(begun, &self) => since = None,
                     None => since = Some((unit, now)),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
                     Some(step) if is_later_step(step, unit) => return self.stop_early_if_verdict_is_known(scenario),
@@ -147,16 +134,12 @@ impl Simulation {
 
     /// Whether the run's only fault is the next event and changes nothing, for example because its target does not
     /// exist. The run can then stop at once. May advance the run past the injection.
-    fn fault_has_no_effect(
-        &mut self,
-        scenario: &Scenario,
-        fault_free_health: &FaultFreeReference,
-    ) -> Result<bool, RunError> {
+    fn fault_has_no_effect(&mut self, scenario: &Scenario, reference: &FaultFreeReference) -> Result<bool, RunError> {
         let Some((at, strike)) = self.faults.sole_scheduled_fault_time_and_effect(&self.world) else {
             return Ok(false);
         };
         let is_idle = match strike.repair {
-            Some(mends) => self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world),
+            Some(mends) => self.world.fault_has_no_further_effect(mends, &reference.final_world),
             None => self.world.is_noop_fault(strike.disturbance),
         };
         if !is_idle || self.world.effects().queue.next_time() != Some(at) {
@@ -166,7 +149,7 @@ impl Simulation {
         self.advance(scenario, at + Span::nanos(1))?;
         // Require that the injection was the only event processed. Another event at the same instant could have created
         // the fault's target, and so given the fault an effect.
-        Ok(self.event_count == events + 1 && !self.has_active_faults(fault_free_health))
+        Ok(self.event_count == events + 1 && !self.has_active_faults(reference))
     }
 
     /// Ends the run now and evaluates it. `None` if only a complete run can decide whether the upgrade passes.
@@ -183,9 +166,9 @@ impl Simulation {
 
     /// Whether the injected faults can still affect the run. They can while an injection, a repair that changes
     /// something, or a conntrack change is pending. Stale conntrack entries drop requests once source ports are reused.
-    fn has_active_faults(&self, fault_free_health: &FaultFreeReference) -> bool {
-        self.faults.has_pending_fault_ignoring_noop_repairs(|mends| {
-            self.world.fault_has_no_further_effect(mends, &fault_free_health.final_world)
-        }) || self.world.traffic().will_conntrack_misrouting_start_or_end(self.world.now())
+    fn has_active_faults(&self, reference: &FaultFreeReference) -> bool {
+        let is_noop_repair = |mends| self.world.fault_has_no_further_effect(mends, &reference.final_world);
+        self.faults.has_pending_fault_ignoring_noop_repairs(is_noop_repair)
+            || self.world.traffic().will_conntrack_misrouting_start_or_end(self.world.now())
     }
 }

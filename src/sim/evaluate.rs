@@ -29,7 +29,6 @@ pub(super) fn build_outcome(
     run: &Simulation,
     ending: &UpgradeEnding,
     limit: SimulationLimitReached,
-
     trace: Option<&Trace>,
 ) -> Outcome {
     let requests = collect_request_statistics(run);
@@ -37,12 +36,11 @@ pub(super) fn build_outcome(
     let mut reasons = violated_invariants(scenario, run, ending, &requests, &workloads, trace);
     let mut open = Vec::new();
     for (law, shown) in run.custom_invariants.shown(run.world.now()) {
-        match shown {
-            InvariantFailure::Broken(breach) => reasons.push(invariant_violation_to_failure_reason(law, breach, trace)),
-            InvariantFailure::NotExercised(breach) => {
-                open.push(invariant_violation_to_failure_reason(law, breach, trace))
-            }
-        }
+        let (list, breach) = match shown {
+            InvariantFailure::Broken(breach) => (&mut reasons, breach),
+            InvariantFailure::NotExercised(breach) => (&mut open, breach),
+        };
+        list.push(invariant_violation_to_failure_reason(law, breach, trace));
     }
     let upgrade = build_upgrade_result_summary(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
@@ -158,7 +156,8 @@ fn invariant_violation_to_failure_reason(
     trace: Option<&Trace>,
 ) -> Reason {
     let at_s = violation.first.at.secs_f64();
-    let cause = trace.map(|trace| violation_causal_chain(invariant, violation.first.event, trace)).unwrap_or_default();
+    let shows = |record: &Record| record.event == violation.first.event && laws::can_violate(invariant, &record.fact);
+    let cause = trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default();
     Reason { law: invariant.to_owned(), at_s, message: violation.message, cause }
 }
 
@@ -171,14 +170,13 @@ fn violated_invariants(
     workloads: &ProblemsByWorkload,
     trace: Option<&Trace>,
 ) -> Vec<Reason> {
-    let now = run.world.now();
     let charged = evidence::unaccepted_request_losses(scenario, run, workloads, requests.lost);
     let evidence = RunEvidence {
         figures: &run.statistics,
         exposed: charged.time_at_risk,
         lost: charged.lost_requests,
         ending: (ending, run.statistics.last_progress),
-        end: now,
+        end: run.world.now(),
         etcd_visible: !scenario.spec.control_plane.managed,
         spec: &scenario.spec,
     };
@@ -230,22 +228,14 @@ fn simulation_limit_reason(
     Some(Reason { law, at_s, message, cause: Vec::new() })
 }
 
-fn violation_causal_chain(invariant: &str, event: u64, trace: &Trace) -> Vec<String> {
-    tell::chain(trace, |record| record.event == event && laws::can_violate(invariant, &record.fact))
-}
-
 /// One `Reason` per cause of lost requests, each with the chain of events behind its first loss.
 fn lost_request_violations(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<Reason> {
     let reason = |kind: LossCause| {
         let message = requests.lost_requests_message(kind)?;
         let first = run.statistics.first_lost[kind as usize]?;
         let shows = |record: &Record| matches!(record.fact, Fact::RequestsLost { loss, .. } if loss == kind);
-        Some(Reason {
-            law: laws::NO_LOSS.to_owned(),
-            at_s: first.at.secs_f64(),
-            message,
-            cause: trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default(),
-        })
+        let cause = trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default();
+        Some(Reason { law: laws::NO_LOSS.to_owned(), at_s: first.at.secs_f64(), message, cause })
     };
     LossCause::ALL.into_iter().filter_map(reason).collect_vec()
 }

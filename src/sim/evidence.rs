@@ -41,9 +41,8 @@ pub(super) fn collect_workload_problems(run: &Simulation, ending: &UpgradeEnding
         record_workload_states_at_run_end(run, &mut all);
         // Also blame a webhook if the upgrade tool's final error names its eviction denial. That can be the only
         // evidence, because an operator may have moved the pod after the tool gave up.
-        for (_, webhook) in
-            spec.webhooks.entries().filter(|(id, _)| why.contains(&describe_eviction_denial(*id, world)))
-        {
+        let is_blamed = |id| why.contains(&describe_eviction_denial(id, world));
+        for (_, webhook) in spec.webhooks.entries().filter(|(id, _)| is_blamed(*id)) {
             all.entry(webhook.app).or_default().at_stop.webhook_denies_evictions = true;
         }
         for (pod, refusal) in &harms.refused_evictions {
@@ -66,9 +65,8 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
         world.spec().groups[*group].app == app
             && world.traffic().ledgers()[*group].longest_outage >= MIN_OUTAGE_DURATION
     };
-    let has_no_backend = [RequestFailureSymptom::NoEndpoints, RequestFailureSymptom::NoHealthyTargets]
-        .iter()
-        .any(|it| harm.symptoms.contains_key(it));
+    let has_no_backend = harm.symptoms.contains_key(&RequestFailureSymptom::NoEndpoints)
+        || harm.symptoms.contains_key(&RequestFailureSymptom::NoHealthyTargets);
     ObservedWorkloadProblems {
         time_at_risk: at_risk,
         lost_requests: harm.symptoms.values().map(|effect| effect.lost).sum(),
@@ -81,7 +79,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
     }
 }
 
-fn record_dns_delay_time_per_workload(run: &Simulation, problems_by_workload: &mut ProblemsByWorkload) {
+fn record_dns_delay_time_per_workload(run: &Simulation, problems: &mut ProblemsByWorkload) {
     let (world, now) = (&run.world, run.world.now());
     let mut by_server: BTreeMap<AppId, Vec<IntervalUnion>> = BTreeMap::new();
     for &group in world.store().layout().network.addressing.keys() {
@@ -90,20 +88,20 @@ fn record_dns_delay_time_per_workload(run: &Simulation, problems_by_workload: &m
         by_server.entry(world.spec().groups[group].app).or_default().push(delayed);
     }
     let mut counted = vec![&run.statistics.exposed];
-    for (app, delayed) in
-        by_server.iter().filter(|(_, delayed)| !IntervalUnion::union_duration(*delayed, now).is_zero())
-    {
+    for (app, delayed) in &by_server {
+        let total = IntervalUnion::union_duration(delayed, now);
+        if total.is_zero() {
+            continue;
+        }
         let before = IntervalUnion::union_duration(counted.iter().copied(), now);
         counted.extend(delayed);
-        let beyond_other_risks = IntervalUnion::union_duration(counted.iter().copied(), now) - before;
-        problems_by_workload.entry(*app).or_default().delayed_queries = ConntrackDnsDelayDuration {
-            total: IntervalUnion::union_duration(delayed, now),
-            without_other_request_loss_risk: beyond_other_risks,
-        };
+        let without_other_request_loss_risk = IntervalUnion::union_duration(counted.iter().copied(), now) - before;
+        problems.entry(*app).or_default().delayed_queries =
+            ConntrackDnsDelayDuration { total, without_other_request_loss_risk };
     }
 }
 
-fn record_workload_states_at_run_end(run: &Simulation, evidence_by_workload: &mut ProblemsByWorkload) {
+fn record_workload_states_at_run_end(run: &Simulation, problems: &mut ProblemsByWorkload) {
     let (world, store, spec) = (&run.world, run.world.store(), run.world.spec());
     let awaits_drain = |pod: &PodId| {
         let node = store.pods().now(*pod).node.map(|node| &world.cloud().instances()[node]);
@@ -114,7 +112,7 @@ fn record_workload_states_at_run_end(run: &Simulation, evidence_by_workload: &mu
     };
     let tool_awaits_annotation = run.actors.wait_reasons().any(|wait| matches!(wait, WaitReason::Annotation(_)));
     for app in spec.apps.ids() {
-        evidence_by_workload.entry(app).or_default().at_stop = WorkloadStateAtRunEnd {
+        problems.entry(app).or_default().at_stop = WorkloadStateAtRunEnd {
             awaits_drain: store.pods_of(app).iter().any(awaits_drain),
             tool_awaits_annotation,
             has_unready_pod: store.pods_of(app).iter().any(|pod| !store.pods().now(*pod).ready),
@@ -123,12 +121,11 @@ fn record_workload_states_at_run_end(run: &Simulation, evidence_by_workload: &mu
     }
     for wait in run.actors.wait_reasons() {
         if let WaitReason::BudgetSpent { pod } | WaitReason::SeveralBudgets { pod } = wait {
-            evidence_by_workload.entry(store.pods().app(*pod)).or_default().at_stop.is_held_by_pdb = true;
+            problems.entry(store.pods().app(*pod)).or_default().at_stop.is_held_by_pdb = true;
         }
     }
     for refusing in world.api().refusing() {
-        evidence_by_workload.entry(spec.webhooks[refusing.webhook].app).or_default().at_stop.webhook_rejects_writes =
-            true;
+        problems.entry(spec.webhooks[refusing.webhook].app).or_default().at_stop.webhook_rejects_writes = true;
     }
 }
 
@@ -152,17 +149,13 @@ pub(super) fn unaccepted_request_losses(
 ) -> RequestLossesNotAcceptedByUser {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {
-        let evidence = workloads.get(app);
-        evidence.is_some_and(|it| {
-            it.request_failure_severity()
-                .is_some_and(|severity| it.scenario_accepts_failed_requests(scenario, *app, severity))
-        })
+        let Some(problems) = workloads.get(app) else { return false };
+        let severity = problems.request_failure_severity();
+        severity.is_some_and(|severity| problems.scenario_accepts_failed_requests(scenario, *app, severity))
     };
     let Some(harms) = run.impact_tracker.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
-        return RequestLossesNotAcceptedByUser {
-            lost_requests: total_lost,
-            time_at_risk: run.statistics.exposed.total(now),
-        };
+        let time_at_risk = run.statistics.exposed.total(now);
+        return RequestLossesNotAcceptedByUser { lost_requests: total_lost, time_at_risk };
     };
     let effects =
         || harms.workloads.iter().filter(|(app, _)| !is_accepted(app)).flat_map(|(_, harm)| harm.symptoms.values());

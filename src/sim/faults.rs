@@ -170,11 +170,8 @@ impl FaultInjector {
         let index = self.states.len();
         self.add_fault(fault, None, world);
         self.replace_fault_state(index, FaultState::Scheduled(at));
-        world.effects().queue.push_ahead_of_newer_same_time_events(
-            scheduled_event_count,
-            at,
-            Event::Fault(FaultId::from_index(index)),
-        );
+        let event = Event::Fault(FaultId::from_index(index));
+        world.effects().queue.push_ahead_of_newer_same_time_events(scheduled_event_count, at, event);
     }
 
     fn schedule_injection(&mut self, fault_index: usize, at: Time, world: &mut World) {
@@ -368,51 +365,34 @@ fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world
 
 /// Whether `unit`, the node or node group being upgraded, is the one that a fault's trigger waits for (`wanted`).
 fn node_or_group_matches_fault_trigger(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
-    match (wanted, unit) {
-        (UpgradeUnitRef::Master(master), UpgradeUnit::Node(node)) => {
-            world.cloud().instances()[node].master == Some(master)
-        }
-        (UpgradeUnitRef::Machine { pool, slot }, UpgradeUnit::Node(node)) => {
-            let instance = &world.cloud().instances()[node];
-            instance.pool == Some(pool) && instance.slot == slot
-        }
-        (UpgradeUnitRef::Pool(pool), UpgradeUnit::Pool(other)) => pool == other,
-        (UpgradeUnitRef::Masters, UpgradeUnit::Masters) | (UpgradeUnitRef::Cluster, UpgradeUnit::Cluster) => true,
-        (
-            UpgradeUnitRef::Master(_)
-            | UpgradeUnitRef::Machine { .. }
-            | UpgradeUnitRef::Pool(_)
-            | UpgradeUnitRef::Masters
-            | UpgradeUnitRef::Cluster,
-            UpgradeUnit::Node(_) | UpgradeUnit::Pool(_) | UpgradeUnit::Masters | UpgradeUnit::Cluster,
-        ) => false,
+    let instance = match unit {
+        UpgradeUnit::Pool(pool) => return wanted == UpgradeUnitRef::Pool(pool),
+        UpgradeUnit::Masters => return wanted == UpgradeUnitRef::Masters,
+        UpgradeUnit::Cluster => return wanted == UpgradeUnitRef::Cluster,
+        UpgradeUnit::Node(node) => &world.cloud().instances()[node],
+    };
+    match wanted {
+        UpgradeUnitRef::Master(master) => instance.master == Some(master),
+        UpgradeUnitRef::Machine { pool, slot } => instance.pool == Some(pool) && instance.slot == slot,
+        UpgradeUnitRef::Pool(_) | UpgradeUnitRef::Masters | UpgradeUnitRef::Cluster => false,
     }
 }
 
 /// Resolves a fault's target to a concrete object. `None` if there is none now, such as no leader or no such pod.
 fn resolve_fault_target(target: FaultTarget, target_kind: FaultTargetKind, world: &World) -> Option<ResolvedTarget> {
+    use FaultTargetKind::{Account, Api, App, Cluster, Group, Master, Node, Plan, Pod, VolumeHost, Webhook, Zone};
     let master = |master: MasterId| match target_kind {
-        FaultTargetKind::Node | FaultTargetKind::VolumeHost => ResolvedTarget::Node(world.machine_of(master)),
-        FaultTargetKind::Master
-        | FaultTargetKind::Pod
-        | FaultTargetKind::Api
-        | FaultTargetKind::Zone
-        | FaultTargetKind::Group
-        | FaultTargetKind::Account
-        | FaultTargetKind::Plan
-        | FaultTargetKind::App
-        | FaultTargetKind::Webhook
-        | FaultTargetKind::Cluster => ResolvedTarget::Master(master),
+        Node | VolumeHost => ResolvedTarget::Node(world.machine_of(master)),
+        Master | Pod | Api | Zone | Group | Account | Plan | App | Webhook | Cluster => ResolvedTarget::Master(master),
     };
+    let pod_at = |app, ordinal: u32| world.store().pods_of(app).get(ordinal as usize).copied();
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
         FaultTarget::Master(of) => Some(master(current_control_plane_replica(world, of))),
         FaultTarget::Machine { pool, slot } => {
             nodes_by_position_in_node_group(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
         }
-        FaultTarget::Pod { app, ordinal } => {
-            world.store().pods_of(app).get(ordinal as usize).map(|pod| ResolvedTarget::Pod(*pod))
-        }
+        FaultTarget::Pod { app, ordinal } => pod_at(app, ordinal).map(ResolvedTarget::Pod),
         FaultTarget::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),
         FaultTarget::ControllerManagerLeader => holder(Component::ControllerManager),
         FaultTarget::SchedulerLeader => holder(Component::Scheduler),
@@ -425,8 +405,7 @@ fn resolve_fault_target(target: FaultTarget, target_kind: FaultTargetKind, world
         FaultTarget::Webhook(webhook) => Some(ResolvedTarget::Backend(world.spec().webhooks[webhook].app)),
         FaultTarget::Cluster => Some(ResolvedTarget::Cluster),
         FaultTarget::HostOf { app, ordinal } => {
-            let pod = *world.store().pods_of(app).get(ordinal as usize)?;
-            world.store().pods().now(pod).node.map(ResolvedTarget::Node)
+            world.store().pods().now(pod_at(app, ordinal)?).node.map(ResolvedTarget::Node)
         }
     }
 }

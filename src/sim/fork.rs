@@ -5,6 +5,7 @@ use super::faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
 use super::simulation::{RunError, Simulation};
 use crate::base::Time;
 use crate::fault::{FaultSpec, UpgradeUnitRef};
+use crate::observe::figures::StepSpan;
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
 use crate::world::messages::{StepPhase, UpgradeUnit};
@@ -43,11 +44,7 @@ impl Simulation {
     pub fn advance(&mut self, scenario: &Scenario, until: Time) -> Result<PauseReason, RunError> {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
-            let over = next == Time::NEVER || next > Time::ZERO + scenario.spec.horizon;
-            if over
-                || self.event_count >= scenario.limits.events
-                || self.upgrade_ending_if_before_next_event(next).is_some()
-            {
+            if self.event_count >= scenario.limits.events || self.ends_before(next, scenario) {
                 return Ok(PauseReason::Ended);
             }
             if next >= until {
@@ -64,14 +61,19 @@ impl Simulation {
         }
     }
 
+    #[inline]
+    fn ends_before(&mut self, next_event_time: Time, scenario: &Scenario) -> bool {
+        next_event_time == Time::NEVER
+            || next_event_time > Time::ZERO + scenario.spec.horizon
+            || self.upgrade_ending_if_before_next_event(next_event_time).is_some()
+    }
+
     /// Returns the upgrade phases that have started, skipping the first `first_index`. If a phase repeats on the same
     /// node or node group, only its first start is listed. The exception is a runbook, where each repeat is a different
     /// command and is listed with `unit` set to `None`.
     fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
-        let of = |step: &crate::observe::figures::StepSpan| {
-            (self.node_or_group_ref_for_fault_trigger(step.unit), step.phase)
-        };
+        let of = |step: &StepSpan| (self.node_or_group_ref_for_fault_trigger(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
         let started = |index: usize| {
             let (unit, phase) = of(&steps[index]);
@@ -116,10 +118,7 @@ impl Simulation {
                 return Ok(Some(true));
             }
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
-            if next == Time::NEVER
-                || next > Time::ZERO + scenario.spec.horizon
-                || self.upgrade_ending_if_before_next_event(next).is_some()
-            {
+            if self.ends_before(next, scenario) {
                 return Ok(Some(false));
             }
             if self.event_count >= scenario.limits.events {

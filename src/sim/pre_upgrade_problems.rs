@@ -30,11 +30,8 @@ pub(super) fn describe_pre_upgrade_problems(world: &World) -> Vec<String> {
             problems.push(format!("{pending} of {wanted} pods of workload {name} {} Pending", are(pending)));
         }
         if unready > 0 {
-            let consequence = "replacements are assumed not to become Ready either";
-            problems.push(format!(
-                "{unready} of {wanted} pods of workload {name} {} not Ready; {consequence}",
-                are(unready)
-            ));
+            let (verb, consequence) = (are(unready), "replacements are assumed not to become Ready either");
+            problems.push(format!("{unready} of {wanted} pods of workload {name} {verb} not Ready; {consequence}"));
         }
         problems.extend(describe_exceeded_quota(world, app));
     }

@@ -126,11 +126,8 @@ impl Simulation {
         let machines =
             self.world.spec().pools.ids().map(|pool| nodes_by_position_in_node_group(&self.world, Some(pool)));
         let store = self.world.store();
-        let ready = |app: AppId| {
-            let pods = store.pods_of(app).iter();
-            pods.filter(|pod| store.pods().now(**pod).is_healthy()).count() as u32
-        };
-        let ready = self.world.spec().apps.ids().map(ready).collect();
+        let ready = |app| store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).is_healthy()).count() as u32;
+        let ready_pods = self.world.spec().apps.ids().map(ready).collect();
         let mut ready_in = BTreeMap::new();
         for (node, machine) in instances.entries() {
             let object = store.nodes().now(node);
@@ -143,7 +140,7 @@ impl Simulation {
             equivalence_class_ids: likeness,
             progress,
             nodes_by_pool_slot: machines.collect(),
-            ready_pods: ready,
+            ready_pods,
             ready_nodes_by_pool_zone: ready_in,
         }
     }
@@ -154,10 +151,8 @@ impl RunSnapshot<'_> {
     pub fn ahead(&self, group: Option<PoolId>) -> u32 {
         let spec = self.run.world.spec();
         let all = group.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
-        let touched = self.progress.0[NodeUpgradeStatus::group_index(group)]
-            .iter()
-            .filter(|came| **came != Progress::Ahead)
-            .count() as u32;
+        let statuses = &self.progress.0[NodeUpgradeStatus::group_index(group)];
+        let touched = statuses.iter().filter(|status| **status != Progress::Ahead).count() as u32;
         all.saturating_sub(touched).min(MAX_READY_PEERS_TO_COUNT)
     }
 
@@ -243,12 +238,9 @@ impl RunSnapshot<'_> {
 
     /// The number of other Ready nodes in the same pool and zone, capped at `MAX_READY_PEERS_TO_COUNT`.
     fn other_ready_nodes_in_pool_zone(&self, node: NodeId) -> u32 {
-        let instances = self.run.world.cloud().instances();
-        let place = |node: NodeId| (instances[node].pool, instances[node].zone);
-        self.ready_nodes_by_pool_zone
-            .get(&place(node))
-            .map_or(0, |ready| ready.saturating_sub(1))
-            .min(MAX_READY_PEERS_TO_COUNT)
+        let instance = &self.run.world.cloud().instances()[node];
+        let ready = self.ready_nodes_by_pool_zone.get(&(instance.pool, instance.zone));
+        ready.map_or(0, |ready| ready.saturating_sub(1)).min(MAX_READY_PEERS_TO_COUNT)
     }
 
     fn control_plane_node_fault_target_state(&self, master: MasterId) -> FaultTargetState {

@@ -23,7 +23,7 @@ use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
 use crate::world::messages::Fact;
-use crate::world::spec::{AppSpec, MachineSpec, NodeGroupSpec, PdbSpec, Spec};
+use crate::world::spec::{AppSpec, ClientGroupSpec, MachineSpec, NodeGroupSpec, PdbSpec, Spec};
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.
 const MAX_EVENTS_PER_INSTANT: u64 = 1_000_000;
@@ -173,9 +173,7 @@ impl Simulation {
             spec.apps.ids().map(|app| pre_upgrade_problems::ready_pod_count(world.store(), app)),
         );
         figures.identities = StatefulIdentities::begin(world.store(), &spec);
-        let group = |group: &crate::world::spec::ClientGroupSpec| {
-            Name::new(&spec.apps[group.app].name).with(Name::new(&group.name))
-        };
+        let group = |group: &ClientGroupSpec| Name::new(&spec.apps[group.app].name).with(Name::new(&group.name));
         let names = ObjectNameHashes {
             apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
             groups: spec.groups.iter().map(group).collect(),
@@ -360,15 +358,11 @@ impl Simulation {
 
     /// Passes the trace events of one simulation event to the observers that collect statistics and record the run.
     #[inline]
-    fn notify_observers_after_event(
-        &mut self,
-        event_id: u64,
-        prior_scheduled_event_count: u64,
-    ) -> Result<(), RunError> {
+    fn notify_observers_after_event(&mut self, event_id: u64, scheduled_before: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
         if let Some(recorder) = &mut self.recorder {
-            recorder.record_event_parent(event_id, prior_scheduled_event_count, scheduled);
+            recorder.record_event_parent(event_id, scheduled_before, scheduled);
             recorder.sample_etcd_logs(now, self.world.etcd());
         }
         if self.world.effects().facts.is_empty() { Ok(()) } else { self.dispatch_trace_events_to_observers(event_id) }
@@ -405,14 +399,11 @@ impl Simulation {
         if self.world.effects().facts.is_empty() {
             self.world.effects().facts = facts;
         }
-        match raft {
-            true => self
-                .world
-                .etcd()
-                .check()
-                .map_err(|broken| self.self_check_error(SelfCheckFailure::Raft(broken.to_string()))),
-            false => Ok(()),
-        }
+        if raft { self.check_raft_invariants() } else { Ok(()) }
+    }
+
+    fn check_raft_invariants(&self) -> Result<(), RunError> {
+        self.world.etcd().check().map_err(|broken| self.self_check_error(SelfCheckFailure::Raft(broken.to_string())))
     }
 
     fn check_custom_invariants(&mut self, event: u64) {
@@ -427,21 +418,14 @@ impl Simulation {
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
         self.notify_observers_after_event(NO_EVENT_ID, pushed)?;
-        self.world
-            .etcd()
-            .check()
-            .map_err(|broken| self.self_check_error(SelfCheckFailure::Raft(broken.to_string())))?;
+        self.check_raft_invariants()?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
-            let accounted = ledger.ok + ledger.lost_in_all() + ledger.abandoned + ledger.in_flight;
-            if ledger.sent != accounted {
+            let (sent, lost, told) = (ledger.sent, ledger.lost_in_all(), self.invariants.told(group));
+            let accounted = ledger.ok + lost + ledger.abandoned + ledger.in_flight;
+            if sent != accounted {
                 let group = self.world.spec().groups[group].name.clone();
-                return Err(self.self_check_error(SelfCheckFailure::Conservation {
-                    group,
-                    sent: ledger.sent,
-                    accounted,
-                }));
+                return Err(self.self_check_error(SelfCheckFailure::Conservation { group, sent, accounted }));
             }
-            let (lost, told) = (ledger.lost_in_all(), self.invariants.told(group));
             if lost != told {
                 let group = self.world.spec().groups[group].name.clone();
                 return Err(self.self_check_error(SelfCheckFailure::Told { group, lost, told }));
@@ -466,14 +450,10 @@ fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[PdbDemand]> {
 pub fn settles_within(spec: &Spec) -> Span {
     let most = |dist: &Dist| dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)));
     let machine = |machine: &MachineSpec, group: &NodeGroupSpec| {
+        let steps = [&machine.shutdown, &machine.launch, &machine.boot, &machine.join, &machine.volume_attach];
         // The worst-case time to replace a node. The first term is the node group's longest back-off after a failed
         // launch.
-        group.retry.1
-            + most(&machine.shutdown)
-            + most(&machine.launch)
-            + most(&machine.boot)
-            + most(&machine.join)
-            + most(&machine.volume_attach)
+        group.retry.1 + steps.into_iter().map(most).sum()
     };
     let app = |app: &AppSpec| {
         let probes = [app.readiness, app.startup].into_iter().flatten();

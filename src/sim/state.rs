@@ -54,10 +54,7 @@ impl WorkloadRedundancy {
     fn from_pods_per_node(hosts: &UpgradeStatusAndReadyPodsPerNode) -> WorkloadRedundancy {
         let ready = hosts.iter().map(|(_, pods)| pods).sum();
         let at_stake = hosts.iter().filter(|(came, _)| *came != Progress::Behind).map(|(_, pods)| *pods).max();
-        WorkloadRedundancy {
-            ready_pods: ready,
-            ready_after_node_loss: MAX_READY_PEERS_TO_COUNT.min(ready - at_stake.unwrap_or(0)),
-        }
+        Self { ready_pods: ready, ready_after_node_loss: MAX_READY_PEERS_TO_COUNT.min(ready - at_stake.unwrap_or(0)) }
     }
 
     fn is_at_least_as_redundant_as(self, other: WorkloadRedundancy) -> bool {
@@ -67,32 +64,28 @@ impl WorkloadRedundancy {
 
 impl ClusterHealth {
     pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
-        let pods = match granularity {
-            RecoveryCheckGranularity::PodsPerNode => {
-                WorkloadReadyPodCounts::PerNode(ready_pods_per_node_by_workload(run).collect::<Vec<_>>())
-            }
+        let per_node = ready_pods_per_node_by_workload(run);
+        let workloads = match granularity {
+            RecoveryCheckGranularity::PodsPerNode => WorkloadReadyPodCounts::PerNode(per_node.collect()),
             RecoveryCheckGranularity::WorkloadRedundancy => WorkloadReadyPodCounts::PerWorkload(
-                ready_pods_per_node_by_workload(run)
-                    .map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts))
-                    .collect::<Vec<_>>(),
+                per_node.map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect(),
             ),
         };
-        ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads: pods }
+        ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads }
     }
 
     /// Whether the cluster in `run` is currently as healthy as it was when this summary was taken.
     pub(super) fn has_cluster_recovered_to_this_health(&self, run: &Simulation) -> bool {
-        self.infrastructure == InfrastructureHealth::measure(run)
-            && match &self.workloads {
-                WorkloadReadyPodCounts::PerNode(apps) => {
-                    ready_pods_per_node_by_workload(run).zip(apps).all(|(hosts, calm)| hosts == *calm)
-                }
-                WorkloadReadyPodCounts::PerWorkload(apps) => {
-                    ready_pods_per_node_by_workload(run).zip(apps).all(|(hosts, calm)| {
-                        WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least_as_redundant_as(*calm)
-                    })
-                }
-            }
+        if self.infrastructure != InfrastructureHealth::measure(run) {
+            return false;
+        }
+        let per_node = ready_pods_per_node_by_workload(run);
+        match &self.workloads {
+            WorkloadReadyPodCounts::PerNode(apps) => per_node.zip(apps).all(|(hosts, calm)| hosts == *calm),
+            WorkloadReadyPodCounts::PerWorkload(apps) => per_node
+                .zip(apps)
+                .all(|(hosts, calm)| WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least_as_redundant_as(*calm)),
+        }
     }
 }
 

@@ -26,11 +26,8 @@ pub(crate) fn draw_fault_markers(canvas: &mut Canvas, axis: &TimeAxis, panels: P
         let more = if same_time.len() > 1 { format!(" and {} more", same_time.len() - 1) } else { String::new() };
         let name = truncate_to(&format!("fault: {first}{more}"), MAX_FAULT_LABEL_WIDTH_PX, SMALL_FONT_PX, true);
         let width = text_width(&name, SMALL_FONT_PX, true);
-        let left = if x + FAULT_LABEL_GAP_PX + width <= axis.right {
-            x + FAULT_LABEL_GAP_PX
-        } else {
-            x - FAULT_LABEL_GAP_PX - width
-        };
+        let fits_right = x + FAULT_LABEL_GAP_PX + width <= axis.right;
+        let left = if fits_right { x + FAULT_LABEL_GAP_PX } else { x - FAULT_LABEL_GAP_PX - width };
         let is_named = left >= free_from;
         let top = panels.top - if is_named { FAULT_LABEL_ROW_HEIGHT_PX - 2 } else { 2 };
         canvas.fill(x.min(axis.right - 2), top, 2, panels.top + panels.height - top, VERMILLION);

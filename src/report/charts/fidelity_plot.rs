@@ -44,15 +44,12 @@ fn draw_fidelity_plot(experiment: &ExperimentResult) -> Canvas {
     let mut canvas =
         Canvas::new(CHART_WIDTH_PX, CONTENT_TOP_PX + experiment.settings.iter().map(height).sum::<i32>() + 20);
     canvas.title(&plot_title(experiment));
+    let excluded = "measured but excluded: host was busy, or used for calibration";
     let items = vec![
         LegendEntry::new(Swatch::Solid, SKY_BLUE.with_opacity(60), "simulated, 5th to 95th percentile"),
         LegendEntry::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
         LegendEntry::new(Swatch::Dot, TEXT_COLOR, "measured"),
-        LegendEntry::new(
-            Swatch::Ring,
-            MUTED_TEXT_COLOR,
-            "measured but excluded: host was busy, or used for calibration",
-        ),
+        LegendEntry::new(Swatch::Ring, MUTED_TEXT_COLOR, excluded),
     ];
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &[("", items)]);
     let mut top = CONTENT_TOP_PX;
@@ -71,11 +68,10 @@ fn plot_title(experiment: &ExperimentResult) -> String {
     let mut failing = rows().filter(fails).map(|row| row.name.as_str()).collect_vec();
     let count = failing.len();
     failing.dedup();
+    let (name, metrics) = (&experiment.name, counted(judged, "metric"));
     match count {
-        0 => format!("{}: simulation fits the measurements for all {}", experiment.name, counted(judged, "metric")),
-        _ => {
-            format!("{}: {count} of {} do not fit: {}", experiment.name, counted(judged, "metric"), failing.join(", "))
-        }
+        0 => format!("{name}: simulation fits the measurements for all {metrics}"),
+        _ => format!("{name}: {count} of {metrics} do not fit: {}", failing.join(", ")),
     }
 }
 

@@ -56,20 +56,13 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
     let items = vec![LegendEntry::new(Swatch::Bar, BLUE, passing), LegendEntry::new(Swatch::Bar, VERMILLION, failing)];
     legend::draw_legend(&mut canvas, 14, 50, &[("", items)]);
     let [left, right] = PANEL_X_RANGES_PX;
-    for panel in [
-        PairwiseDifferenceChartPanel {
-            title: "difference in duration",
-            x_range_px: left,
-            confidence_interval_of: |pair| pair.seconds,
-        },
-        PairwiseDifferenceChartPanel {
-            title: "difference in time at risk",
-            x_range_px: right,
-            confidence_interval_of: |pair| pair.exposed_s,
-        },
-    ] {
-        panel.draw(&mut canvas, &comparison.pairs, row_height);
-    }
+    let panel = |title, x_range_px, confidence_interval_of| PairwiseDifferenceChartPanel {
+        title,
+        x_range_px,
+        confidence_interval_of,
+    };
+    panel("difference in duration", left, |pair| pair.seconds).draw(&mut canvas, &comparison.pairs, row_height);
+    panel("difference in time at risk", right, |pair| pair.exposed_s).draw(&mut canvas, &comparison.pairs, row_height);
     for ((pair, lines), row) in comparison.pairs.iter().zip(&names).zip(0..) {
         let padding = (row_height - lines.len() as i32 * TEXT_LINE_HEIGHT_PX) / 2;
         let mut at = (left.0 - 14, PLOT_TOP_MARGIN_PX + row * row_height + padding);

@@ -53,17 +53,10 @@ pub(crate) const fn phase_color(phase: StepPhase) -> Rgba {
 
 /// Whether text on the phase's colour must be white.
 pub(crate) const fn phase_is_dark(phase: StepPhase) -> bool {
+    use StepPhase::*;
     match phase {
-        StepPhase::Transition | StepPhase::Joining | StepPhase::Gate | StepPhase::Rollback | StepPhase::Rebalancing => {
-            true
-        }
-        StepPhase::Premarked
-        | StepPhase::SurgeWait
-        | StepPhase::Cordoned
-        | StepPhase::Draining
-        | StepPhase::Detaching
-        | StepPhase::Booting
-        | StepPhase::Soak => false,
+        Transition | Joining | Gate | Rollback | Rebalancing => true,
+        Premarked | SurgeWait | Cordoned | Draining | Detaching | Booting | Soak => false,
     }
 }
 

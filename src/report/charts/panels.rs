@@ -120,11 +120,8 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
 
 fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
     let seconds_where = |wanted: fn(i64) -> bool| -> f64 {
-        axis.split_series_into_intervals(steps)
-            .iter()
-            .filter(|(_, margin)| wanted(*margin))
-            .map(|((from, to), _)| to - from)
-            .sum()
+        let pieces = axis.split_series_into_intervals(steps);
+        pieces.iter().filter(|(_, margin)| wanted(*margin)).map(|((from, to), _)| to - from).sum()
     };
     let (broken, bare) = (seconds_where(|margin| margin < 0), seconds_where(|margin| margin == 0));
     if broken > 0.0 {
@@ -138,7 +135,7 @@ fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
 
 /// Draws API availability: green while all requests succeed, hatched while some fail, and solid red while all fail.
 pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, steps: &StepSeries<ApiHealth>) {
-    let pieces = axis.split_series_into_intervals(steps);
+    let mut pieces = axis.split_series_into_intervals(steps);
     let gone: f64 =
         pieces.iter().filter(|(_, health)| *health == ApiHealth::Unavailable).map(|((from, to), _)| to - from).sum();
     let note = match (steps.is_empty(), gone > 0.0) {
@@ -147,11 +144,10 @@ pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, st
         (false, false) => "always available".to_owned(),
     };
     draw_panel_labels(canvas, axis, area, "API server", &note);
-    let mut health_intervals = pieces;
     // Sort the intervals from healthy to unavailable, so that a short API server outage is drawn last and stays
     // visible.
-    health_intervals.dyn_sort_by_key(|&(_, health)| health);
-    for (interval, health) in health_intervals {
+    pieces.dyn_sort_by_key(|&(_, health)| health);
+    for (interval, health) in pieces {
         let min_width = if health == ApiHealth::Available { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
         let Some((x, w)) = axis.pixel_span(interval, min_width) else { continue };
         match health {
@@ -173,18 +169,15 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
     for (row, kind) in kinds.iter().enumerate() {
         let top = area.top + row as i32 * API_CLIENT_ROW_HEIGHT_PX;
         let height = API_CLIENT_ROW_HEIGHT_PX - 3;
-        let pieces = axis.split_series_into_intervals(&kind.steps);
+        let mut gaps = axis.split_series_into_intervals(&kind.steps);
+        gaps.retain(|(_, is)| is.served_by_api_server < is.total);
         let visible_seconds = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
-        let cut = pieces
-            .iter()
-            .filter(|(_, is)| is.served_by_api_server < is.total)
-            .map(|(interval, _)| visible_seconds(*interval))
-            .sum::<f64>();
+        let cut: f64 = gaps.iter().map(|(interval, _)| visible_seconds(*interval)).sum();
         let note = if cut > 0.0 { format!("API gaps {}", format_duration(cut)) } else { "connected".to_owned() };
         let words = truncate_to(&format!("{}: {note}", kind.name), axis.left - 14, SMALL_FONT_PX, false);
         canvas.muted_text((axis.left - 6, top + height / 2), &words, Align::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.with_opacity(40));
-        for (interval, is) in pieces.into_iter().filter(|(_, is)| is.served_by_api_server < is.total) {
+        for (interval, is) in gaps {
             let Some((x, w)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX) else { continue };
             let part = i64::from(height) * i64::from(is.total - is.served_by_api_server) / i64::from(is.total.max(1));
             let color = if is.served_by_api_server == 0 { VERMILLION } else { ORANGE };

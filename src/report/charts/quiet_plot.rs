@@ -43,12 +43,8 @@ fn draw_time_at_risk_by_fault_chart(proof: &Proof) -> Canvas {
     let most = rows.iter().map(|comparison| comparison.exposed_s.max(comparison.in_upgrade_s)).fold(1.0, f64::max);
     canvas.fill(PLOT_LEFT_PX, PLOT_TOP_PX, PLOT_RIGHT_PX - PLOT_LEFT_PX, plot_height, PANEL_COLOR);
     for (place, comparison) in rows.iter().enumerate() {
-        draw_request_risk_bars_for_fault(
-            &mut canvas,
-            PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32,
-            comparison,
-            most,
-        );
+        let top = PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32;
+        draw_request_risk_bars_for_fault(&mut canvas, top, comparison, most);
     }
     canvas
 }

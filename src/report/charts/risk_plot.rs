@@ -109,10 +109,8 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
 
 /// Draws the grid lines, ticks and caption up to `end` seconds. `x` maps seconds to a pixel column.
 fn draw_time_axis(canvas: &mut Canvas, end: f64, bottom: i32, x: &dyn Fn(f64) -> i32) {
-    let step = AXIS_TICK_SECS
-        .into_iter()
-        .find(|step| end as u64 / step < MAX_AXIS_TICKS)
-        .unwrap_or(end as u64 / MAX_AXIS_TICKS);
+    let fits = |step: &u64| end as u64 / step < MAX_AXIS_TICKS;
+    let step = AXIS_TICK_SECS.into_iter().find(fits).unwrap_or(end as u64 / MAX_AXIS_TICKS);
     for tick in (0..=end as u64).step_by(step as usize).map(|tick| tick as f64) {
         canvas.line((x(tick), PLOT_TOP_PX), (x(tick), bottom), GRID_LINE_COLOR);
         canvas.muted_text((x(tick), bottom + 14), &clock(tick), Align::Middle);

@@ -57,18 +57,12 @@ fn draw_node(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane: &Timeli
 }
 
 /// Labels the upgrade phases that are wide enough for their name.
-fn draw_phase_names(
-    canvas: &mut Canvas,
-    axis: &TimeAxis,
-    row: PanelArea,
-    bottom_strip_height: i32,
-    lane: &TimelineLane,
-) {
+fn draw_phase_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, strip_height: i32, lane: &TimelineLane) {
     for &(interval, phase) in &lane.phases {
         let Some((x, w)) = axis.pixel_span(interval, MIN_PHASE_WIDTH_PX) else { continue };
         if row.height >= MIN_NODE_ROW_HEIGHT_PX - 2 && text_width(phase.name(), SMALL_FONT_PX, false) + 6 <= w {
             let color = if palette::phase_is_dark(phase) { WHITE } else { TEXT_COLOR };
-            let middle = (x + w / 2, row.top + (row.height - bottom_strip_height) / 2);
+            let middle = (x + w / 2, row.top + (row.height - strip_height) / 2);
             canvas.text(middle, phase.name(), SMALL_FONT_PX, color, Align::Middle);
         }
     }
@@ -90,10 +84,8 @@ fn draw_version_names(canvas: &mut Canvas, axis: &TimeAxis, row: PanelArea, lane
             }
             at = at.max(to);
         }
-        let Some((x, w)) = free.filter(|gap| gap.1 > gap.0).and_then(|gap| axis.pixel_span(gap, MIN_PHASE_WIDTH_PX))
-        else {
-            continue;
-        };
+        let free = free.filter(|gap| gap.1 > gap.0);
+        let Some((x, w)) = free.and_then(|gap| axis.pixel_span(gap, MIN_PHASE_WIDTH_PX)) else { continue };
         let text = version.to_string();
         if text_width(&text, SMALL_FONT_PX, false) + 8 <= w {
             canvas.text((x + w / 2, row.middle()), &text, SMALL_FONT_PX, TEXT_COLOR, Align::Middle);
@@ -117,21 +109,19 @@ pub(crate) fn draw_pool(
     lanes: &[&TimelineLane],
     versions: &[Version],
 ) {
-    let bins = (axis.width() / AREA_CHART_COLUMN_WIDTH_PX).max(1);
-    let seconds = (axis.end_secs - axis.start_secs) / f64::from(bins);
-    let (mut by_version, mut by_phase) =
-        (NodeAreaChart::new(bins, versions.len() + 1), NodeAreaChart::new(bins, StepPhase::ALL.len()));
+    let mut by_version = NodeAreaChart::new(axis, versions.len() + 1);
+    let mut by_phase = NodeAreaChart::new(axis, StepPhase::ALL.len());
     for lane in lanes {
-        lane.unready
-            .iter()
-            .for_each(|interval| by_version.add_node_to_series_for_interval(axis, seconds, *interval, versions.len()));
+        for &interval in &lane.unready {
+            by_version.add_node_to_series_for_interval(interval, versions.len());
+        }
         for &(life, version) in &lane.ready {
             let series = versions.iter().position(|&other| other == version).unwrap_or_default();
-            by_version.add_node_to_series_for_interval(axis, seconds, life, series);
+            by_version.add_node_to_series_for_interval(life, series);
         }
         for &(interval, phase) in &lane.phases {
             let series = StepPhase::ALL.iter().position(|&other| other == phase).unwrap_or_default();
-            by_phase.add_node_to_series_for_interval(axis, seconds, interval, series);
+            by_phase.add_node_to_series_for_interval(interval, series);
         }
     }
     let most = by_phase.max_total();
@@ -141,39 +131,31 @@ pub(crate) fn draw_pool(
     draw_panel_labels(canvas, axis, above, name, "Ready nodes by version");
     let inks = versions.iter().map(|version| version_color(*version, versions)).chain([TEXT_COLOR]).collect_vec();
     let axis_max = (by_version.max_total() - FLOAT_ROUNDING_TOLERANCE).ceil().max(1.0);
-    by_version.draw(canvas, axis, above, axis_max, &inks);
+    by_version.draw(canvas, above, axis_max, &inks);
     if most <= 0.0 {
         return;
     }
     let most = (most - FLOAT_ROUNDING_TOLERANCE).max(1.0);
     draw_panel_labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
-    by_phase.draw(canvas, axis, below, most, &StepPhase::ALL.map(palette::phase_color));
+    by_phase.draw(canvas, below, most, &StepPhase::ALL.map(palette::phase_color));
 }
 
 /// The data of a stacked area chart: the mean number of nodes in each category (series) for each time slice (column).
 struct NodeAreaChart {
+    axis: TimeAxis,
     series_count: usize,
     mean_node_counts: Vec<f64>,
 }
 
 impl NodeAreaChart {
-    fn new(columns: i32, series: usize) -> NodeAreaChart {
-        NodeAreaChart {
-            series_count: series.max(1),
-            mean_node_counts: vec![0.0; columns.max(1) as usize * series.max(1)],
-        }
+    fn new(axis: &TimeAxis, series_count: usize) -> Self {
+        let columns = (axis.width() / AREA_CHART_COLUMN_WIDTH_PX).max(1) as usize;
+        Self { axis: *axis, series_count, mean_node_counts: vec![0.0; columns * series_count] }
     }
 
-    /// Counts one node in `series` during `interval`. Each column spans `column_secs`.
-    fn add_node_to_series_for_interval(
-        &mut self,
-        axis: &TimeAxis,
-        column_secs: f64,
-        interval: Interval,
-        series: usize,
-    ) {
-        let (from, to) = interval;
-        let columns = self.mean_node_counts.len() / self.series_count;
+    fn add_node_to_series_for_interval(&mut self, (from, to): Interval, series: usize) {
+        let (axis, columns) = (&self.axis, self.mean_node_counts.len() / self.series_count);
+        let column_secs = (axis.end_secs - axis.start_secs) / columns as f64;
         let first = (((from - axis.start_secs) / column_secs).max(0.0) as usize).min(columns);
         let last = (((to - axis.start_secs) / column_secs).max(0.0).ceil() as usize).min(columns);
         for column in first..last {
@@ -188,26 +170,17 @@ impl NodeAreaChart {
     }
 
     /// Draws the stacked areas, merging adjacent columns of equal shape into one rectangle.
-    fn draw(
-        &self,
-        canvas: &mut Canvas,
-        axis: &TimeAxis,
-        area: PanelArea,
-        axis_max: f64,
-        series_colors: &[palette::Rgba],
-    ) {
-        let bottom = area.bottom();
+    fn draw(&self, canvas: &mut Canvas, area: PanelArea, axis_max: f64, series_colors: &[palette::Rgba]) {
+        let (axis, bottom) = (&self.axis, area.bottom());
         canvas.fill(axis.left, area.top, axis.width(), area.height, palette::PANEL_COLOR);
         let tops = |column: usize| -> Vec<i32> {
             let mut sum = 0.0;
             let cells = &self.mean_node_counts[column * self.series_count..(column + 1) * self.series_count];
-            cells
-                .iter()
-                .map(|n| {
-                    sum += n;
-                    (sum / axis_max * f64::from(area.height)).round() as i32
-                })
-                .collect_vec()
+            let stacked_top = |nodes: &f64| {
+                sum += nodes;
+                (sum / axis_max * f64::from(area.height)).round() as i32
+            };
+            cells.iter().map(stacked_top).collect_vec()
         };
         let columns = self.mean_node_counts.len() / self.series_count;
         let mut start = 0;

@@ -10,7 +10,7 @@ use crate::base::Collect;
 use crate::prove::compare::Comparison;
 use crate::prove::report::{Proof, ProofStage, SearchMethod};
 use crate::prove::sweep::SeedHistograms;
-use crate::report::figures::{counted, format_duration, rough_duration};
+use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::statistics::binomial::clopper_pearson;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -33,7 +33,6 @@ struct ChartSeries<'a> {
     name: String,
     sweep: &'a SeedHistograms,
     color: Rgba,
-    dash_pattern: InterleavedDashSlot,
 }
 
 /// A chart of how lost requests and upgrade duration are distributed over many seeds.
@@ -48,43 +47,24 @@ impl SweepCharts {
             0 => "no fault".to_owned(),
             faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
-        SweepCharts::draw_from_seed_histograms(
-            &proof.scenario.name,
-            sampled.map(|stage| (name(stage), &stage.tally.sweep)),
-        )
+        Self::draw_from_seed_histograms(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
     /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
     /// each. The number of available colours limits how many are shown.
     pub fn of_comparison(comparison: &Comparison) -> Option<SweepCharts> {
-        let name = match comparison.rows.len() > SERIES_COLORS.len() {
-            true => format!(
-                "{}, top {} of {} variants",
-                comparison.scenario.name,
-                SERIES_COLORS.len(),
-                comparison.rows.len()
-            ),
-            false => comparison.scenario.name.clone(),
-        };
+        let (scenario, shown, all) = (&comparison.scenario.name, SERIES_COLORS.len(), comparison.rows.len());
+        let name = if all > shown { format!("{scenario}, top {shown} of {all} variants") } else { scenario.clone() };
         // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         let sweeps = comparison.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
-        SweepCharts::draw_from_seed_histograms(&name, sweeps)
+        Self::draw_from_seed_histograms(&name, sweeps)
     }
     fn draw_from_seed_histograms<'a>(
         scenario_name: &str,
         named_histograms: impl Iterator<Item = (String, &'a SeedHistograms)>,
     ) -> Option<SweepCharts> {
-        let with_runs = named_histograms.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS).collect_vec();
-        let series_count = with_runs.len() as i32;
-        let mut lines = Vec::new();
-        for (((name, sweep), color), series_index) in with_runs.into_iter().zip(0..) {
-            lines.push(ChartSeries {
-                name,
-                sweep,
-                color,
-                dash_pattern: InterleavedDashSlot { series_index, series_count },
-            });
-        }
+        let with_runs = named_histograms.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS);
+        let lines = with_runs.map(|((name, sweep), color)| ChartSeries { name, sweep, color }).collect_vec();
         (!lines.is_empty()).then(|| SweepCharts(draw_loss_and_duration_charts(scenario_name, &lines)))
     }
     /// Renders the charts of lost requests and upgrade durations as one SVG image.
@@ -192,10 +172,9 @@ fn draw_series<'a>(
     for (line, outline) in lines.iter().zip(&paths) {
         canvas.path(outline.clone(), line.color, 2);
     }
-    for (line, outline) in lines.iter().zip(&paths).filter(|_| lines.len() > 1) {
-        dash_segments_for_series(outline, line.dash_pattern)
-            .into_iter()
-            .for_each(|dash| canvas.path(dash.to_vec(), line.color, 2));
+    for ((line, outline), series_index) in lines.iter().zip(&paths).zip(0..).filter(|_| lines.len() > 1) {
+        let slot = InterleavedDashSlot { series_index, series_count: lines.len() as i32 };
+        dash_segments_for_series(outline, slot).iter().for_each(|dash| canvas.path(dash.to_vec(), line.color, 2));
     }
 }
 
@@ -241,9 +220,7 @@ fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
         ChartPanelBounds { x_range_px: (84, 580), y_range_px: (130, 370), x_axis_max_value: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
-        power => {
-            (frame.x_pixel(f64::from(power)), crate::report::figures::format_count(10_u64.saturating_pow(power - 1)))
-        }
+        power => (frame.x_pixel(f64::from(power)), format_count(10_u64.saturating_pow(power - 1))),
     };
     let ticks = (0..=decades + 1).map(label).collect_vec();
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
@@ -280,12 +257,8 @@ fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
 fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let lasts =
         lines.iter().flat_map(|line| [line.sweep.seconds.keys().next_back(), line.sweep.first_lost.keys().next_back()]);
-    let last = lasts.flatten().max().copied().unwrap_or(60);
-    let frame = ChartPanelBounds {
-        x_range_px: (84, 1172),
-        y_range_px: (450, 690),
-        x_axis_max_value: round_time_axis_end(last as f64),
-    };
+    let x_max = round_time_axis_end(lasts.flatten().max().copied().unwrap_or(60) as f64);
+    let frame = ChartPanelBounds { x_range_px: (84, 1172), y_range_px: (450, 690), x_axis_max_value: x_max };
     let title = match lines {
         [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
         _ => "share of runs with no lost requests so far",

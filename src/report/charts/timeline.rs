@@ -54,7 +54,9 @@ pub fn png(outcome: &Outcome, trace: &Trace) -> Result<Vec<u8>, DrawError> {
     draw_timeline(outcome, trace).png()
 }
 
-struct TimelineData {
+struct TimelineData<'a> {
+    outcome: &'a Outcome,
+    trace: &'a Trace,
     lanes: Vec<TimelineLane>,
     versions: Vec<Version>,
     apps: Vec<ReadyPodSeries>,
@@ -69,6 +71,8 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     let end_secs = trace.end.secs_f64().max(start_secs + 1.0);
     let axis = TimeAxis { left: TIME_AXIS_LEFT_PX, right: CONTENT_RIGHT_PX, start_secs, end_secs };
     let data = TimelineData {
+        outcome,
+        trace,
         versions: node_versions(trace),
         apps: series::ready_pod_series(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
@@ -78,12 +82,12 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
     };
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
     draw_heading(&mut canvas, outcome, trace);
-    let legend = legend_rows(outcome, trace, &data);
+    let legend = legend_rows(&data);
     // Draw the legend on a throwaway canvas first to get its height, so that it can be aligned with the bottom edge.
     let legend_height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
     let bottom = CHART_HEIGHT_PX - 14 - legend_height;
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, bottom, &legend);
-    draw_panels(&mut canvas, &axis, bottom - 50, outcome, trace, &data);
+    draw_panels(&mut canvas, &axis, bottom - 50, &data);
     canvas
 }
 
@@ -115,14 +119,8 @@ fn draw_heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
 }
 
 /// Draws the panels from `CONTENT_TOP_PX` down to `bottom`, and the time axis below them.
-fn draw_panels(
-    canvas: &mut Canvas,
-    axis: &TimeAxis,
-    bottom: i32,
-    outcome: &Outcome,
-    trace: &Trace,
-    data: &TimelineData,
-) {
+fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &TimelineData<'_>) {
+    let TimelineData { outcome, trace, .. } = data;
     let first = CONTENT_TOP_PX + fault_marks::fault_label_row_height_px(&outcome.faults_fired);
     let etcd_height = if outcome.etcd.is_some() { 54 } else { 0 };
     let losses_height = if data.losses.is_empty() { 56 } else { 84 };
@@ -158,7 +156,7 @@ fn draw_panels(
     let apps = shown.iter().map(|_| next(workload_height)).collect_vec();
     let note = next(note);
     let losses_area = next(losses_height);
-    let all = PanelArea { top: first, height: losses_area.top + losses_area.height - first };
+    let all = PanelArea { top: first, height: losses_area.bottom() - first };
     draw_timeline_grid(canvas, axis, all, &[&[etcd_area, api_area][..], &apps, &[losses_area]].concat());
     draw_node_rows(canvas, axis, lanes, data);
     if outcome.etcd.is_some() {
@@ -210,7 +208,7 @@ fn draw_timeline_grid(canvas: &mut Canvas, axis: &TimeAxis, whole_area: PanelAre
         canvas.fill(axis.left, ground.top, axis.width(), ground.height, PANEL_COLOR);
     }
     let step = tick_interval(axis.end_secs - axis.start_secs);
-    let bottom = whole_area.top + whole_area.height;
+    let bottom = whole_area.bottom();
     // Show hours in every tick label if the time axis reaches 100 minutes, so that all labels have the same format.
     let shows_hours = axis.end_secs >= 6000.0;
     let mut at = (axis.start_secs / step).ceil() * step;
@@ -243,7 +241,7 @@ fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
             None => pools.push((name.clone(), vec![lane])),
         }
     }
-    pools.dyn_sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
+    pools.dyn_sort_by_key(|(_, members)| Reverse(members.len()));
     if pools.len() > MAX_NODE_POOL_PANELS {
         let rest = pools.split_off(MAX_NODE_POOL_PANELS - 1);
         let name = format!("{} other node pools", rest.len());
@@ -272,7 +270,7 @@ fn timeline_rows_fit_in_height(lanes: &[TimelineLane], available_height: i32) ->
     lanes.len() as i32 * rows::MIN_NODE_ROW_HEIGHT_PX <= available_height
 }
 
-fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData) {
+fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData<'_>) {
     let lanes = &data.lanes;
     if timeline_rows_fit_in_height(lanes, area.height) {
         rows::draw_node_timeline_rows(canvas, axis, area, lanes, &data.versions);
@@ -297,7 +295,7 @@ fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &
     }
 }
 
-fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'static str, Vec<LegendEntry>)> {
+fn legend_rows(data: &TimelineData<'_>) -> Vec<(&'static str, Vec<LegendEntry>)> {
     let phases = rows::upgrade_phases_in_timeline(&data.lanes);
     let phases = phases.into_iter().map(|phase| {
         LegendEntry::new(Swatch::Solid, palette::phase_color(phase), upgrade_phase_legend_label(phase.name()))
@@ -309,42 +307,33 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, data: &TimelineData) -> Vec<(&'
     if data.lanes.iter().any(|lane| !lane.unready.is_empty()) {
         state.push(LegendEntry::new(Swatch::Bar, TEXT_COLOR, "node not Ready"));
     }
-    let api = series::api_health(trace);
+    let api = series::api_health(data.trace);
     if api.iter().any(|&(_, api)| api == series::ApiHealth::Degraded) {
         state.push(LegendEntry::new(Swatch::Hatched, ORANGE, "some API requests fail"));
     }
     let no_api = api.iter().any(|&(_, api)| api == series::ApiHealth::Unavailable);
     let no_quorum =
-        outcome.etcd.is_some() && series::etcd_failure_tolerance(trace).iter().any(|&(_, margin)| margin < 0);
+        data.outcome.etcd.is_some() && series::etcd_failure_tolerance(data.trace).iter().any(|&(_, margin)| margin < 0);
     let cut = |all: bool| {
         let mut steps = data.clients.iter().flat_map(|kind| &kind.steps);
         steps.any(|(_, is)| is.served_by_api_server < is.total && (is.served_by_api_server == 0) == all)
     };
-    if cut(false) {
-        state.push(LegendEntry::new(Swatch::Solid, ORANGE, "some components lost API access"));
-    }
-    if cut(true) {
-        state.push(LegendEntry::new(Swatch::Solid, VERMILLION, "a whole component lost API access"));
-    }
-    if no_api {
-        state.push(LegendEntry::new(Swatch::Solid, VERMILLION, "API unavailable"));
-    }
-    if no_quorum {
-        state.push(LegendEntry::new(Swatch::Hatched, VERMILLION, "etcd without quorum"));
+    let problems = [
+        (cut(false), Swatch::Solid, ORANGE, "some components lost API access"),
+        (cut(true), Swatch::Solid, VERMILLION, "a whole component lost API access"),
+        (no_api, Swatch::Solid, VERMILLION, "API unavailable"),
+        (no_quorum, Swatch::Hatched, VERMILLION, "etcd without quorum"),
+    ];
+    for (_, swatch, color, label) in problems.into_iter().filter(|(occurred, ..)| *occurred) {
+        state.push(LegendEntry::new(swatch, color, label));
     }
     let lost =
         |loss: LossCause| -> u64 { data.losses.iter().filter(|mark| mark.loss == loss).map(|mark| mark.count).sum() };
-    let mut losses = LossCause::ALL
-        .into_iter()
-        .filter(|&loss| lost(loss) > 0)
-        .map(|loss| {
-            LegendEntry::new(
-                Swatch::Solid,
-                palette::loss_color(loss),
-                format!("{} {}", loss.name(), format_count(lost(loss))),
-            )
-        })
-        .collect_vec();
+    let entry = |loss: LossCause| {
+        let label = format!("{} {}", loss.name(), format_count(lost(loss)));
+        LegendEntry::new(Swatch::Solid, palette::loss_color(loss), label)
+    };
+    let mut losses = LossCause::ALL.into_iter().filter(|&loss| lost(loss) > 0).map(entry).collect_vec();
     if !data.at_risk_intervals.is_empty() {
         losses.push(LegendEntry::new(Swatch::Bar, VERMILLION, "at risk of dropping requests"));
     }

@@ -64,10 +64,8 @@ fn per_seed_runs_csv(comparison: &Comparison) -> String {
         "extra_cost",
         "digest",
     ];
-    let runs = comparison
-        .rows
-        .iter()
-        .flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| seed_csv_row(&row.name, seed, run)));
+    let rows = comparison.rows.iter();
+    let runs = rows.flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| seed_csv_row(&row.name, seed, run)));
     // `csv_text` writes to memory and cannot fail, so `unwrap_or_default` never returns the empty default.
     csv_text(head, runs).unwrap_or_default()
 }

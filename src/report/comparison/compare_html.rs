@@ -7,7 +7,7 @@ use crate::report::charts::heat_map::HeatMap;
 use crate::report::figures::counted;
 use crate::report::layout::command;
 use crate::report::safe::escape_html;
-use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
+use crate::report::sections::compare_content::{self as content, MetricColumn, MetricTable, VariantStatus};
 use crate::report::sections::winner;
 use crate::sim::outcome::Verdict;
 
@@ -102,12 +102,9 @@ fn recommendation_html(comparison: &Comparison) -> String {
         // criteria, which the text that recommends the winner already states.
         let first_tile_column =
             table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
-        let tile =
-            |it: &content::MetricColumn| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long_heading, it.cells[0]);
-        figures = format!(
-            "<dl class=\"figures\">{}</dl>",
-            table.columns[first_tile_column..].iter().map(tile).collect::<String>()
-        );
+        let tile = |it: &MetricColumn| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long_heading, it.cells[0]);
+        let tiles: String = table.columns[first_tile_column..].iter().map(tile).collect();
+        figures = format!("<dl class=\"figures\">{tiles}</dl>");
     }
     format!(
         "<section id=\"recommendation\" class=\"{}\">\n<p class=\"eyebrow\">Recommendation</p><h2>{}</h2>\n\

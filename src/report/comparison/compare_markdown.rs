@@ -15,29 +15,24 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     if comparison.verdict() == Verdict::Undecided {
         blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_VERDICT_WARNING));
     }
-    blocks.extend([
-        "## Recommendation".to_owned(),
-        bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))),
-    ]);
-    blocks.extend(
-        winner::ranking_warnings(comparison).iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))),
-    );
+    blocks.push("## Recommendation".to_owned());
+    blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));
+    let cautions = winner::ranking_warnings(comparison);
+    blocks.extend(cautions.iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))));
     blocks.push(markdown_table(comparison, "Ranking", &content::ranking_and_costs_table(comparison)));
     let table_section =
         |table: MetricTable| (!table.columns.is_empty()).then(|| markdown_table(comparison, table.title, &table));
     blocks.extend(table_section(content::fault_risk_comparison_table(comparison)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
-    blocks.extend(
-        HeatMap::can_draw_comparison(comparison).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()),
-    );
+    if HeatMap::can_draw_comparison(comparison) {
+        blocks.push("![Heat map of the two factors](heat-map.svg)".to_owned());
+    }
     blocks.extend(["## Assumptions".to_owned(), escape_md(&content::ranking_method_text(comparison))]);
     let notes = content::assumptions_section_notes(comparison).into_iter();
     blocks.push(bullet_list(notes.map(|(label, note)| format!("**{label}:** {}", escape_md(&note)))));
     if !comparison.differences.is_empty() {
-        let rows = comparison
-            .differences
-            .iter()
-            .map(|it| format!("| {} | {} |\n", escape_md(&it.key), escape_md(&it.message)));
+        let differences = comparison.differences.iter();
+        let rows = differences.map(|it| format!("| {} | {} |\n", escape_md(&it.key), escape_md(&it.message)));
         blocks.push("These settings differ although you did not vary them:".to_owned());
         blocks.push(format!("| Setting | Values |\n|---|---|\n{}", rows.collect::<String>()));
     }

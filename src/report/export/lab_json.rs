@@ -85,11 +85,8 @@ pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
 /// The solutions of these training labs as JSON, each with its defects.
 pub(crate) fn training_lab_solutions_json(labs: &[LabWithDefects]) -> Json {
     let to_json = |LabWithDefects { lab, defects }: &LabWithDefects| {
-        let answers: Map<String, Json> = lab
-            .questions
-            .iter()
-            .map(|question| (question.key.clone(), json!(question.accepted_answers.first())))
-            .collect();
+        let answer = |question: &AskedQuestion| (question.key.clone(), json!(question.accepted_answers.first()));
+        let answers: Map<String, Json> = lab.questions.iter().map(answer).collect();
         let diffs =
             lab.solution_files.iter().filter_map(|(file, solved)| Some(changes(lab.starting_files.get(file)?, solved)));
         json!({

@@ -7,10 +7,11 @@ use serde_json::{Value as Json, json};
 
 use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
-use crate::observe::trace::Trace;
+use crate::observe::trace::{Record, Trace};
 use crate::report::history::series;
 use crate::report::json;
 use crate::sim::Outcome;
+use crate::world::ids::FaultId;
 use crate::world::messages::Fact;
 
 pub static FORMAT: Format = Format {
@@ -87,22 +88,16 @@ fn chrome_trace_counter_events(trace: &Trace) -> Vec<Json> {
 }
 
 fn chrome_trace_instant_events(trace: &Trace) -> Vec<Json> {
-    let mark = |name: String, at: f64| {
-        json!({
-            "ph": "i", "s": "g", "name": name, "pid": CLUSTER_CHROME_TRACE_PROCESS_ID, "tid": 0, "ts": seconds_to_micros(at)
-        })
-    };
-    let to_event = |record: &crate::observe::trace::Record| {
-        let at = record.at.secs_f64();
-        let fault = |fault: crate::world::ids::FaultId| trace.names.faults.get(fault.0 as usize).cloned();
-        match record.fact {
-            Fact::FaultStruck { fault: id } => Some(mark(format!("fault injected: {}", fault(id)?), at)),
-            Fact::FaultRepaired { fault: id } => Some(mark(format!("fault ended: {}", fault(id)?), at)),
-            Fact::RequestsLost { loss, count, .. } => {
-                Some(mark(format!("requests lost: {count} ({})", loss.name()), at))
-            }
-            _ => None,
-        }
+    let fault_name = |fault: FaultId| trace.names.faults.get(fault.0 as usize);
+    let to_event = |record: &Record| {
+        let name = match record.fact {
+            Fact::FaultStruck { fault } => format!("fault injected: {}", fault_name(fault)?),
+            Fact::FaultRepaired { fault } => format!("fault ended: {}", fault_name(fault)?),
+            Fact::RequestsLost { loss, count, .. } => format!("requests lost: {count} ({})", loss.name()),
+            _ => return None,
+        };
+        let at = seconds_to_micros(record.at.secs_f64());
+        Some(json!({ "ph": "i", "s": "g", "name": name, "pid": CLUSTER_CHROME_TRACE_PROCESS_ID, "tid": 0, "ts": at }))
     };
     trace.records.iter().filter_map(to_event).collect_vec()
 }

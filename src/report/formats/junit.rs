@@ -48,12 +48,8 @@ fn junit_suite_for_workloads(scenario: &str, findings: &[Finding], safe: &[Objec
     let class = format!("{scenario}.workloads");
     let case = |object: &ObjectName, status| test_case(&class, &object.to_string(), status);
     let failed = findings.iter().map(|finding| {
-        let location = finding.location.iter().cloned();
-        let parts = location.chain([
-            finding.description(),
-            format!("Fix: {}.", finding.fix),
-            causal_chain_text(&finding.chain),
-        ]);
+        let details = [finding.description(), format!("Fix: {}.", finding.fix), causal_chain_text(&finding.chain)];
+        let parts = finding.location.iter().cloned().chain(details);
         let mut status = match finding.accepted {
             true => TestCaseStatus::skipped(),
             false => TestCaseStatus::non_success(NonSuccessKind::Failure),
@@ -89,11 +85,8 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
     let stage = |stage: &crate::prove::report::ProofStage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
         let refuted = if stage.tally.refuted > 0 { proof.finding.as_str() } else { "" };
-        let counterexample =
-            proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == stage.faults as usize);
-        let causes = counterexample.map(|counterexample| {
-            causal_chain_text(&[&counterexample.plans_own.faults[..], &counterexample.plans_own.chain].concat())
-        });
+        let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
+        let causes = found.map(|it| causal_chain_text(&[&it.plans_own.faults[..], &it.plans_own.chain].concat()));
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
         test_case(&class, &name, junit_success_or_failure(refuted, &causes.join("\n\n")))
     };
@@ -127,7 +120,6 @@ fn junit_success_or_failure(failure_message: &str, failure_description: &str) ->
         return TestCaseStatus::success();
     }
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-    status.set_message(failure_message);
-    status.set_description(failure_description);
+    status.set_message(failure_message).set_description(failure_description);
     status
 }

@@ -52,10 +52,8 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
     row("Strategy", escape_md(&outcome.strategy));
-    row(
-        "Upgrade",
-        format!("{} after {}", upgrade_result_label(outcome.upgrade.result), format_duration(outcome.upgrade.seconds)),
-    );
+    let result = upgrade_result_label(outcome.upgrade.result);
+    row("Upgrade", format!("{result} after {}", format_duration(outcome.upgrade.seconds)));
     row("Requests", format!("{} sent, {} lost", format_count(requests.sent), format_count(requests.lost)));
     row("Time at risk of dropping requests", format_duration(requests.exposed_s));
     row("Seed", outcome.seed.to_string());
@@ -93,10 +91,7 @@ fn findings_markdown_table_lines(findings: &[Finding], summary_sentence: Option<
                 .map(|cell| escape_md(cell));
         format!("| {severity} | **{object}**{location} | {problem} | {cause} | {fix} |")
     };
-    let mut lines = summary_sentence
-        .into_iter()
-        .flat_map(|summary_sentence| [format!("{summary_sentence}."), String::new()])
-        .collect_vec();
+    let mut lines = summary_sentence.map_or(Vec::new(), |sentence| vec![format!("{sentence}."), String::new()]);
     lines.extend(["| Severity | Object | Problem | Cause | Fix |".to_owned(), "|---|---|---|---|---|".to_owned()]);
     lines.extend(findings.iter().take(MAX_LISTED_FINDINGS).map(row));
     if let more @ 1.. = findings.len().saturating_sub(MAX_LISTED_FINDINGS) {
@@ -131,22 +126,15 @@ fn proof_summary_markdown_lines(proof: &Proof) -> Vec<String> {
     lines.push(String::new());
     lines.extend(findings_markdown_table_lines(&proof.findings, None));
     lines.extend(["| faults injected | method | runs | failed runs |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
-    lines.extend(proof.stages.iter().map(|stage| {
-        let (faults, tally) = (stage.faults, &stage.tally);
-        format!(
-            "| {faults} | {} | {} | {} |",
-            stage.method.name(),
-            format_count(tally.runs),
-            format_count(tally.refuted)
-        )
-    }));
+    for stage in &proof.stages {
+        let (runs, refuted) = (format_count(stage.tally.runs), format_count(stage.tally.refuted));
+        lines.push(format!("| {} | {} | {runs} | {refuted} |", stage.faults, stage.method.name()));
+    }
     lines.extend(proof.undecided.iter().map(|why| format!("- {}", escape_md(why))));
     lines.extend(caveat_lines(&proof.caveats, proof.verdict));
     if let Some(found) = &proof.counterexample {
-        lines.extend([
-            String::new(),
-            format!("- **{}** violated with seed {}", escape_md(&found.law), found.plans_own.seed),
-        ]);
+        lines.push(String::new());
+        lines.push(format!("- **{}** violated with seed {}", escape_md(&found.law), found.plans_own.seed));
         lines.extend(found.plans_own.faults.iter().map(|fault| format!("  - fault: {}", escape_md(fault))));
         lines.extend(causal_chain_lines(&found.plans_own.chain));
     }

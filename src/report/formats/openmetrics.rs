@@ -33,11 +33,8 @@ fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> 
             page.write_sample("rollproof_requests_lost_total", &labels, *lost as f64, end);
         }
     }
-    page.write_metric_family_header(
-        "rollproof_exposed_seconds",
-        "gauge",
-        "Time during which requests were at risk of being dropped.",
-    );
+    let help = "Time during which requests were at risk of being dropped.";
+    page.write_metric_family_header("rollproof_exposed_seconds", "gauge", help);
     for (client, share) in &outcome.requests.by_client {
         page.write_sample("rollproof_exposed_seconds", &[("client", client)], share.exposed_s, end);
     }
@@ -48,11 +45,8 @@ fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> 
         for app in series::ready_pod_series(trace, 0.0) {
             page.write_series("rollproof_ready_pods", &[("app", &app.app)], &app.steps);
         }
-        page.write_metric_family_header(
-            "rollproof_etcd_spare_members",
-            "gauge",
-            "etcd failure tolerance: voting members up beyond quorum. Negative when quorum is lost.",
-        );
+        let help = "etcd failure tolerance: voting members up beyond quorum. Negative when quorum is lost.";
+        page.write_metric_family_header("rollproof_etcd_spare_members", "gauge", help);
         page.write_series("rollproof_etcd_spare_members", &[], &series::etcd_failure_tolerance(trace));
     }
     page.text.push_str("# EOF\n");

@@ -14,13 +14,8 @@ pub static FORMAT: Format = Format {
 fn render_requests_csv(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
     let RenderedResult::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.requests.by_client.iter().flat_map(|(client, share)| {
-        let whole = [
-            CsvCell::text(client),
-            CsvCell::text(""),
-            CsvCell::count(share.sent),
-            CsvCell::count(share.lost),
-            CsvCell::seconds(Some(share.exposed_s)),
-        ];
+        let (sent, lost) = (CsvCell::count(share.sent), CsvCell::count(share.lost));
+        let whole = [CsvCell::text(client), CsvCell::text(""), sent, lost, CsvCell::seconds(Some(share.exposed_s))];
         let cause = move |(cause, lost): (&String, &u64)| {
             let none = CsvCell::seconds(None);
             [CsvCell::text(client), CsvCell::text(cause), CsvCell::text(""), CsvCell::count(*lost), none]

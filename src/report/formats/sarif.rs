@@ -71,15 +71,9 @@ impl<'a> SarifResult<'a> {
         }
     }
 
-    fn error_without_location(rule: &'a str, message: &str, chain: &'a [String]) -> SarifResult<'a> {
-        SarifResult {
-            rule,
-            fingerprint: rule,
-            message: message.to_owned(),
-            location: None,
-            causal_chain: chain,
-            level: SarifLevel::Error,
-        }
+    fn error_without_location(rule: &'a str, message: &str, causal_chain: &'a [String]) -> Self {
+        let message = message.to_owned();
+        Self { rule, fingerprint: rule, message, location: None, causal_chain, level: SarifLevel::Error }
     }
 }
 
@@ -127,16 +121,14 @@ fn proof_sarif_results(proof: &Proof) -> Vec<SarifResult<'_>> {
     let mut entries = proof.findings.iter().map(SarifResult::from_finding).collect_vec();
     entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_fault_risk(flaw, SarifLevel::Error)));
     entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::from_fault_risk(risk, residual)));
-    if entries.iter().all(|entry| entry.level != SarifLevel::Error) {
-        entries.extend(
-            proof
-                .counterexample
-                .iter()
-                .map(|it| SarifResult::error_without_location(&it.law, &proof.finding, &it.chain)),
-        );
+    if let Some(found) = &proof.counterexample
+        && entries.iter().all(|entry| entry.level != SarifLevel::Error)
+    {
+        entries.push(SarifResult::error_without_location(&found.law, &proof.finding, &found.chain));
     }
-    entries
-        .extend(proof.open_questions().map(|(rule, message)| SarifResult::error_without_location(rule, &message, &[])));
+    for (rule, message) in proof.open_questions() {
+        entries.push(SarifResult::error_without_location(rule, &message, &[]));
+    }
     entries
 }
 

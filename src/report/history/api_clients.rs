@@ -7,6 +7,7 @@ use crate::base::{Collect, Id, Time};
 use crate::observe::trace::Trace;
 use crate::world::ids::NodeId;
 use crate::world::messages::Fact;
+use crate::world::store::Component;
 use crate::world::tables::ClientKind;
 
 /// How many API clients of one kind exist, and how many of them an API server is serving.
@@ -57,16 +58,10 @@ fn api_client_node(client: ClientKind) -> Option<NodeId> {
 fn api_clients_stopped_by_event(trace_event: &Fact, trace: &Trace) -> Vec<ApiClientKindAndInstanceId> {
     match *trace_event {
         Fact::MachineOff { node } => {
-            let master = trace.names.master_of.get(node).copied().flatten().map(|master| master.index() as u64 * 2);
-            let elected = master.into_iter().flat_map(|first| {
-                [(CONTROLLER_INDEX_IN_API_CLIENT_NAMES, first), (CONTROLLER_INDEX_IN_API_CLIENT_NAMES, first + 1)]
-            });
-            elected
-                .chain([
-                    (KUBELET_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
-                    (KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
-                ])
-                .collect_vec()
+            let master = trace.names.master_of.get(node).copied().flatten();
+            let components = [Component::ControllerManager, Component::Scheduler];
+            let elected = master.into_iter().flat_map(|master| components.map(|it| ClientKind::Elected(it, master)));
+            elected.chain([ClientKind::Kubelet(node), ClientKind::Proxy(node)]).filter_map(api_client_id).collect_vec()
         }
         Fact::PodGone { pod } => vec![(INGRESS_INDEX_IN_API_CLIENT_NAMES, pod.index() as u64)],
         _ => Vec::new(),

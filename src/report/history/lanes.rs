@@ -54,9 +54,9 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
         lane_of.push(index);
     }
     for ((node, life), unready) in node_lifetimes(trace).into_iter().zip(not_ready_intervals(trace)) {
-        life.into_iter().for_each(|((from, to), version)| {
-            lanes[lane_of[node.index()]].add_node_version_period(from, to, version, &unready)
-        });
+        for ((from, to), version) in life {
+            lanes[lane_of[node.index()]].add_node_version_period(from, to, version, &unready);
+        }
     }
     for step in &outcome.upgrade.steps {
         let Some(&phase) = StepPhase::ALL.iter().find(|phase| phase.name() == step.phase) else { continue };

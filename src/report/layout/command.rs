@@ -20,8 +20,7 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
             let gap = if index == 0 { " " } else { "" };
             if columns(&line) + gap.len() + columns(&piece) > MAX_COMMAND_WIDTH_COLUMNS {
                 lines.push(format!("{line}{gap}\\"));
-                line = String::new();
-                line.push_str(&piece);
+                line = piece;
             } else {
                 line.push_str(gap);
                 line.push_str(&piece);

@@ -72,8 +72,12 @@ impl Page {
 
     /// Appends a line, escaping control characters and wrapping it if necessary.
     pub(crate) fn line(&mut self, line: &str) {
-        for part in wrap_verbatim(line, self.columns) {
-            self.text.push_str(part.trim_end());
+        self.push_trimmed_lines(wrap_verbatim(line, self.columns));
+    }
+
+    fn push_trimmed_lines(&mut self, lines: impl IntoIterator<Item = String>) {
+        for line in lines {
+            self.text.push_str(line.trim_end());
             self.text.push('\n');
         }
     }
@@ -93,10 +97,7 @@ impl Page {
         }
         self.text.truncate(start + self.text[start..].trim_end_matches(' ').len());
         self.text.push('\n');
-        for part in parts {
-            self.text.push_str(part.trim_end());
-            self.text.push('\n');
-        }
+        self.push_trimmed_lines(parts);
     }
 
     /// Appends word-wrapped text. The first line starts with `first_line_prefix`, and the others are indented by its

@@ -56,17 +56,11 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
         let at = round_to_microseconds(record.at.secs_f64());
         let node_change = phases.track_phase_change(at, record).or_else(|| node_state_change(at, &record.fact, trace));
         if include_pods {
-            changes.extend(proxy_rules_or_api_connection_change(
-                at,
-                &record.fact,
-                trace.behind.get(&(index as u32)).copied(),
-            ));
+            let missed = trace.behind.get(&(index as u32)).copied();
+            changes.extend(proxy_rules_or_api_connection_change(at, &record.fact, missed));
         }
-        changes.extend(
-            node_change
-                .or_else(|| control_plane_state_change(at, &record.fact))
-                .or_else(|| traffic_state_change(at, &record.fact, include_pods)),
-        );
+        let change = node_change.or_else(|| control_plane_state_change(at, &record.fact));
+        changes.extend(change.or_else(|| traffic_state_change(at, &record.fact, include_pods)));
         match include_pods {
             true => changes.extend(pod_state_change(at, &record.fact)),
             false => pod_counts.observe(at, &record.fact, &mut changes),
@@ -124,10 +118,8 @@ fn api_client_count_changes_json(trace: &Trace) -> Vec<Json> {
 /// Changes in the Raft logs of the etcd members.
 fn raft_log_changes(trace: &Trace) -> Vec<Json> {
     let steps = trace.logs.iter().map(|(at, logs)| (at.secs_f64(), logs)).collect_vec();
-    downsample(steps, trace)
-        .into_iter()
-        .map(|(at, logs)| json!([round_to_microseconds(at), "logs", logs]))
-        .collect_vec()
+    let samples = downsample(steps, trace).into_iter();
+    samples.map(|(at, logs)| json!([round_to_microseconds(at), "logs", logs])).collect_vec()
 }
 
 fn node_state_change(at: f64, fact: &Fact, trace: &Trace) -> Option<Json> {

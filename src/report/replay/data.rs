@@ -23,7 +23,7 @@ use crate::report::sections::phase_timeline::upgrade_phase_legend_label;
 use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Share, Verdict};
-use crate::world::ids::NodeId;
+use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Fact, LossCause, StepPhase};
 
 /// In runs with more pods than this, the HTML replay page shows pod counts per node instead of individual pods.
@@ -136,15 +136,14 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Ht
         let (r, g, b) = palette::phase_color(phase).rgb;
         format!("#{r:02x}{g:02x}{b:02x}")
     };
+    let scope = caveats::labeled_verdict_caveat_paragraphs(&outcome.caveats, outcome.verdict);
+    let (at_risk, losses) = (series::request_loss_risk_intervals(trace), series::lost_request_batches(trace));
     HtmlReplayPageData {
         head: page_header(outcome, trace, command),
         reasons: outcome.reasons.iter().map(verdict_reason_for_html_replay).collect_vec(),
         findings: outcome.findings.iter().map(findings::finding_row).collect_vec(),
         safe: outcome.safe_workloads.iter().map(findings::to_kubernetes_object_ref).collect_vec(),
-        scope: caveats::labeled_verdict_caveat_paragraphs(&outcome.caveats, outcome.verdict)
-            .iter()
-            .map(|(label, paragraph)| escape_control_chars(&format!("{label}: {paragraph}")))
-            .collect_vec(),
+        scope: scope.iter().map(|(label, text)| escape_control_chars(&format!("{label}: {text}"))).collect_vec(),
         next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
         tables: summary_tables(outcome),
         phases: StepPhase::ALL.iter().map(|phase| phase.name()).collect_vec(),
@@ -162,14 +161,8 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Ht
         groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect_vec(),
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
         lanes: lanes.iter().map(phases_for_replay).collect_vec(),
-        exposures: series::request_loss_risk_intervals(trace)
-            .into_iter()
-            .map(|(a, b)| (round_to_microseconds(a), round_to_microseconds(b)))
-            .collect_vec(),
-        loss_times: series::lost_request_batches(trace)
-            .iter()
-            .map(|mark| (round_to_microseconds(mark.to), mark.count))
-            .collect_vec(),
+        exposures: at_risk.iter().map(|&(a, b)| (round_to_microseconds(a), round_to_microseconds(b))).collect_vec(),
+        loss_times: losses.iter().map(|mark| (round_to_microseconds(mark.to), mark.count)).collect_vec(),
         changes: changes::replay_state_changes(trace, detail, etcd),
         events: listed.events,
         chains: listed.causal_chains,
@@ -190,28 +183,20 @@ pub(super) fn escape_control_chars(text: &str) -> String {
 
 fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHeader {
     let between = versions(trace).map_or(String::new(), |(from, to)| format!(", {from} to {to}"));
+    let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
+    let tally = affected_workload_count_text(outcome).map(|tally| format!("{}: {tally}", scenario.name));
+    let (hash, events) = (&scenario.hash, format_count(outcome.events));
+    let identity = format!("scenario hash {hash}, model version {model_version}, {events} events, run digest {digest}");
     ReplayPageHeader {
-        title: escape_control_chars(
-            &affected_workload_count_text(outcome)
-                .map_or_else(|| title(outcome, Some(trace)), |tally| format!("{}: {tally}", outcome.scenario.name)),
-        ),
+        title: escape_control_chars(&tally.unwrap_or_else(|| title(outcome, Some(trace)))),
         verdict: match outcome.verdict {
             Verdict::Holds => "holds",
             Verdict::Refuted => "refuted",
             Verdict::Undecided => "undecided",
         },
-        about: escape_control_chars(&format!(
-            "{}: strategy {}{between}, seed {}",
-            outcome.scenario.name, outcome.strategy, outcome.seed
-        )),
+        about: escape_control_chars(&format!("{}: strategy {strategy}{between}, seed {seed}", scenario.name)),
         command: escape_control_chars(command),
-        identity: escape_control_chars(&format!(
-            "scenario hash {}, model version {}, {} events, run digest {}",
-            outcome.scenario.hash,
-            outcome.model_version,
-            format_count(outcome.events),
-            outcome.digest
-        )),
+        identity: escape_control_chars(&identity),
     }
 }
 
@@ -245,7 +230,7 @@ fn nodes_for_html_replay(trace: &Trace) -> Vec<HtmlReplayClusterNode> {
     let oldest_version = versions(trace).map(|(oldest_version, _)| oldest_version);
     let mut ready = vec![0; trace.names.nodes.len()];
     for (place, _) in series::initial_readiness_by_pod(trace).iter().enumerate().filter(|(_, ready)| **ready) {
-        if let Some(Some(node)) = trace.hosts.get(crate::world::ids::PodId::from_index(place))
+        if let Some(Some(node)) = trace.hosts.get(PodId::from_index(place))
             && let Some(count) = ready.get_mut(node.index())
         {
             *count += 1;
@@ -256,11 +241,8 @@ fn nodes_for_html_replay(trace: &Trace) -> Vec<HtmlReplayClusterNode> {
         let final_version = trace.versions.get(node).copied();
         // Choose the node's version at the start of the run. A node that registers without having been launched was
         // upgraded in place, so it started at the oldest version. Any other node keeps one version.
-        let version = if registered.contains(&node) && !launched.contains(&node) {
-            oldest_version.or(final_version)
-        } else {
-            final_version
-        };
+        let is_upgraded_in_place = registered.contains(&node) && !launched.contains(&node);
+        let version = if is_upgraded_in_place { oldest_version.or(final_version) } else { final_version };
         HtmlReplayClusterNode {
             name: escape_control_chars(name),
             pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name_from_node_label(name)) },
@@ -275,7 +257,7 @@ fn nodes_for_html_replay(trace: &Trace) -> Vec<HtmlReplayClusterNode> {
 
 fn pods_for_html_replay(trace: &Trace) -> Vec<HtmlReplayPod> {
     let first = series::initial_readiness_by_pod(trace);
-    let pod = |(pod, name): (crate::world::ids::PodId, &String)| HtmlReplayPod {
+    let pod = |(pod, name): (PodId, &String)| HtmlReplayPod {
         name: escape_control_chars(name),
         app: trace.names.app_of.get(pod).map_or(0, |app| app.0),
         node: trace.hosts.get(pod).copied().flatten().map_or(-1, |node| i64::from(node.0)),
@@ -306,12 +288,8 @@ fn workloads_for_html_replay(trace: &Trace) -> Vec<ReplayWorkload> {
 fn summary_tables(outcome: &Outcome) -> Vec<HtmlReplaySummaryTable> {
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect_vec();
     let share = |(name, share): (&String, &Share)| {
-        vec![
-            escape_control_chars(name),
-            format_count(share.sent),
-            format_count(share.lost),
-            format!("{:.3} s", share.exposed_s),
-        ]
+        let at_risk = format!("{:.3} s", share.exposed_s);
+        vec![escape_control_chars(name), format_count(share.sent), format_count(share.lost), at_risk]
     };
     let requests = &outcome.requests;
     let mut users = vec![row(&["client group", "sent", "lost", "time at risk"])];

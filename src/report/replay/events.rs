@@ -35,30 +35,24 @@ enum ReplayEventCategory {
 impl ReplayEventCategory {
     const fn name(self) -> &'static str {
         match self {
-            ReplayEventCategory::RequestLoss => "loss",
-            ReplayEventCategory::TimeAtRisk => "exposure",
-            ReplayEventCategory::Fault => "fault",
-            ReplayEventCategory::ControlPlane => "master",
-            ReplayEventCategory::UpgradeOrRollout => "plan",
-            ReplayEventCategory::Node => "node",
-            ReplayEventCategory::Pod => "pod",
-            ReplayEventCategory::RoutingRules => "rules",
+            Self::RequestLoss => "loss",
+            Self::TimeAtRisk => "exposure",
+            Self::Fault => "fault",
+            Self::ControlPlane => "master",
+            Self::UpgradeOrRollout => "plan",
+            Self::Node => "node",
+            Self::Pod => "pod",
+            Self::RoutingRules => "rules",
         }
     }
 
     fn from_trace_event(fact: &Fact) -> ReplayEventCategory {
         match fact {
-            Fact::RequestsLost { .. } => ReplayEventCategory::RequestLoss,
-            Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => {
-                ReplayEventCategory::TimeAtRisk
-            }
-            Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } => ReplayEventCategory::Fault,
-            Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => {
-                ReplayEventCategory::UpgradeOrRollout
-            }
-            Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => {
-                ReplayEventCategory::UpgradeOrRollout
-            }
+            Fact::RequestsLost { .. } => Self::RequestLoss,
+            Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => Self::TimeAtRisk,
+            Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } => Self::Fault,
+            Fact::StepBegan { .. } | Fact::StepEnded { .. } | Fact::PlanEnded { .. } => Self::UpgradeOrRollout,
+            Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } | Fact::AppScaled { .. } => Self::UpgradeOrRollout,
             Fact::LaunchRefused { .. }
             | Fact::MachineLaunched { .. }
             | Fact::MachineStopping { .. }
@@ -67,8 +61,8 @@ impl ReplayEventCategory {
             | Fact::NodeRegistered { .. }
             | Fact::NodeReadyIs { .. }
             | Fact::NodeCordoned { .. }
-            | Fact::NodeDeleted { .. } => ReplayEventCategory::Node,
-            Fact::RulesProgrammed { .. } | Fact::RouterFollows { .. } => ReplayEventCategory::RoutingRules,
+            | Fact::NodeDeleted { .. } => Self::Node,
+            Fact::RulesProgrammed { .. } | Fact::RouterFollows { .. } => Self::RoutingRules,
             Fact::SnapshotTaken
             | Fact::Restored { .. }
             | Fact::ServerReady { .. }
@@ -82,9 +76,9 @@ impl ReplayEventCategory {
             | Fact::LeaseTaken { .. }
             | Fact::LeaseLost { .. }
             | Fact::WebhookFailed { .. }
-            | Fact::Probed { .. } => ReplayEventCategory::ControlPlane,
-            fact if is_etcd_event(fact) => ReplayEventCategory::ControlPlane,
-            _ => ReplayEventCategory::Pod,
+            | Fact::Probed { .. } => Self::ControlPlane,
+            fact if is_etcd_event(fact) => Self::ControlPlane,
+            _ => Self::Pod,
         }
     }
 }
@@ -136,23 +130,17 @@ pub(super) fn build_html_replay_event_list(
             NO_CAUSE_EVENT_INDEX => -1,
             place => i64::from(place),
         };
-        json!([
-            round_to_microseconds(of.at.secs_f64()),
-            ReplayEventCategory::from_trace_event(&of.fact).name(),
-            escaped(&describe(of)),
-            cause
-        ])
+        let category = ReplayEventCategory::from_trace_event(&of.fact).name();
+        json!([round_to_microseconds(of.at.secs_f64()), category, escaped(&describe(of)), cause])
+    };
+    let listed_chain = |(record, chain): (usize, Vec<usize>)| {
+        let chain = chain.iter().filter_map(|record| list_index_by_record.get(record).copied()).collect_vec();
+        Some((*list_index_by_record.get(&record)?, chain))
     };
     let described = has_description.into_iter().filter(|has| *has).count();
     HtmlReplayEventList {
         events: wanted.iter().map(event).collect_vec(),
-        causal_chains: chained
-            .into_iter()
-            .filter_map(|(record, chain)| {
-                let chain = chain.iter().filter_map(|record| list_index_by_record.get(record).copied()).collect_vec();
-                Some((*list_index_by_record.get(&record)?, chain))
-            })
-            .collect_map(),
+        causal_chains: chained.into_iter().filter_map(listed_chain).collect_map(),
         omitted_count: described - wanted.len(),
     }
 }
@@ -160,7 +148,7 @@ pub(super) fn build_html_replay_event_list(
 /// Maps the index of a trace record to the indices of the records that caused it. Covers the first `MAX_CAUSAL_CHAINS`
 /// records that report lost requests or a risk of losing them.
 fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
-    let affects_requests = |(_, record): &(usize, &crate::observe::trace::Record)| {
+    let affects_requests = |(_, record): &(usize, &Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
     let all = trace.records.iter().enumerate().filter(affects_requests).take(MAX_CAUSAL_CHAINS);
@@ -226,12 +214,9 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 /// the row of its most recent cause that has one.
 fn html_event_list_row_by_event_id(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
     // Map each simulator event to its row in the replay page's event list. If it has several rows, keep the last.
-    let list_index_by_event = list_index_by_record
-        .iter()
-        .map(|(record, list_index)| (trace.records[*record].event, *list_index))
-        .collect_map();
+    let rows = list_index_by_record.iter().map(|(record, list_index)| (trace.records[*record].event, *list_index));
+    let mut list_index_by_event = rows.collect_map().into_iter().peekable();
     let mut nearest = vec![NO_CAUSE_EVENT_INDEX; trace.parents.len()];
-    let mut list_index_by_event = list_index_by_event.into_iter().peekable();
     // Visit the simulator events in order of their ids. An event's cause has a lower id, so it is already resolved.
     for event in 0..nearest.len() {
         nearest[event] = match list_index_by_event.next_if(|(listed, _)| *listed == event as u64) {

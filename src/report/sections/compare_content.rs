@@ -98,12 +98,8 @@ struct MetricColumnLabels {
 }
 
 impl MetricColumnLabels {
-    const fn new(
-        short_heading: &'static str,
-        long_heading: &'static str,
-        definition: &'static str,
-    ) -> MetricColumnLabels {
-        MetricColumnLabels { short_heading, long_heading, definition, placeholder: "-" }
+    const fn new(short_heading: &'static str, long_heading: &'static str, definition: &'static str) -> Self {
+        Self { short_heading, long_heading, definition, placeholder: "-" }
     }
 
     /// Builds the table column by calling `cell_text` for each row in `rows`. `None` if no row has a value.
@@ -139,25 +135,20 @@ pub(crate) fn format_total_or_lower_bound(row: &VariantResult, amount: f64) -> S
 
 /// The table of the metrics that the ranking is based on.
 pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
+    let labels = MetricColumnLabels::new;
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
-    let failed = MetricColumnLabels::new("failed", "Failed", "counts the seeds that violate an objective");
-    let at_risk = MetricColumnLabels::new("at risk", "Time at risk", "is how long a request could have been lost");
-    let p95 = MetricColumnLabels::new("p95", "p95", "is the 95th percentile of the duration");
-    let faults = MetricColumnLabels::new(
-        "faults",
-        "Faults fired",
-        "counts the faults that fired during the upgrade, over all seeds",
-    );
+    let failed = labels("failed", "Failed", "counts the seeds that violate an objective");
+    let at_risk = labels("at risk", "Time at risk", "is how long a request could have been lost");
+    let p95 = labels("p95", "p95", "is the 95th percentile of the duration");
+    let faults = labels("faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds");
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
     let columns = vec![
         failed.column_if_not_empty(rows, |row| of_seeds(row.refuted)),
-        MetricColumnLabels::new("complete", "Completed", "").column_if_not_empty(rows, |row| of_seeds(row.completed)),
+        labels("complete", "Completed", "").column_if_not_empty(rows, |row| of_seeds(row.completed)),
         faults.column_if_not_empty(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
-        MetricColumnLabels::new("lost", "Requests lost", "")
-            .column_if_not_empty(rows, |row| Some(format_count(row.lost.median as u64))),
+        labels("lost", "Requests lost", "").column_if_not_empty(rows, |row| Some(format_count(row.lost.median as u64))),
         at_risk.column_if_not_empty(rows, |row| Some(short_length(row.exposed_s.median))),
-        MetricColumnLabels::new("duration", "Duration", "")
-            .column_if_not_empty(rows, |row| Some(median_duration_text(row))),
+        labels("duration", "Duration", "").column_if_not_empty(rows, |row| Some(median_duration_text(row))),
         p95.column_if_not_empty(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
     ];
     let note = "Requests and times are medians. Only a completed upgrade has a duration.";
@@ -167,13 +158,13 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
 /// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
 /// harm was measured.
 pub(crate) fn fault_risk_comparison_table(comparison: &Comparison) -> MetricTable {
+    let labels = MetricColumnLabels::new;
     let rows = &comparison.rows;
     let odds =
         |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::format_odds(it.chance));
-    let flaws = MetricColumnLabels::new("flaws", "Flaws", "counts the ways in which one fault does avoidable harm");
-    let of_flaw = MetricColumnLabels::new("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
-    let residual =
-        MetricColumnLabels::new("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
+    let flaws = labels("flaws", "Flaws", "counts the ways in which one fault does avoidable harm");
+    let of_flaw = labels("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
+    let residual = labels("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
     let columns = vec![
         flaws.column_if_not_empty(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
         of_flaw.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
@@ -186,19 +177,12 @@ pub(crate) fn fault_risk_comparison_table(comparison: &Comparison) -> MetricTabl
 
 /// The comparison table of maintenance windows used, extra capacity and its price.
 pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
+    let labels = MetricColumnLabels::new;
     let rows = &comparison.rows;
-    let windows = MetricColumnLabels::new(
-        "windows",
-        "Windows",
-        "is the number of maintenance windows needed at the 95th percentile",
-    );
-    let peak = MetricColumnLabels::new(
-        "peak nodes",
-        "Peak extra nodes",
-        "is the most nodes above the normal cluster size in any run",
-    );
-    let hours = MetricColumnLabels::new("node-hours", "Extra node-hours", "is the mean use above that size");
-    let cost = MetricColumnLabels::new("cost", "Cost", "is the price of those node-hours");
+    let windows = labels("windows", "Windows", "is the number of maintenance windows needed at the 95th percentile");
+    let peak = labels("peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run");
+    let hours = labels("node-hours", "Extra node-hours", "is the mean use above that size");
+    let cost = labels("cost", "Cost", "is the price of those node-hours");
     let columns = vec![
         windows.column_if_not_empty(rows, |row| row.maintenance_windows.map(format_count)),
         peak.column_if_not_empty(rows, |row| Some(format_count(row.peak_extra_nodes))),
@@ -219,18 +203,17 @@ pub(crate) fn ranking_and_costs_table(comparison: &Comparison) -> MetricTable {
 
 /// The comparison table that shows how close each variant came to an outage.
 pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
+    let labels = MetricColumnLabels::new;
     let rows = &comparison.rows;
-    let tolerance = MetricColumnLabels::new(
+    let tolerance = labels(
         "tolerance",
         "etcd tolerance",
         "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
     );
-    let gap = MetricColumnLabels::new("API gap", "API gap", "is the longest API server outage");
-    let moves =
-        MetricColumnLabels::new("moves/pod", "Moves per pod", "is the number of replacement pods created per pod");
-    let ready =
-        MetricColumnLabels::new("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
-    let no_return = MetricColumnLabels::new(
+    let gap = labels("API gap", "API gap", "is the longest API server outage");
+    let moves = labels("moves/pod", "Moves per pod", "is the number of replacement pods created per pod");
+    let ready = labels("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
+    let no_return = labels(
         "no return",
         "Point of no return",
         "is the time until a control-plane node runs the new version and cannot be rolled back",
@@ -253,24 +236,20 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
 
 /// The table that compares every other variant with the top-ranked variant on the same seeds.
 pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable {
+    let labels = MetricColumnLabels::new;
     let pairs = &comparison.pairs;
     let range = |interval: Option<(f64, f64)>| {
         interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
     };
-    let worse =
-        MetricColumnLabels::new("worse", "Worse", "counts the seeds that refute this variant but not the first");
-    let better = MetricColumnLabels::new("better", "Better", "counts the reverse");
-    let p = MetricColumnLabels::new(
-        "p",
-        "p",
-        "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)",
-    );
+    let worse = labels("worse", "Worse", "counts the seeds that refute this variant but not the first");
+    let better = labels("better", "Better", "counts the reverse");
+    let p = labels("p", "p", "is the p-value of that difference (exact McNemar test, Holm-corrected over all pairs)");
     let columns = vec![
         worse.column_if_not_empty(pairs, |pair: &PairedComparison| Some(format_count(pair.only.1))),
         better.column_if_not_empty(pairs, |pair| Some(format_count(pair.only.0))),
         p.column_if_not_empty(pairs, |pair| Some(format!("{:.3}", pair.p))),
-        MetricColumnLabels::new("at risk", "Time at risk", "").column_if_not_empty(pairs, |pair| range(pair.exposed_s)),
-        MetricColumnLabels::new("duration", "Duration", "").column_if_not_empty(pairs, |pair| range(pair.seconds)),
+        labels("at risk", "Time at risk", "").column_if_not_empty(pairs, |pair| range(pair.exposed_s)),
+        labels("duration", "Duration", "").column_if_not_empty(pairs, |pair| range(pair.seconds)),
     ];
     let note = format!(
         "Times are median differences from the first variant, each with its own {} confidence interval.",

@@ -59,11 +59,8 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
         groups.resize_with(groups.len().max(group_index + 1), Vec::new);
         groups[group_index].push(finding);
     }
-    let shown = if listing.lists_all || findings.len() <= MAX_FINDINGS_LISTED_IN_FULL {
-        usize::MAX
-    } else {
-        MAX_FINDINGS_LISTED_PER_CAUSE
-    };
+    let lists_all = listing.lists_all || findings.len() <= MAX_FINDINGS_LISTED_IN_FULL;
+    let shown = if lists_all { usize::MAX } else { MAX_FINDINGS_LISTED_PER_CAUSE };
     for group in &groups {
         match group.as_slice() {
             [only] => print_finding(page, only, listing),
@@ -124,12 +121,8 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
         page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(group));
     }
     for finding in group.iter().take(shown) {
-        let title = format!(
-            "{}: {}{}",
-            finding.object.qualified(),
-            finding.problem,
-            format_lost_request_count_suffix(finding, listing)
-        );
+        let lost = format_lost_request_count_suffix(finding, listing);
+        let title = format!("{}: {}{lost}", finding.object.qualified(), finding.problem);
         print_title_with_location(page, ColorRole::Dim, "        - ", &title, finding);
         if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
             let named = finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect_vec();

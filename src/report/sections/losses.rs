@@ -26,20 +26,14 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
         return;
     }
     let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
-    page.heading(
-        "LOST",
-        &format!("{} of {} ({share:.4}%)", format_count(requests.lost), counted(requests.sent, "request")),
-    );
+    let (lost, sent) = (format_count(requests.lost), counted(requests.sent, "request"));
+    page.heading("LOST", &format!("{lost} of {sent} ({share:.4}%)"));
     let most = requests.by_cause.values().copied().max().unwrap_or_default().max(1);
     for (cause, lost) in loss_causes_by_count_descending(&requests.by_cause) {
         let cells = (u128::from(lost) * u128::from(LOSS_BAR_MAX_WIDTH_COLUMNS)).div_ceil(u128::from(most)) as usize;
         let bar = "█".repeat(cells);
-        page.line(&format!(
-            "  {} {:>11}  {bar:<14}  {}",
-            padded(cause, 15),
-            format_count(lost),
-            describe_loss_cause(cause)
-        ));
+        let (name, lost, description) = (padded(cause, 15), format_count(lost), describe_loss_cause(cause));
+        page.line(&format!("  {name} {lost:>11}  {bar:<14}  {description}"));
     }
     let (exposed, outage) = (format_duration(requests.exposed_s), format_duration(requests.longest_outage_s));
     let average = expected(requests.expected_lost);

@@ -67,24 +67,18 @@ impl PhaseBar<'_> {
 
     /// Formats the label, start time, duration, and a bar of `columns` cells that spans the time from `from` to `to`.
     pub(crate) fn format_line(&self, from: f64, to: f64, columns: usize) -> String {
-        format!(
-            "  {} {:>7} {:>11}  {}",
-            padded(self.node_or_group, NODE_LABEL_WIDTH_COLUMNS),
-            clock(self.start()),
-            format_duration(self.end() - self.start()),
-            self.format_bar(from, to, columns)
-        )
+        let label = padded(self.node_or_group, NODE_LABEL_WIDTH_COLUMNS);
+        let (start, duration) = (clock(self.start()), format_duration(self.end() - self.start()));
+        format!("  {label} {start:>7} {duration:>11}  {}", self.format_bar(from, to, columns))
     }
 
     /// Formats the time from `from` to `to` as up to `columns` letters. Each letter stands for the upgrade phase that
     /// fills most of its time slice.
     fn format_bar(&self, from: f64, to: f64, columns: usize) -> String {
         let step = ((to - from) / columns as f64).max(1e-9);
-        let mut bar: String =
+        let bar: String =
             (0..columns).map(|cell| self.dominant_phase_letter(from + step * cell as f64, step)).collect();
-        let kept = bar.trim_end_matches('·').len();
-        bar.truncate(kept);
-        bar
+        bar.trim_end_matches('·').to_owned()
     }
 
     fn dominant_phase_letter(&self, start: f64, step: f64) -> char {

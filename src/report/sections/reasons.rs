@@ -30,13 +30,10 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     page.blank_line();
     page.styled_paragraph(ColorRole::Heading, "WHY  ", &title);
     let left_out = chain.len().saturating_sub(CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + CAUSAL_CHAIN_EVENTS_SHOWN_AT_END);
+    let middle = CAUSAL_CHAIN_EVENTS_SHOWN_AT_START..CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + left_out;
     for (index, line) in chain.iter().enumerate() {
-        match left_out > 1
-            && (CAUSAL_CHAIN_EVENTS_SHOWN_AT_START..CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + left_out).contains(&index)
-        {
-            true if index == CAUSAL_CHAIN_EVENTS_SHOWN_AT_START => {
-                page.append_omitted_count("    ", left_out, " events")
-            }
+        match left_out > 1 && middle.contains(&index) {
+            true if index == middle.start => page.append_omitted_count("    ", left_out, " events"),
             true => {}
             false => page.paragraph(if index == 0 { "    " } else { "  → " }, &reformat_timestamp(line)),
         }

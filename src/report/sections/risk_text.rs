@@ -178,11 +178,11 @@ pub(crate) fn describe_fault_vulnerability_window(risk: &Risk) -> Option<String>
 }
 
 /// A chance with its confidence interval, such as `1 in 2,300 (1 in 4,100 to 1 in 1,500)`.
-pub(crate) fn format_chance_with_interval(chance_estimate: Chance) -> String {
-    match chance_estimate.chance_interval {
+pub(crate) fn format_chance_with_interval(estimate: Chance) -> String {
+    match estimate.chance_interval {
         [0.0, high] => format!("at most {}", format_odds(high)),
         [low, high] => {
-            format!("{} ({} to {})", format_odds(chance_estimate.chance), format_odds(low), format_odds(high))
+            format!("{} ({} to {})", format_odds(estimate.chance), format_odds(low), format_odds(high))
         }
     }
 }
@@ -202,11 +202,8 @@ pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
     const SECONDS_PER_DAY: f64 = 86_400.0;
     match rate {
         FailureRate::MtbfS(mtbf) => {
-            let mtbf = if mtbf >= 2.0 * SECONDS_PER_DAY {
-                format!("{:.0} days", mtbf / SECONDS_PER_DAY)
-            } else {
-                format_duration(mtbf)
-            };
+            let days = mtbf / SECONDS_PER_DAY;
+            let mtbf = if mtbf >= 2.0 * SECONDS_PER_DAY { format!("{days:.0} days") } else { format_duration(mtbf) };
             format!("each kind of fault hits each node or pod once every {mtbf} (--mtbf)")
         }
         FailureRate::FaultsPerHour(faults) => format!("the cluster has {faults} faults per hour (--faults-per-hour)"),

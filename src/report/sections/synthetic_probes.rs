@@ -22,15 +22,14 @@ pub(crate) fn print_synthetic_probes(page: &mut Page, outcome: &Outcome) {
     }
 }
 
-fn probe_summary_line(label: &str, probe_stats: &ProbeFigures) -> String {
-    let mut line =
-        format!("{label}: {} sent, {} failed", format_count(probe_stats.sent), format_count(probe_stats.failed));
-    if let Some([first, last]) = probe_stats.failed_sent_s {
-        let after = format_duration(probe_stats.fail_after_s);
+fn probe_summary_line(label: &str, figures: &ProbeFigures) -> String {
+    let mut line = format!("{label}: {} sent, {} failed", format_count(figures.sent), format_count(figures.failed));
+    if let Some([first, last]) = figures.failed_sent_s {
+        let after = format_duration(figures.fail_after_s);
         line.push_str(&format!(" (sent between {first:.3} s and {last:.3} s, each failing within {after})"));
     }
-    line.push_str(&format!(", {} slow", format_count(probe_stats.slow)));
-    if let Some([gap, since]) = probe_stats.longest_ok_gap_s {
+    line.push_str(&format!(", {} slow", format_count(figures.slow)));
+    if let Some([gap, since]) = figures.longest_ok_gap_s {
         line.push_str(&format!(", longest gap between successes {gap:.3} s (starting at {since:.3} s)"));
     }
     line

@@ -67,15 +67,11 @@ fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> 
 }
 
 /// How many nodes reached a version, and when. `outdated_nodes` is the number of other nodes still on an older version.
-fn describe_nodes_reaching_version(
-    version: Version,
-    registrations: &NodeRegistrations,
-    outdated_nodes: usize,
-) -> String {
-    let reached = registrations.nodes.len();
+fn describe_nodes_reaching_version(version: Version, arrivals: &NodeRegistrations, outdated_nodes: usize) -> String {
+    let reached = arrivals.nodes.len();
     let all = counted((reached + outdated_nodes) as u64, "node");
     let nodes = if outdated_nodes == 0 { all } else { format!("{reached} of {all}") };
-    let (first, last) = (clock(registrations.first_at_secs), clock(registrations.last_at_secs));
+    let (first, last) = (clock(arrivals.first_at_secs), clock(arrivals.last_at_secs));
     match reached == 1 || first == last {
         true => format!("{nodes} reached {version} at {first}"),
         false => format!("{nodes} reached {version} between {first} and {last}"),
@@ -94,11 +90,8 @@ pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
     let Some((start_version, to)) = versions(trace).filter(|(start_version, to)| start_version != to) else { return };
     let (by_group, at_end) = (node_registrations_by_pool_and_version(trace), final_versions(trace, start_version));
     page.heading("VERSIONS", &format!("upgrading from {start_version}"));
-    let masters_first = by_group
-        .iter()
-        .filter(|(name, _)| *name == CONTROL_PLANE_LABEL)
-        .chain(by_group.iter().filter(|(name, _)| *name != CONTROL_PLANE_LABEL));
-    for (name, arrivals) in masters_first.take(MAX_LISTED_NODE_GROUPS) {
+    let (control_plane, pools): (Vec<_>, Vec<_>) = by_group.iter().partition(|(name, _)| *name == CONTROL_PLANE_LABEL);
+    for (name, arrivals) in control_plane.into_iter().chain(pools).take(MAX_LISTED_NODE_GROUPS) {
         let describe_version = |(version, arrivals): (&Version, &NodeRegistrations)| {
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();

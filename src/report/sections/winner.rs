@@ -3,7 +3,10 @@
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, DifferenceKind, VariantResult};
 use crate::prove::drawn::RunEnding;
-use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
+use crate::prove::ranking::ComparedMetric::{
+    Completed, Exposure, ExtraNodeHours, FlawChance, Length, Refuted, ResidualChance,
+};
+use crate::prove::ranking::{Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, listed, short_length};
 use crate::report::sections::risk_text;
@@ -48,13 +51,11 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
     if let (Some(second), Some(lead)) = (comparison.rows.get(1), &comparison.lead)
         && comparison.ties.first().is_none_or(|tie| tie.name != second.name)
     {
-        sentences.extend(
-            why_ranked_lower(second, lead, comparison.seeds).map(|it| format!("Next is {}: it {it}.", second.label)),
-        );
+        let reason = why_ranked_lower(second, lead, comparison.seeds);
+        sentences.extend(reason.map(|reason| format!("Next is {}: it {reason}.", second.label)));
     }
-    sentences.extend(
-        comparison.ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1).map(|it| describe_variant_tie(comparison, it)),
-    );
+    let named_ties = comparison.ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1);
+    sentences.extend(named_ties.map(|tie| describe_variant_tie(comparison, tie)));
     if let more @ 1.. = comparison.ties.len().saturating_sub(MAX_VARIANTS_LISTED_BY_NAME - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
@@ -129,11 +130,8 @@ fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
         let ending = most_common_incomplete_upgrade_ending(row).map_or("", RunEnding::name);
         return format!("{objectives}, and its upgrade ends as \"{ending}\"");
     }
-    let partly = if row.completed < seeds {
-        format!(" {}", format_on_n_of_m_seeds(row.completed, seeds))
-    } else {
-        String::new()
-    };
+    let partly = (row.completed < seeds).then(|| format!(" {}", format_on_n_of_m_seeds(row.completed, seeds)));
+    let partly = partly.unwrap_or_default();
     let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
     let nodes = match row.peak_extra_nodes {
         0 => "no extra nodes".to_owned(),
@@ -159,25 +157,19 @@ pub(crate) fn most_common_incomplete_upgrade_ending(row: &VariantResult) -> Opti
 
 /// Explains why the scenario in `row` ranks below the best one in a comparison, as a phrase to follow its name.
 fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Option<String> {
+    let on_seeds = |matching| format_on_n_of_m_seeds(matching, seeds);
     match lead.figure {
-        ComparedMetric::Refuted if row.refuted > 0 => {
-            Some(format!("violates {} {}", violated_objectives(row), format_on_n_of_m_seeds(row.refuted, seeds)))
+        Refuted if row.refuted > 0 => Some(format!("violates {} {}", violated_objectives(row), on_seeds(row.refuted))),
+        Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
+        Completed => {
+            Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.seeds_with_completed_upgrade())))
         }
-        ComparedMetric::Refuted => {
-            Some(format!("reaches no verdict {}", format_on_n_of_m_seeds(seeds - row.holds, seeds)))
-        }
-        ComparedMetric::Completed => Some(format!(
-            "does not complete the upgrade {}",
-            format_on_n_of_m_seeds(seeds - row.seeds_with_completed_upgrade(), seeds)
-        )),
-        ComparedMetric::Exposure | ComparedMetric::Length | ComparedMetric::ExtraNodeHours => {
-            describe_significant_difference(lead)
-        }
-        ComparedMetric::FlawChance => {
+        Exposure | Length | ExtraNodeHours => describe_significant_difference(lead),
+        FlawChance => {
             let risk = row.risk.as_ref()?;
             Some(format!("has {}", format_plan_flaw_count_and_chance(risk.flaws.len(), risk.flaw_total?)))
         }
-        ComparedMetric::ResidualChance => {
+        ResidualChance => {
             let chance = risk_text::format_chance_with_interval(row.risk.as_ref()?.residual_total?);
             Some(format!("has a higher chance of a residual risk, {chance} per upgrade"))
         }
@@ -233,10 +225,8 @@ fn note_on_variant_with_safer_etcd_quorum(comparison: &Comparison, first: &Varia
 /// Explains why a variant is tied with the top-ranked variant, and lists their significant differences.
 fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
     let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
-    let reason = tie
-        .ranked_by
-        .as_ref()
-        .map_or_else(|| "all ranking criteria are equal".to_owned(), describe_insignificant_difference);
+    let reason = tie.ranked_by.as_ref().map(describe_insignificant_difference);
+    let reason = reason.as_deref().unwrap_or("all ranking criteria are equal");
     let differs = tie.differs.iter().filter_map(describe_significant_difference).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
     format!("{label} is tied with it: {reason}.{differs}")
@@ -245,15 +235,15 @@ fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
 fn describe_insignificant_difference(difference: &Difference) -> String {
     let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
     let figure = match difference.figure {
-        ComparedMetric::Refuted => return too_few("meets the objectives"),
-        ComparedMetric::Completed => return too_few("completes"),
-        ComparedMetric::FlawChance => return "their chances of a flaw do not differ significantly".to_owned(),
-        ComparedMetric::ResidualChance => {
+        Refuted => return too_few("meets the objectives"),
+        Completed => return too_few("completes"),
+        FlawChance => return "their chances of a flaw do not differ significantly".to_owned(),
+        ResidualChance => {
             return "their chances of a residual risk do not differ significantly".to_owned();
         }
-        ComparedMetric::Exposure => "time at risk",
-        ComparedMetric::Length => "duration",
-        ComparedMetric::ExtraNodeHours => "extra node-hours",
+        Exposure => "time at risk",
+        Length => "duration",
+        ExtraNodeHours => "extra node-hours",
     };
     match difference.interval.map(|(low, high)| (signed_duration(low), signed_duration(high))) {
         None => format!("there are too few seeds to compare their {figure}"),
@@ -270,14 +260,11 @@ fn describe_significant_difference(difference: &Difference) -> Option<String> {
     let range = |[least, most]: [String; 2]| if least == most { most } else { format!("{least} to {most}") };
     let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
     Some(match difference.figure {
-        ComparedMetric::Refuted
-        | ComparedMetric::Completed
-        | ComparedMetric::FlawChance
-        | ComparedMetric::ResidualChance => return None,
-        ComparedMetric::ExtraNodeHours if most < MIN_REPORTED_NODE_HOURS_DIFFERENCE => return None,
-        ComparedMetric::Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
-        ComparedMetric::Length => format!("is {} by {times}", word("slower", "faster")),
-        ComparedMetric::ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),
+        Refuted | Completed | FlawChance | ResidualChance => return None,
+        ExtraNodeHours if most < MIN_REPORTED_NODE_HOURS_DIFFERENCE => return None,
+        Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
+        Length => format!("is {} by {times}", word("slower", "faster")),
+        ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),
     })
 }
 

@@ -112,15 +112,13 @@ fn print_graceful_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
     }
     let names = workloads.iter().map(ObjectName::qualified).collect_vec();
     page.heading("APPLICATION", "what manifests cannot fix");
-    page.paragraph(
-        "  ",
-        &format!(
-            "Clients that reuse connections can still lose requests to {}, unless the server shuts down gracefully. \
-             On SIGTERM it must finish in-flight requests, and send Connection: close or GOAWAY before it closes a \
-             keep-alive connection.",
-            abbreviated_list(&names, MAX_WORKLOADS_LISTED_BY_NAME, "more workload")
-        ),
+    let names = abbreviated_list(&names, MAX_WORKLOADS_LISTED_BY_NAME, "more workload");
+    let advice = format!(
+        "Clients that reuse connections can still lose requests to {names}, unless the server shuts down gracefully. \
+         On SIGTERM it must finish in-flight requests, and send Connection: close or GOAWAY before it closes a \
+         keep-alive connection."
     );
+    page.paragraph("  ", &advice);
 }
 
 /// Returns the scenario key that a suggested change sets, without its `app.NAME.` prefix if it has one.

@@ -74,10 +74,8 @@ fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     for (student, student_rows) in students {
         // Find the student's best result for a lab, because a student may have several directories for the same lab.
         let best_result = |lab: &LabColumn<'_>| {
-            let attempts = student_rows
-                .iter()
-                .filter(|row| row.progress.lab == lab.lab_number && row.name.as_deref() == Some(lab.lab_name));
-            attempts.map(|row| row.progress.state).min()
+            let attempts = student_rows.iter().filter(|row| row.name.as_deref() == Some(lab.lab_name));
+            attempts.filter(|row| row.progress.lab == lab.lab_number).map(|row| row.progress.state).min()
         };
         let states = labs.iter().map(best_result).collect_vec();
         let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", lab_state_symbol))).collect();

@@ -5,7 +5,7 @@ use crate::prove::compare::Comparison;
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{self, padded};
-use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
+use crate::report::sections::compare_content::{self as content, MetricColumn, MetricTable, VariantStatus};
 use crate::report::sections::{caveats, winner};
 use crate::sim::outcome::Verdict;
 
@@ -74,9 +74,8 @@ fn print_ranking(page: &mut Page, comparison: &Comparison, rank_labels: &[String
 }
 
 fn column_widths(table: &MetricTable) -> Vec<usize> {
-    let widest = |column: &content::MetricColumn| {
-        column.cells.iter().map(String::len).fold(column.short_heading.len(), usize::max)
-    };
+    let widest =
+        |column: &MetricColumn| column.cells.iter().map(String::len).fold(column.short_heading.len(), usize::max);
     table.columns.iter().map(|column| widest(column) + SPACES_BETWEEN_COLUMNS).collect_vec()
 }
 
@@ -88,11 +87,8 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
         format!("  {}{cells}", padded(name, name_width))
     };
     page.heading(&table.title.to_uppercase(), "");
-    page.styled_line(
-        ColorRole::Dim,
-        &line("", &table.columns.iter().map(|column| column.short_heading).collect_vec()),
-        "",
-    );
+    let headings = table.columns.iter().map(|column| column.short_heading).collect_vec();
+    page.styled_line(ColorRole::Dim, &line("", &headings), "");
     table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
     page.paragraph("  ", &table.column_definitions_text(|column| column.short_heading));
 }

@@ -25,7 +25,8 @@ pub fn render(fidelity: &FidelityReport, style: impl Into<TerminalStyle>) -> Str
     let mut page = Page::new(style);
     print_overall_fidelity_verdict(&mut page, fidelity);
     for experiment in &fidelity.families {
-        print_experiment_metrics(&mut page, experiment);
+        page.heading(&experiment.name.to_uppercase(), experiment.about);
+        experiment.settings.iter().for_each(|setting| print_metrics_table(&mut page, setting));
     }
     print_published_case_results(&mut page, &fidelity.public_cases);
     print_prediction_interval_coverage(&mut page, &fidelity.coverage);
@@ -58,13 +59,6 @@ fn print_overall_fidelity_verdict(page: &mut Page, fidelity: &FidelityReport) {
     let settings: usize = fidelity.families.iter().map(|experiment| experiment.settings.len()).sum();
     let (settings, seeds) = (counted(settings as u64, "configuration"), counted(fidelity.seeds, "seed"));
     page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
-}
-
-fn print_experiment_metrics(page: &mut Page, experiment: &ExperimentResult) {
-    page.heading(&experiment.name.to_uppercase(), experiment.about);
-    for setting in &experiment.settings {
-        print_metrics_table(page, setting);
-    }
 }
 
 fn print_metrics_table(page: &mut Page, setting: &ConfigResult) {
@@ -272,17 +266,12 @@ fn print_accuracy_by_k8s_version(page: &mut Page, families: &[ExperimentResult])
 }
 
 fn print_accuracy_totals(page: &mut Page, fidelity: &FidelityReport) {
-    let rows = &fidelity.rows;
-    let summary = format!(
-        "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",
-        counted(rows.judged, "metric"),
-        rows.fit,
-        rows.off,
-        rows.too_wide
-    );
+    let Totals { judged, fit, off, too_wide, not_judged, fitted, .. } = fidelity.rows;
+    let judged = counted(judged, "metric");
+    let summary =
+        format!("{judged} compared: {fit} fit, {off} differ (OFF), {too_wide} with too wide a simulated range (WIDE)");
     page.heading("TOTAL", &summary);
-    if rows.not_judged + rows.fitted > 0 {
-        let (not_judged, fitted) = (rows.not_judged, rows.fitted);
+    if not_judged + fitted > 0 {
         let note = format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model");
         page.paragraph("  ", &note);
     }

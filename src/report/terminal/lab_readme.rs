@@ -53,16 +53,12 @@ fn editable_files_markdown(lab: &LabDefinition) -> String {
 }
 
 fn commands_section_markdown(lab: &LabDefinition) -> String {
-    let mut run = format!(
-        "rollproof run {}",
-        if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) { LAB_SCENARIO_FILE_NAME } else { "." }
-    );
+    let input = if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) { LAB_SCENARIO_FILE_NAME } else { "." };
+    let mut run = format!("rollproof run {input}");
     run.extend(lab.target_version.iter().map(|to| format!(" --to {to}")));
-    if lab.starting_files.contains_key(RUNBOOK_FILE) {
-        run.push_str(&format!(" --runbook {RUNBOOK_FILE}"));
-    }
-    let in_shell =
-        lab.starting_files.contains_key(RUNBOOK_FILE).then_some(" In `rollproof shell`, type `replay` instead.");
+    let has_runbook = lab.starting_files.contains_key(RUNBOOK_FILE);
+    run.extend(has_runbook.then(|| format!(" --runbook {RUNBOOK_FILE}")));
+    let in_shell = has_runbook.then_some(" In `rollproof shell`, type `replay` instead.");
     [
         code_block(
             "rollproof lab check    # says whether you pass, and why not\n\

@@ -58,13 +58,8 @@ fn rare_event_estimate_report(estimate: &RareProbability, levels: &str, style: i
     for level in &estimate.levels {
         let share = level.reached as f64 / level.runs.max(1) as f64;
         let share = if share < 0.001 && share > 0.0 { format!("{share:.2e}") } else { format!("{share:.4}") };
-        let line = format!(
-            "  {:<22} {:>10} of {:>10} runs  {share}",
-            level.what,
-            format_count(level.reached),
-            format_count(level.runs)
-        );
-        page.line(&line);
+        let (reached, runs) = (format_count(level.reached), format_count(level.runs));
+        page.line(&format!("  {:<22} {reached:>10} of {runs:>10} runs  {share}", level.what));
     }
     page
 }

@@ -9,7 +9,7 @@ use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
-use crate::report::sections::phase_timeline::{self, PHASE_LETTERS};
+use crate::report::sections::phase_timeline::{self, PHASE_LETTERS, upgrade_phase_legend_label};
 use crate::report::sections::{caveats, end_state, hints, losses, reasons, synthetic_probes, versions};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
@@ -178,11 +178,8 @@ fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
     }
     page.append_omitted_count("  ", left_out, "");
     let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
-    let key = PHASE_LETTERS
-        .iter()
-        .filter(|(phase, _)| used(phase))
-        .map(|(phase, letter)| format!("{letter}={}", phase_timeline::upgrade_phase_legend_label(phase)))
-        .collect_vec();
+    let entry = |(phase, letter): &(&str, char)| format!("{letter}={}", upgrade_phase_legend_label(phase));
+    let key = PHASE_LETTERS.iter().filter(|(phase, _)| used(phase)).map(entry).collect_vec();
     page.paragraph("  phases: ", &key.join(", "));
 }
 
@@ -190,11 +187,8 @@ fn print_control_plane(page: &mut Page, outcome: &Outcome) {
     match &outcome.etcd {
         None => page.heading("ETCD", "not observable (managed control plane)"),
         Some(etcd) if etcd.quorum_breaks > 0 => {
-            let breaks = counted(etcd.quorum_breaks, "time");
-            page.heading(
-                "ETCD",
-                &format!("quorum lost {breaks}, for {} in total", format_duration(etcd.quorum_lost_s)),
-            );
+            let (breaks, lost_for) = (counted(etcd.quorum_breaks, "time"), format_duration(etcd.quorum_lost_s));
+            page.heading("ETCD", &format!("quorum lost {breaks}, for {lost_for} in total"));
         }
         Some(etcd) if etcd.min_margin <= 0 => {
             page.heading("ETCD", "quorum kept, but at times one more member failure would have broken it")
