@@ -88,8 +88,8 @@ impl CertificateFile {
     /// Verifies this saved `rollproof prove` result by simulating its runs again. The runs are grouped in batches, and
     /// one in every `batch_stride` batches is repeated.
     ///
-    /// `scenario` and `options` come from [`Self::recorded_scenario_and_prove_options`]. The saved runs and the time budget
-    /// in `exec_options` are ignored.
+    /// `scenario` and `options` come from [`Self::recorded_scenario_and_prove_options`]. The saved runs and the time
+    /// budget in `exec_options` are ignored.
     pub(crate) fn verify_with_progress_and_cancel(
         &self,
         scenario: &Scenario,

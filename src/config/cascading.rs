@@ -87,8 +87,8 @@ fn map_locations_to_toml_section(
 mod tests {
     use crate::config::{Diagnostic, Diagnostics, Reader, Sources, code, parse};
 
-    /// Reports a consistency error for every `pool` table in the TOML `toml_text`. Returns the messages that remain after
-    /// errors caused by other errors are suppressed.
+    /// Reports a consistency error for every `pool` table in the TOML `toml_text`. Returns the messages that remain
+    /// after errors caused by other errors are suppressed.
     fn messages_without_cascading_errors(toml_text: &str) -> Vec<String> {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("plan.toml", toml_text);

@@ -13,7 +13,8 @@ pub struct Page {
     pub text: &'static str,
 }
 
-/// Defines [`PAGES`], `GUIDE_PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples doctests.
+/// Defines [`PAGES`], `GUIDE_PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples
+/// doctests.
 macro_rules! pages {
     ($($(#[$attribute:meta])* $name:ident, $file:literal, $about:literal;)*) => {
         /// All pages of the user manual, in reading order.

@@ -17,7 +17,8 @@ pub(crate) struct FaultInducedPodRemovals {
     /// The simulation event of the latest admitted eviction.
     last_eviction_event: Option<u64>,
     pub(super) last_operator_deletion_event: Option<u64>,
-    /// Pod failures since the first injected fault. Entries older than [`MAX_PDB_STATUS_UPDATE_DELAY`] are dropped lazily.
+    /// Pod failures since the first injected fault. Entries older than [`MAX_PDB_STATUS_UPDATE_DELAY`] are dropped
+    /// lazily.
     recent_pod_failures: Vec<(AppId, Time)>,
 }
 

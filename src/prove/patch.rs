@@ -158,9 +158,9 @@ impl Patch {
         Ok(Patch::from_planned_patches(advice, draft))
     }
 
-    /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `setting_path_of` returns a change's
-    /// key, such as `app.web.replicas`, using the name in the manifests. If the files cannot be imported, all changes
-    /// are manual.
+    /// Like [`Patch::new`], for manifests whose workload names differ from the scenario's. `setting_path_of` returns a
+    /// change's key, such as `app.web.replicas`, using the name in the manifests. If the files cannot be imported, all
+    /// changes are manual.
     #[cfg(feature = "cli")]
     pub(crate) fn from_advice_using_manifest_names(
         advice: &Advice,

@@ -77,8 +77,8 @@ pub enum Dependence {
 ///
 /// The p-value `low` is small if too few are inside (the model is wrong or its intervals are too narrow), and `high` is
 /// small if too many are (the intervals are too wide). The count is a sum of independent trials with different
-/// probabilities, and its distribution is computed exactly. Each tail uses the bound of [`PredictionInterval::chance`] that makes
-/// it larger, so the test is conservative with ties.
+/// probabilities, and its distribution is computed exactly. Each tail uses the bound of [`PredictionInterval::chance`]
+/// that makes it larger, so the test is conservative with ties.
 pub fn coverage(repetitions: &[Vec<IntervalHit>], dependence: Dependence) -> Tails {
     let chosen: Vec<IntervalHit> = match dependence {
         Dependence::Independent => repetitions.iter().flatten().copied().collect(),

@@ -20,7 +20,8 @@ impl Tails {
     /// The result of a test that has no usable data: both p-values are 1.
     pub const CERTAIN: Tails = Tails { low: 1.0, high: 1.0 };
 
-    /// Returns the tail probabilities at index `observed_index` of a discrete distribution. `weights` need not sum to 1.
+    /// Returns the tail probabilities at index `observed_index` of a discrete distribution. `weights` need not sum to
+    /// 1.
     pub(super) fn from_unnormalized_pmf(observed_index: usize, weights: &[f64]) -> Tails {
         let sum = |weights: &[f64]| weights.iter().sum::<f64>();
         let total = sum(weights);

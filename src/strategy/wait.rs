@@ -210,7 +210,8 @@ impl SubtaskWakeups {
         held.into_shared_wakeups()
     }
 
-    /// Quick check whether cluster `cluster_changes` can wake this subtask (such as a drain). May return false positives.
+    /// Quick check whether cluster `cluster_changes` can wake this subtask (such as a drain). May return false
+    /// positives.
     #[inline]
     fn may_be_woken_by(&self, cluster_changes: &VisibleChanges) -> bool {
         let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;

@@ -87,8 +87,8 @@ impl FakeCluster {
     pub(crate) fn grant_lease(&mut self, component: Component, leader: MasterId) {
         self.apply(Change::Lease { component, holder: Some((leader, 0)), known: self.store.lease(component).1 });
     }
-    /// Advances the clock to the next scheduled event and returns that event. If no event is due by `deadline`, advances
-    /// the clock to `deadline` and returns `None`.
+    /// Advances the clock to the next scheduled event and returns that event. If no event is due by `deadline`,
+    /// advances the clock to `deadline` and returns `None`.
     pub(crate) fn advance_to_next_event(&mut self, deadline: Time) -> Option<Event> {
         self.now = deadline;
         self.effects.queue.next_time().filter(|at| *at <= deadline)?;

@@ -56,7 +56,8 @@ pub(crate) fn load_labs_from_cli_argument(argument: &Path) -> Result<Vec<LabDefi
     ensure_distinct_lab_names(&labs).map(|()| labs)
 }
 
-/// Returns the lab exercise that `argument` names, like [`load_labs_from_cli_argument`], but fails unless it names exactly one.
+/// Returns the lab exercise that `argument` names, like [`load_labs_from_cli_argument`], but fails unless it names
+/// exactly one.
 pub(crate) fn load_single_lab_from_cli_argument(argument: &Path) -> Result<LabDefinition, Failure> {
     let several = |_| path_error(argument, "names several labs", "pass one lab number or one lab folder");
     <[LabDefinition; 1]>::try_from(load_labs_from_cli_argument(argument)?).map(|[lab]| lab).map_err(several)

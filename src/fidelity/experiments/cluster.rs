@@ -15,8 +15,8 @@ pub(super) fn time_until_experiment_disruption() -> Span {
     EXPERIMENT_DISRUPTION_START_TIME.since(Time::ZERO)
 }
 
-/// Returns an override that ends the run once `time_after_disruption` has passed since the experiment's action (its signal,
-/// cordon or restart).
+/// Returns an override that ends the run once `time_after_disruption` has passed since the experiment's action (its
+/// signal, cordon or restart).
 pub(super) fn override_ending_run_after_disruption(time_after_disruption: Span) -> String {
     duration_override("limits.horizon", time_until_experiment_disruption() + time_after_disruption)
 }

@@ -65,8 +65,8 @@ pub(super) const DRAIN_WITH_PRESTOP_CASE: PublishedCase = PublishedCase {
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
-/// Returns the number of requests that failed within `FAILURE_WINDOW_AFTER_POD_DELETE_SECS` of the first pod deletion, the seconds
-/// from that deletion to the first and to the last of them, and whether a pod was deleted (0 or 1).
+/// Returns the number of requests that failed within `FAILURE_WINDOW_AFTER_POD_DELETE_SECS` of the first pod deletion,
+/// the seconds from that deletion to the first and to the last of them, and whether a pod was deleted (0 or 1).
 fn failed_requests_after_pod_deletion(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");

@@ -15,7 +15,8 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, ObjectFilter};
 use crate::import::syntax::tree::Location;
 
-/// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`UnsimulatedInput`]'s id.
+/// The part of a Kubernetes object that the simulator cannot model. Determines the prefix of the [`UnsimulatedInput`]'s
+/// id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum UnsimulatedInputKind<'a> {
     Field(&'a str),

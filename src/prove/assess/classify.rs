@@ -178,8 +178,8 @@ impl HarmClassifier {
     }
 
     /// Builds the pass criteria for a counterexample file. Its replay is not compared with runs that have no upgrade,
-    /// so the harm in those runs, `harm_without_upgrade`, becomes a fixed allowance. `time_at_risk` is the failing run's time
-    /// at risk of dropping requests, which must still exceed the limit.
+    /// so the harm in those runs, `harm_without_upgrade`, becomes a fixed allowance. `time_at_risk` is the failing
+    /// run's time at risk of dropping requests, which must still exceed the limit.
     pub(crate) fn pass_criteria_for_counterexample_replay(
         &self,
         harm_without_upgrade: &NoUpgradeHarm,

@@ -44,8 +44,8 @@ pub(crate) struct NoUpgradeRunSpec {
     /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
-    /// Delays this run's faults by this many times [`FAULT_DELAY_INCREMENT_PER_BASELINE_RUN`], to vary their timing between
-    /// runs.
+    /// Delays this run's faults by this many times [`FAULT_DELAY_INCREMENT_PER_BASELINE_RUN`], to vary their timing
+    /// between runs.
     injection_delay_steps: u64,
     targets: Vec<FaultTarget>,
 }

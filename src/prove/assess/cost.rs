@@ -28,8 +28,8 @@ impl NoUpgradeHarm {
     }
 }
 
-/// Returns `baseline_harm_ns`, the duration of the harm that faults do without an upgrade, plus a tolerance. Both are in
-/// nanoseconds. The tolerance allows for differences in the fault's timing: one node lease renewal period plus an
+/// Returns `baseline_harm_ns`, the duration of the harm that faults do without an upgrade, plus a tolerance. Both are
+/// in nanoseconds. The tolerance allows for differences in the fault's timing: one node lease renewal period plus an
 /// eighth of the duration (an estimate). A duration of zero gets no tolerance.
 pub(in crate::prove) const fn add_tolerance_to_baseline_harm_ns(baseline_harm_ns: u64) -> u64 {
     if baseline_harm_ns == 0 { 0 } else { baseline_harm_ns + NODE_LEASE_RENEW_PERIOD.as_nanos() + baseline_harm_ns / 8 }

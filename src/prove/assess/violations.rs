@@ -137,7 +137,8 @@ impl Violation {
     }
 }
 
-/// The violations that share a [`ViolationGroupingKey`]. Their runs differ only in seed, fault target and injection time.
+/// The violations that share a [`ViolationGroupingKey`]. Their runs differ only in seed, fault target and injection
+/// time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViolationGroup {
     pub(crate) key: ViolationGroupingKey,

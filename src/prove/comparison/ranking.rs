@@ -3,7 +3,8 @@
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
 //! significantly better in one criterion and no worse in any more important one.
 //!
-//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_METRICS_MOST_IMPORTANT_FIRST`, and give it a `PerRunMetricAccessor`.
+//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_METRICS_MOST_IMPORTANT_FIRST`, and give it a
+//! `PerRunMetricAccessor`.
 
 use std::cmp::Ordering;
 

@@ -187,8 +187,8 @@ fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Ro
     }
 }
 
-/// Returns the workload's outage or dropped requests as a `DiagnosedProblem`, if they violate the scenario's limits or the user
-/// has accepted them. Otherwise returns `None`.
+/// Returns the workload's outage or dropped requests as a `DiagnosedProblem`, if they violate the scenario's limits or
+/// the user has accepted them. Otherwise returns `None`.
 fn traffic_problem(
     index: &ScenarioIndex<'_>,
     app: AppId,

@@ -173,7 +173,8 @@ impl<'s> Minimizer<'s> {
         Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
-    /// Whether the scenario in `scenario_toml` passes the fault-free criteria once the injected faults are removed from it.
+    /// Whether the scenario in `scenario_toml` passes the fault-free criteria once the injected faults are removed from
+    /// it.
     fn scenario_passes_without_injected_faults(&mut self, scenario_toml: &Table) -> Result<bool, SearchFailure> {
         let mut fault_free = scenario_toml.clone();
         for fault in

@@ -48,8 +48,8 @@ impl ScenarioIndex<'_> {
         setting.change_to(&format!("app.{}", self.app(app).name), value, summary)
     }
 
-    /// Builds a fix that sets a duration of the workload to `seconds`. `display_name` is its name for users, such as `grace
-    /// period`.
+    /// Builds a fix that sets a duration of the workload to `seconds`. `display_name` is its name for users, such as
+    /// `grace period`.
     pub(super) fn workload_duration_setting_change(
         &self,
         app: AppId,

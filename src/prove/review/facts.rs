@@ -45,7 +45,8 @@ pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumptio
     Some(format!("[{header}]\n{key} = {value}  # {comment}"))
 }
 
-/// The workload that sends requests to `app` for the client group `client_group_path` (`WORKLOAD/GROUP`), if there is one.
+/// The workload that sends requests to `app` for the client group `client_group_path` (`WORKLOAD/GROUP`), if there is
+/// one.
 fn workload_sending_requests_to(scenario: &Scenario, app: AppId, client_group_path: &str) -> Option<AppId> {
     let (_, name) = client_group_path.split_once('/')?;
     let group = scenario.spec.groups.iter().find(|group| group.app == app && group.name == name)?;

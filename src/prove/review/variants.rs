@@ -156,9 +156,9 @@ pub(super) fn with_favorable_assumed_values(
     })
 }
 
-/// Returns a copy of the scenario with edits to settings that were guessed at import. `edit_table` gets the TOML table of
-/// each workload, client group or node pool with a guess of a kind in `setting_kinds`, and returns whether it edited the
-/// table. `None` if it edited none. The copy keeps the original's hash, pass criteria and list of guesses.
+/// Returns a copy of the scenario with edits to settings that were guessed at import. `edit_table` gets the TOML table
+/// of each workload, client group or node pool with a guess of a kind in `setting_kinds`, and returns whether it edited
+/// the table. `None` if it edited none. The copy keeps the original's hash, pass criteria and list of guesses.
 fn scenario_with_guessed_settings_edited(
     scenario: &Scenario,
     setting_kinds: &[AssumedValueKind],

@@ -16,8 +16,8 @@ const FAULT_MARK_WIDTH_PX: i32 = 4;
 /// The space between the rows of upgrade activities and the rows of fault kinds.
 const PLOT_ROW_GROUP_GAP_PX: i32 = 12;
 const PLOT_BOTTOM_MARGIN_PX: i32 = 64;
-/// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_added_harm_duration_ms` longer during the
-/// upgrade than without one.
+/// The opacity of a fault's mark in the plot, for faults whose harm lasts at least `min_added_harm_duration_ms` longer
+/// during the upgrade than without one.
 struct FaultImpactOpacityLevel {
     min_added_harm_duration_ms: u64,
     opacity_percent: u8,

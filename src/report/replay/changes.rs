@@ -87,8 +87,8 @@ fn proxy_rules_or_api_connection_change(at: f64, fact: &Fact, missed_endpoint_ch
     })
 }
 
-/// Downsamples a long series by keeping only the last value in each of `MAX_POINTS_PER_TIME_SERIES` equal intervals of the
-/// run.
+/// Downsamples a long series by keeping only the last value in each of `MAX_POINTS_PER_TIME_SERIES` equal intervals of
+/// the run.
 fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
     let min_gap_secs = trace.end.secs_f64() / MAX_POINTS_PER_TIME_SERIES;
     let mut kept: Vec<(f64, T)> = Vec::new();

@@ -171,7 +171,8 @@ fn read_workload_table<'a>(
 }
 
 /// Reads `app.NAME.sidecar`. Requests fail as soon as either container stops. So if a non-native sidecar stops serving
-/// before the main container, the sidecar's preStop hook and SIGTERM handling replace those of `app` and its `lameduck`.
+/// before the main container, the sidecar's preStop hook and SIGTERM handling replace those of `app` and its
+/// `lameduck`.
 fn apply_sidecar_shutdown(
     app: &mut AppSpec,
     lameduck: &mut Option<Lameduck>,

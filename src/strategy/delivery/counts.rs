@@ -137,8 +137,8 @@ mod tests {
         ReplicaSetCounts { spec: desired_replicas, available: available_replicas }
     }
 
-    /// Simulates scaling a canary rollout to `canary_and_stable_targets`, with new pods available at once. Returns `((final canary
-    /// replicas, final stable replicas), lowest available pod count, highest total pod count)`.
+    /// Simulates scaling a canary rollout to `canary_and_stable_targets`, with new pods available at once. Returns
+    /// `((final canary replicas, final stable replicas), lowest available pod count, highest total pod count)`.
     fn simulate_canary_scaling(
         canary_and_stable_targets: (u32, u32),
         replicas: u32,

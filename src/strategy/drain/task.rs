@@ -74,7 +74,8 @@ impl EvictionTask {
         settings.attempts.is_none_or(|attempts| attempts.open_from(self.first_attempt_at, now) == now)
     }
 
-    /// Returns the first poll time at or after `poll_time` that falls within a drain attempt. Attempts start at poll times.
+    /// Returns the first poll time at or after `poll_time` that falls within a drain attempt. Attempts start at poll
+    /// times.
     fn skip_pause_between_drain_attempts(&self, settings: &DrainSettings, poll_time: Time) -> Time {
         settings.attempts.map_or(poll_time, |attempts| attempts.open_from(self.first_attempt_at, poll_time))
     }

@@ -240,8 +240,8 @@ impl PlanExecutor {
     }
 
     /// Fails the upgrade after a node group has failed, once no group is rolling back any more. Returns true while a
-    /// rollback is still in progress. If the failed group rolled back (`failed_group_rolled_back`), the other running groups are
-    /// rolled back too where possible.
+    /// rollback is still in progress. If the failed group rolled back (`failed_group_rolled_back`), the other running
+    /// groups are rolled back too where possible.
     fn finish_rollbacks_then_fail_upgrade(
         &mut self,
         failed_group_rolled_back: bool,

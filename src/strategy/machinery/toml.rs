@@ -141,8 +141,8 @@ fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
-/// Parses a node upgrade step. Reports an error for a workers-only step if `target_node_groups` has control-plane nodes, and for a
-/// control-plane-only step if `target_node_groups` has only workers.
+/// Parses a node upgrade step. Reports an error for a workers-only step if `target_node_groups` has control-plane
+/// nodes, and for a control-plane-only step if `target_node_groups` has only workers.
 fn parse_upgrade_step_and_check_node_role(item: &Item<'_>, target_node_groups: &Groups) -> Option<Step> {
     let step = parse_upgrade_step(item)?;
     let wrong = match &step {

@@ -132,7 +132,8 @@ impl World {
         }
     }
 
-    /// Emits the trace events for a write committed to the object store. `previous_revision` is the preceding store revision.
+    /// Emits the trace events for a write committed to the object store. `previous_revision` is the preceding store
+    /// revision.
     fn emit_trace_events_for_committed_write(&mut self, change: &Change, previous_revision: Revision) {
         let (store, facts) = (&self.store, &mut self.effects.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, previous_revision);

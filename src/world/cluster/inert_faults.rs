@@ -24,8 +24,8 @@ enum LatentFaultActivationEvent {
 
 impl World {
     /// Whether an injected fault can have no further effect: its node or pod is gone, or it waits for an event, such as
-    /// a boot, that will not happen. `fault_repair` undoes the fault. `world_at_end_of_run` is the cluster at the end of the run if
-    /// no more faults occur.
+    /// a boot, that will not happen. `fault_repair` undoes the fault. `world_at_end_of_run` is the cluster at the end
+    /// of the run if no more faults occur.
     pub(crate) fn fault_has_no_further_effect(&self, fault_repair: Disturbance, world_at_end_of_run: &World) -> bool {
         let last = self.last_event_that_could_activate_fault(fault_repair);
         self.is_fault_target_gone(fault_repair)

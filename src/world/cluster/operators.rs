@@ -41,7 +41,8 @@ impl World {
         }
     }
 
-    /// Reconciles the replicated application that workload `member_workload` belongs to, after one of its processes changed.
+    /// Reconciles the replicated application that workload `member_workload` belongs to, after one of its processes
+    /// changed.
     #[inline]
     pub(super) fn reconcile_operator_managed_app_of(&mut self, member_workload: AppId) {
         if let Some(index) = self.store.layout().operators.application_index.get(&member_workload) {

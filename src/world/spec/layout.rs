@@ -57,7 +57,8 @@ pub(crate) struct NodeSchedulingProfile {
     pub(crate) capacity: NodeCapacity,
     /// The node's topology domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
     pub(crate) topology_domains: Vec<Option<u32>>,
-    /// Whether each class of workloads may run on the node, indexed by [`WorkloadSchedulingProfile::eligibility_class`].
+    /// Whether each class of workloads may run on the node, indexed by
+    /// [`WorkloadSchedulingProfile::eligibility_class`].
     pub(crate) eligibility_by_class: Vec<NodeEligibility>,
 }
 

@@ -25,7 +25,8 @@ impl ConnectFailureOdds {
         ConnectFailureOdds { refused: part(false), timed_out: part(true) }
     }
 
-    /// Adds `count` load balancer targets to `target_counts_by_odds`, which counts the targets with equal failure probabilities.
+    /// Adds `count` load balancer targets to `target_counts_by_odds`, which counts the targets with equal failure
+    /// probabilities.
     pub(super) fn tally_lb_targets_with_these_odds(self, target_counts_by_odds: &mut Vec<(Self, usize)>, count: usize) {
         match target_counts_by_odds.iter_mut().find(|(other, _)| *other == self) {
             Some((_, known)) => *known += count,

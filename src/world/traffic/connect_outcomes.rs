@@ -188,8 +188,8 @@ impl ConnectOutcomes {
         self.failures.sort_by_key(|(risk, _)| pod_and_loss_cause_sort_key(risk));
         sum_adjacent_duplicates(&mut self.failures);
     }
-    /// Returns a copy adjusted for stale conntrack entries. `misrouted_fractions` gives the fraction of attempts misrouted to each
-    /// pod.
+    /// Returns a copy adjusted for stale conntrack entries. `misrouted_fractions` gives the fraction of attempts
+    /// misrouted to each pod.
     pub(super) fn with_stale_conntrack_failures(
         &self,
         misrouted_fractions: &[(PodId, f64)],

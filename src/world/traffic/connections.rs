@@ -370,8 +370,9 @@ impl ConnectAttempts {
     }
 }
 
-/// Adds to `outcome` and `attempts` the mean numbers of lost requests and reconnection attempts on `connection_count` pooled
-/// connections. `health_and_pod` is their health and destination pod, or `None` if they are not open. Each connection gets
+/// Adds to `outcome` and `attempts` the mean numbers of lost requests and reconnection attempts on `connection_count`
+/// pooled connections. `health_and_pod` is their health and destination pod, or `None` if they are not open. Each
+/// connection gets
 /// `requests_per_connection` requests on average.
 fn add_expected_losses_and_reconnects(
     health_and_pod: Option<(ConnectionHealth, PodId)>,

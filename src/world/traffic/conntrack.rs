@@ -258,7 +258,8 @@ impl ConntrackEntryBatch {
 mod tests {
     use super::*;
 
-    /// Records `attempts_per_sec` connection attempts per second during `secs`, of which `black_holed_fraction` go to one black-holed pod.
+    /// Records `attempts_per_sec` connection attempts per second during `secs`, of which `black_holed_fraction` go to
+    /// one black-holed pod.
     fn add_black_holed_connect_attempts(
         stale: &mut StaleConntrack,
         secs: std::ops::Range<u64>,

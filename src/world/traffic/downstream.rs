@@ -105,8 +105,8 @@ impl ClientGroup {
         self.downstream_losses.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
     }
 
-    /// Samples how many of `request_count` successfully connected requests still fail. Returns each cause with the sampled
-    /// number of failures and its statistical mean.
+    /// Samples how many of `request_count` successfully connected requests still fail. Returns each cause with the
+    /// sampled number of failures and its statistical mean.
     #[inline]
     pub(super) fn sample_failures_of_connected_requests(
         &self,

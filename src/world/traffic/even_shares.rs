@@ -40,7 +40,8 @@ impl InFlightRequestBatch {
     }
 }
 
-/// Whether the client has at least `MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT` endpoints, all healthy and evenly weighted.
+/// Whether the client has at least `MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT` endpoints, all healthy and evenly
+/// weighted.
 fn can_store_one_weight_for_all_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
     client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT

@@ -149,8 +149,8 @@ impl ClientGroup {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
-    /// `record_request_outcomes_until_now` first. If `changed_node` is set, only that node or its kube-proxy rules changed, so
-    /// clients on other nodes are skipped.
+    /// `record_request_outcomes_until_now` first. If `changed_node` is set, only that node or its kube-proxy rules
+    /// changed, so clients on other nodes are skipped.
     pub(super) fn refresh_clients_and_outcomes(
         &mut self,
         changed_node: Option<NodeId>,

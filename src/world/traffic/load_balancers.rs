@@ -83,7 +83,8 @@ impl Traffic {
     }
 
     /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
-    /// whether that changed. Call `record_request_outcomes_until_now` first and `recompute_connect_outcomes` afterwards.
+    /// whether that changed. Call `record_request_outcomes_until_now` first and `recompute_connect_outcomes`
+    /// afterwards.
     pub(super) fn recompute_how_lb_node_forwards(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let Some(before) = self.equivalent_lb_node_set_of(node, app) else { return false };
         self.regroup_lb_node_by_destination_pods(node, app, ctx);

@@ -6,8 +6,8 @@
 //! attempts lose requests only if the client has no connection left.
 //!
 //! When requests are counted per interval, the number of busy connections follows its steady-state distribution
-//! ([`BusyConnectionCountDistribution`]), even right after connections were reset, and connections keep their order of use.
-//! An oversized pool shrinks at the end of an interval.
+//! ([`BusyConnectionCountDistribution`]), even right after connections were reset, and connections keep their order of
+//! use. An oversized pool shrinks at the end of an interval.
 
 use super::backends::{Backends, ConnectResponse};
 use super::busy_connections::BusyConnectionCountDistribution;

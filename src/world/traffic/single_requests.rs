@@ -33,8 +33,8 @@ struct RoutedConnection {
     serving_pod: PodId,
 }
 
-/// Identifies an unfinished request by its client group, its index in that group's `PendingRequestTable`, and a counter that
-/// tells it apart from later requests that reuse the index.
+/// Identifies an unfinished request by its client group, its index in that group's `PendingRequestTable`, and a counter
+/// that tells it apart from later requests that reuse the index.
 pub(super) type IndividualRequestId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug, Default)]

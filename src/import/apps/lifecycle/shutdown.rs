@@ -89,7 +89,8 @@ fn configured_shutdown_duration<'a>(
     texts.into_iter().filter_map(duration).min()
 }
 
-/// The shortest duration that follows `setting_name` in `config_text`, outside comments and ignoring case. A number means seconds.
+/// The shortest duration that follows `setting_name` in `config_text`, outside comments and ignoring case. A number
+/// means seconds.
 fn shortest_duration_in_config_text(config_text: &str, setting_name: &str) -> Option<Span> {
     let (config_text, setting_name) = (config_text.to_ascii_lowercase(), setting_name.to_ascii_lowercase());
     let duration = |line: &str| {

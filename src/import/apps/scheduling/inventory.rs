@@ -150,7 +150,8 @@ impl NodeInventory {
         format!("{{ {} }}", parts.join(", "))
     }
 
-    /// Formats node labels as a TOML inline table. Keeps only those that a workload refers to and `include_label` accepts.
+    /// Formats node labels as a TOML inline table. Keeps only those that a workload refers to and `include_label`
+    /// accepts.
     fn referenced_node_labels_to_inline_toml(
         &self,
         labels: &Labels,

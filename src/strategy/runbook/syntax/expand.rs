@@ -92,8 +92,8 @@ impl RunbookExpander {
         self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES
     }
 
-    /// Implements `|| true` for the commands added since index `first_step_index`: if one of them fails, the runbook skips
-    /// the rest of them and continues.
+    /// Implements `|| true` for the commands added since index `first_step_index`: if one of them fails, the runbook
+    /// skips the rest of them and continues.
     fn ignore_failures_from_step_onward(&mut self, first_step_index: usize) {
         let next = self.runbook.steps.len();
         for step in &mut self.runbook.steps[first_step_index..] {

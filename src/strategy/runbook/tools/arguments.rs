@@ -15,8 +15,8 @@ impl UsageError {
         UsageError { message: message.into(), help: help.into() }
     }
 
-    /// Returns the error for a command, flag or value `argument` that is not in `supported_arguments`. The message quotes `command_text`,
-    /// such as `kubectl drain --foo` for the word `--foo`.
+    /// Returns the error for a command, flag or value `argument` that is not in `supported_arguments`. The message
+    /// quotes `command_text`, such as `kubectl drain --foo` for the word `--foo`.
     pub(super) fn unsupported_argument(command_text: &str, argument: &str, supported_arguments: &[&str]) -> UsageError {
         let help = match nearest(argument, supported_arguments.iter().copied()) {
             Some(meant) => format!("did you mean `{meant}`?"),

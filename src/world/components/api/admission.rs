@@ -285,8 +285,8 @@ impl Api {
         self.propose_to_etcd(id, ctx);
     }
 
-    /// If request `request_id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy: Ignore`.
-    /// Returns `None` for any other request, or if a failed webhook call rejects the eviction.
+    /// If request `request_id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy:
+    /// Ignore`. Returns `None` for any other request, or if a failed webhook call rejects the eviction.
     pub(crate) fn eviction_pod_and_failed_open_webhooks(
         &mut self,
         request_id: RequestId,

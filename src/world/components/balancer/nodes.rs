@@ -28,8 +28,8 @@ struct NodeTarget {
     should_register: bool,
     /// Whether the node was manually deregistered from the load balancers. The service controller never re-adds it.
     is_deregistered: bool,
-    /// How many entries of the pod removal log (`LoadBalancerNodeTargets::workloads_of_removed_pods`) the load balancers' health checks of this
-    /// node already take into account.
+    /// How many entries of the pod removal log (`LoadBalancerNodeTargets::workloads_of_removed_pods`) the load
+    /// balancers' health checks of this node already take into account.
     pod_removals_seen: usize,
 }
 

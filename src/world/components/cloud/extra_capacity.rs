@@ -81,13 +81,14 @@ impl Cloud {
         }
     }
 
-    /// Records that one surge instance is no longer needed because `removed_node`, detached from its node group, has powered
-    /// off. Stops counting the running time of `removed_node` if it was a surge instance, or else of one added to the same
-    /// group.
+    /// Records that one surge instance is no longer needed because `removed_node`, detached from its node group, has
+    /// powered off. Stops counting the running time of `removed_node` if it was a surge instance, or else of one added
+    /// to the same group.
     pub(super) fn stop_counting_surge_instance_time(&mut self, removed_node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[removed_node].pool;
         if !self.instances[removed_node].detached {
-            // `removed_node` is still in its node group, which will replace it, so the number of surge instances is unchanged.
+            // `removed_node` is still in its node group, which will replace it, so the number of surge instances is
+            // unchanged.
             return;
         }
         let own = self.extra_capacity.surge_start_times.iter().position(|(surged, _)| *surged == removed_node);

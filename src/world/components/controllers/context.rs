@@ -87,8 +87,8 @@ impl ControllerContext<'_> {
         }
     }
     /// Sends an API write for the object `key` that a controller is reconciling, tagged as
-    /// [`ControllerWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also counts
-    /// the write as in flight.
+    /// [`ControllerWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also
+    /// counts the write as in flight.
     pub(super) fn send_api_write_for_reconcile(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             ReconcileKey::Deployment(app) => (1, app.index()),
@@ -121,8 +121,8 @@ impl ControllerContext<'_> {
     }
 }
 
-/// Identifies the controller write that an API response belongs to. `write_kind_code` (the type of write) and `object_index` (the
-/// object's id) are the numbers that [`ControllerContext::send_api_write_for_reconcile`] or
+/// Identifies the controller write that an API response belongs to. `write_kind_code` (the type of write) and
+/// `object_index` (the object's id) are the numbers that [`ControllerContext::send_api_write_for_reconcile`] or
 /// [`ControllerContext::send_api_write_bypassing_workqueue`] attached to the request.
 pub(super) fn decode_api_write_origin(write_kind_code: u32, object_index: usize) -> Option<ControllerWriteOrigin> {
     let node = NodeId::from_index(object_index);

@@ -148,8 +148,8 @@ impl EtcdSettings {
         busy.unwrap_or(&self.fsync_latency).sample(&mut ctx.draw(Purpose::Fsync, name, ordinal))
     }
 
-    /// Returns the three delays of replicating entry `log_index` to member `follower`: delivery, fsync and acknowledgement.
-    /// Refills `cache` when needed.
+    /// Returns the three delays of replicating entry `log_index` to member `follower`: delivery, fsync and
+    /// acknowledgement. Refills `cache` when needed.
     #[inline]
     pub(super) fn sample_delivery_fsync_and_ack_delays(
         &self,

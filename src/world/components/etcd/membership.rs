@@ -294,8 +294,8 @@ impl Etcd {
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Returns the number of voters that this member has been connected to for at least `MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER`,
-    /// including itself.
+    /// Returns the number of voters that this member has been connected to for at least
+    /// `MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER`, including itself.
     fn connected_voter_count(&self, member: usize) -> usize {
         let config = self.membership_known_to(member);
         let long = |other: usize| {

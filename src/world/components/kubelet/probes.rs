@@ -134,8 +134,8 @@ mod tests {
         changes
     }
 
-    /// Computes the same changes as `probe_transitions_by_brute_force` using `ProbeState`, with one step per change of the
-    /// probe's result.
+    /// Computes the same changes as `probe_transitions_by_brute_force` using `ProbeState`, with one step per change of
+    /// the probe's result.
     fn probe_transitions_using_probe_state(
         result_change_times: &[u64],
         start_nanos: u64,

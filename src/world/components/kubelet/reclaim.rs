@@ -25,8 +25,8 @@ impl Kubelets {
         self.begin_pod_cleanup_after_container_exit(pod, Time::NEVER, ctx);
     }
 
-    /// Begins reclaiming the resources of a pod whose sandbox has just been stopped. `exit_reported_at` is when the runtime
-    /// reported the container's exit.
+    /// Begins reclaiming the resources of a pod whose sandbox has just been stopped. `exit_reported_at` is when the
+    /// runtime reported the container's exit.
     pub(super) fn begin_pod_cleanup_after_container_exit(
         &mut self,
         pod: PodId,

@@ -11,8 +11,8 @@ use crate::world::spec::AppSpec;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodWorkers {
-    /// Each pod's index in `full` or, with `POD_WORKER_STORED_COMPACTLY_FLAG` set, in `compact`. `NO_POD_WORKER_INDEX` if it has
-    /// no worker.
+    /// Each pod's index in `full` or, with `POD_WORKER_STORED_COMPACTLY_FLAG` set, in `compact`. `NO_POD_WORKER_INDEX`
+    /// if it has no worker.
     locations: IdVec<PodId, u32>,
     full: SlotPool<PodWorker>,
     compact: SlotPool<CompactPodWorker>,

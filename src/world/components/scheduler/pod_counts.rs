@@ -10,9 +10,9 @@ const COMMON_TOTAL_AND_NON_TERMINATING_COUNTS: [(u32, u32); 3] = [(0, 0), (1, 1)
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadPodCounts {
-    /// The workload's pod count on each node, as a 2-bit index into [`COMMON_TOTAL_AND_NON_TERMINATING_COUNTS`]. Each element covers
-    /// 64 nodes: one word holds their low bits and the other their high bits. This lets the scheduler process 64 nodes
-    /// at a time, since most have at most one of the workload's pods.
+    /// The workload's pod count on each node, as a 2-bit index into [`COMMON_TOTAL_AND_NON_TERMINATING_COUNTS`]. Each
+    /// element covers 64 nodes: one word holds their low bits and the other their high bits. This lets the scheduler
+    /// process 64 nodes at a time, since most have at most one of the workload's pods.
     common_count_indices: Vec<[u64; 2]>,
     /// The workload's (total, non-terminating) pod counts on each node that has more than one of its pods, sorted by
     /// node.

@@ -85,8 +85,8 @@ impl NodeSearchOrder {
         }
     }
 
-    /// Finds the node at `search_position` in the scheduler's search order. Returns the node's index among its zone's nodes,
-    /// and that zone.
+    /// Finds the node at `search_position` in the scheduler's search order. Returns the node's index among its zone's
+    /// nodes, and that zone.
     fn index_in_zone_and_zone_at(&self, search_position: usize) -> (usize, ZoneId) {
         if search_position == 0 || search_position >= self.len {
             return (search_position, ZoneId(0));

@@ -30,7 +30,8 @@ pub(super) fn spec_with_one_group(change: impl FnOnce(&mut Spec, &mut ClientGrou
     spec
 }
 
-/// Returns a test spec whose pods react to SIGTERM with `on_sigterm` and get `requests_per_sec` requests per second in total.
+/// Returns a test spec whose pods react to SIGTERM with `on_sigterm` and get `requests_per_sec` requests per second in
+/// total.
 pub(super) fn spec_with_sigterm_behavior(
     on_sigterm: OnSigterm,
     requests_per_sec: u64,

@@ -131,8 +131,8 @@ impl ObjectSelection {
         self.namespace.as_ref().is_none_or(|own| own == namespace)
     }
 
-    /// Returns the objects in `candidates` that the kubectl command names, in command-line order, or all objects if it names
-    /// none. Fails if a name matches no object.
+    /// Returns the objects in `candidates` that the kubectl command names, in command-line order, or all objects if it
+    /// names none. Fails if a name matches no object.
     pub(super) fn select_objects_named_on_command_line<T: Copy>(
         &self,
         candidates: Vec<T>,
