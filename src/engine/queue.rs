@@ -472,21 +472,16 @@ mod tests {
         ]
     }
 
-    struct QueueDifferentialTestHarness {
+    struct QueueWithReference {
         queue: Queue<u32>,
         reference: ReferenceQueue,
         now: u64,
         rng_state: u64,
     }
 
-    impl QueueDifferentialTestHarness {
-        fn new() -> QueueDifferentialTestHarness {
-            QueueDifferentialTestHarness {
-                queue: Queue::new(),
-                reference: ReferenceQueue::default(),
-                now: 0,
-                rng_state: 1,
-            }
+    impl QueueWithReference {
+        fn new() -> QueueWithReference {
+            QueueWithReference { queue: Queue::new(), reference: ReferenceQueue::default(), now: 0, rng_state: 1 }
         }
         fn push_to_both(&mut self, delay_nanos: u64) {
             let (at, event) = (self.now.saturating_add(delay_nanos), self.reference.push_count as u32);
@@ -526,7 +521,7 @@ mod tests {
     proptest! {
         #[test]
         fn events_pop_by_time_then_insertion_order(steps in prop::collection::vec(any_queue_operation(), 1..120)) {
-            let mut pair = QueueDifferentialTestHarness::new();
+            let mut pair = QueueWithReference::new();
             steps.iter().for_each(|step| pair.apply_to_both(step));
             pair.pop_all_and_compare();
         }
@@ -537,9 +532,9 @@ mod tests {
             one in prop::collection::vec(any_queue_operation(), 1..30),
             other in prop::collection::vec(any_queue_operation(), 1..30),
         ) {
-            let mut pair = QueueDifferentialTestHarness::new();
+            let mut pair = QueueWithReference::new();
             before.iter().for_each(|step| pair.apply_to_both(step));
-            let mut fork = QueueDifferentialTestHarness { queue: pair.queue.clone(), reference: pair.reference.clone(), ..pair };
+            let mut fork = QueueWithReference { queue: pair.queue.clone(), reference: pair.reference.clone(), ..pair };
             one.iter().for_each(|step| pair.apply_to_both(step));
             other.iter().for_each(|step| fork.apply_to_both(step));
             pair.pop_all_and_compare();
@@ -549,7 +544,7 @@ mod tests {
 
     #[test]
     fn thousands_of_simultaneous_events_pop_in_insertion_order() {
-        let mut pair = QueueDifferentialTestHarness::new();
+        let mut pair = QueueWithReference::new();
         for group in [7_u64, 3, 7, 1_000_000_007, 3, 0] {
             (0..3_000).for_each(|_| pair.push_to_both(group));
         }
@@ -560,7 +555,7 @@ mod tests {
 
     #[test]
     fn an_event_can_be_inserted_before_simultaneous_events_already_peeked() {
-        let mut pair = QueueDifferentialTestHarness::new();
+        let mut pair = QueueWithReference::new();
         (0..500).for_each(|_| pair.push_to_both(1_000_000));
         for earlier in (0..500).rev() {
             pair.apply_to_both(&QueueOperation::Peek);
@@ -573,7 +568,7 @@ mod tests {
 
     #[test]
     fn the_queues_sorted_list_stays_short_when_many_events_are_due_soon() {
-        let mut pair = QueueDifferentialTestHarness::new();
+        let mut pair = QueueWithReference::new();
         pair.push_to_both(0);
         pair.pop_both_and_compare();
         for i in 0..20_000_u64 {
@@ -586,7 +581,7 @@ mod tests {
 
     #[test]
     fn a_small_queue_uses_only_its_sorted_list_and_no_buckets() {
-        let mut pair = QueueDifferentialTestHarness::new();
+        let mut pair = QueueWithReference::new();
         for i in 0..50_u64 {
             pair.push_to_both(i.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 30);
         }

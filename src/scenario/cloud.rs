@@ -21,8 +21,8 @@ pub(crate) enum ManagedKubernetesCloud {
 
 pub(crate) type PresetNameAndCitation = (&'static str, &'static str);
 
-const CLOUD_DEFAULT_PRESET_CITATION: &str = "rollproof's choice: this preset is the default because it is the usual one on \
-                   the upgrade strategy's cloud provider";
+const CLOUD_DEFAULT_PRESET_CITATION: &str = "rollproof's choice: this preset is the default because it is the usual \
+    one on the upgrade strategy's cloud provider";
 
 pub(crate) fn strategy_name(root: &Table) -> Option<&str> {
     strategy_string_setting(root, "name")

@@ -15,7 +15,7 @@ use super::upgrade::objective::{
     MAX_FAULT_COUNT_IN_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE, UPGRADE_TIME_LIMIT_TABLE,
 };
 use super::upgrade::probe::{
-    PROBE_KINDS_BY_NAME, PROBE_TARGET_ALL_CONTROL_PLANE_NODES, PROBE_TARGET_LOAD_BALANCER, SYNTHETIC_PROBE_TABLE,
+    PROBE_KINDS_BY_NAME, PROBE_TARGET_ALL_MEMBERS, PROBE_TARGET_LOAD_BALANCER, SYNTHETIC_PROBE_TABLE,
 };
 use super::workload::app_records::{
     BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS, SIDECAR_TABLE, VOLUME_TABLE,
@@ -62,7 +62,8 @@ pub fn schema() -> Json {
         "cluster": cluster_schema(),
         "node_pool": { "type": "array", "items": pool_schema() },
         "app": {
-            "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN }, "additionalProperties": workload_table_schema()
+            "type": "object", "propertyNames": { "pattern": DNS_LABEL_PATTERN },
+            "additionalProperties": workload_table_schema()
         },
         "budget": { "type": "array", "items": pdb_table_schema() },
         "resource_quota": layout::resource_quota_schema(),
@@ -433,7 +434,7 @@ fn probe_table_schema() -> Json {
     let kinds = PROBE_KINDS_BY_NAME.map(|(name, _)| name);
     let target = json!({
         "type": "string",
-        "pattern": format!("^({PROBE_TARGET_ALL_CONTROL_PLANE_NODES}|{PROBE_TARGET_LOAD_BALANCER}|master-[1-9][0-9]*)$"),
+        "pattern": format!("^({PROBE_TARGET_ALL_MEMBERS}|{PROBE_TARGET_LOAD_BALANCER}|master-[1-9][0-9]*)$"),
         "description": "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as \
             master-1), or the API load balancer (load-balancer).",
     });

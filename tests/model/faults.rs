@@ -477,6 +477,6 @@ fn overriding_one_key_of_a_preset_keeps_the_preset() {
     for (key, preset, setting) in [("group", "scale-set", "retry='10s'"), ("machine", "azure", "boot='10s'")] {
         let overrides = [format!("node_pool.workers.{key}='{preset}'"), format!("node_pool.workers.{key}.{setting}")];
         let scenario = scenario_with_overrides("none", "", &[&overrides[0], &overrides[1]]);
-        crate::common::assert_contains(&rollproof::scenario::resolved(&scenario), &format!("preset = \"{preset}\""));
+        crate::common::assert_contains(rollproof::scenario::resolved(&scenario), &format!("preset = \"{preset}\""));
     }
 }

@@ -23,8 +23,8 @@ pub(crate) const SCENARIO_OVERRIDES_ENV_VAR: &str = "ROLLPROOF_SET";
 
 pub(crate) const KUBE_CONTEXT_ENV_VAR: &str = "ROLLPROOF_CONTEXT";
 
-const GLOBAL_OPTIONS_HELP_HEADING: &str = "Global options";
-const FILTER_OPTIONS_HELP_HEADING: &str = "Filter options";
+const GLOBAL_HELP_HEADING: &str = "Global options";
+const FILTER_HELP_HEADING: &str = "Filter options";
 
 static VERSION_TEXT: LazyLock<String> =
     LazyLock::new(|| format!("{} (model {MODEL_VERSION})", env!("CARGO_PKG_VERSION")));
@@ -39,22 +39,22 @@ pub(crate) struct Args {
 
     /// Format of the result on stdout
     #[arg(short, long, global = true, value_enum, default_value_t = OutputFormat::Text, value_name = "FORMAT")]
-    #[arg(env = "ROLLPROOF_OUTPUT", help_heading = GLOBAL_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_OUTPUT", help_heading = GLOBAL_HELP_HEADING)]
     pub(crate) output: OutputFormat,
 
     /// When to color stdout; `auto` respects NO_COLOR, CLICOLOR_FORCE and TERM=dumb
     #[arg(long, global = true, value_enum, default_value_t = ColorMode::Auto, value_name = "WHEN")]
-    #[arg(env = "ROLLPROOF_COLOR", help_heading = GLOBAL_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_COLOR", help_heading = GLOBAL_HELP_HEADING)]
     pub(crate) color: ColorMode,
 
     /// Print only the verdict and errors
     #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = on_off_flag_parser())]
-    #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL_HELP_HEADING)]
     pub(crate) quiet: bool,
 
     /// Print more detail about the run on stderr
     #[arg(short, long, global = true, value_parser = on_off_flag_parser())]
-    #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL_HELP_HEADING)]
     pub(crate) verbose: bool,
 }
 
@@ -172,23 +172,23 @@ pub(crate) struct ImportArgs {
     pub(crate) sources: ManifestInputArgs,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
-    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_HELP_HEADING)]
     pub(crate) to: Option<String>,
 
     /// Upgrade strategy (see `rollproof list strategies`) [default: detected from the input]
-    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO_HELP_HEADING)]
     pub(crate) strategy: Option<String>,
 
     /// Import only these namespaces (comma-separated)
-    #[arg(short, long, value_name = "NAME", value_delimiter = ',', help_heading = FILTER_OPTIONS_HELP_HEADING)]
+    #[arg(short, long, value_name = "NAME", value_delimiter = ',', help_heading = FILTER_HELP_HEADING)]
     pub(crate) namespace: Vec<String>,
 
     /// Import only workloads that match this label selector, such as app=web,tier!=cache
-    #[arg(short = 'l', long, value_name = "LABELS", help_heading = FILTER_OPTIONS_HELP_HEADING)]
+    #[arg(short = 'l', long, value_name = "LABELS", help_heading = FILTER_HELP_HEADING)]
     pub(crate) selector: Option<Selector>,
 
     /// Skip files, namespaces or NAMESPACE/NAME objects that match this pattern; `*` matches any text
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = FILTER_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = FILTER_HELP_HEADING)]
     pub(crate) exclude: Vec<GlobPattern>,
 }
 

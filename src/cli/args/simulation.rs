@@ -11,15 +11,15 @@ use rollproof::report::formats::Format;
 use super::{KUBE_CONTEXT_ENV_VAR, SCENARIO_OVERRIDES_ENV_VAR, on_off_flag_parser};
 use crate::cli::values;
 
-pub(super) const SCENARIO_OPTIONS_HELP_HEADING: &str = "Scenario options";
-const INPUT_OPTIONS_HELP_HEADING: &str = "Input options";
-const FAULT_OPTIONS_HELP_HEADING: &str = "Fault injection options";
-const VERDICT_OPTIONS_HELP_HEADING: &str = "Verdict options";
-const COMPARISON_OPTIONS_HELP_HEADING: &str = "Comparison options";
-const ESTIMATION_OPTIONS_HELP_HEADING: &str = "Estimation options";
-const SEARCH_OPTIONS_HELP_HEADING: &str = "Search options";
-const EXECUTION_OPTIONS_HELP_HEADING: &str = "Execution options";
-const OUTPUT_FILE_OPTIONS_HELP_HEADING: &str = "Output file options";
+pub(super) const SCENARIO_HELP_HEADING: &str = "Scenario options";
+const INPUT_HELP_HEADING: &str = "Input options";
+const FAULT_HELP_HEADING: &str = "Fault injection options";
+const VERDICT_HELP_HEADING: &str = "Verdict options";
+const COMPARISON_HELP_HEADING: &str = "Comparison options";
+const ESTIMATION_HELP_HEADING: &str = "Estimation options";
+const SEARCH_HELP_HEADING: &str = "Search options";
+const EXECUTION_HELP_HEADING: &str = "Execution options";
+const OUTPUT_FILE_HELP_HEADING: &str = "Output file options";
 
 /// Sources of manifests other than plain files.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -27,21 +27,21 @@ pub(crate) struct ManifestInputArgs {
     /// Read the live cluster of this kubeconfig context with kubectl (read-only, never Secrets), in addition to any
     /// manifests
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
-    #[arg(env = KUBE_CONTEXT_ENV_VAR, help_heading = INPUT_OPTIONS_HELP_HEADING)]
+    #[arg(env = KUBE_CONTEXT_ENV_VAR, help_heading = INPUT_HELP_HEADING)]
     pub(crate) context: Option<String>,
 
     /// Render each directory that is a kustomization or a Helm chart with your kustomize or helm; never enables plugins
-    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = on_off_flag_parser(), help_heading = INPUT_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = on_off_flag_parser(), help_heading = INPUT_HELP_HEADING)]
     pub(crate) render: bool,
 
     /// TOML file with request rates, start-up times and other facts that replace assumptions about the manifests (see
     /// `rollproof guide facts`) [default: rollproof-facts.toml in an input directory]
-    #[arg(long, env = "ROLLPROOF_FACTS", value_name = "FILE", help_heading = INPUT_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_FACTS", value_name = "FILE", help_heading = INPUT_HELP_HEADING)]
     pub(crate) facts: Option<PathBuf>,
 
     /// TOML file that describes an operator or another product in the manifests (see `rollproof guide operators`); can
     /// be repeated
-    #[arg(long = "profile", env = "ROLLPROOF_PROFILE", value_name = "FILE", help_heading = INPUT_OPTIONS_HELP_HEADING)]
+    #[arg(long = "profile", env = "ROLLPROOF_PROFILE", value_name = "FILE", help_heading = INPUT_HELP_HEADING)]
     pub(crate) profiles: Vec<PathBuf>,
 }
 
@@ -62,38 +62,40 @@ pub(crate) struct ScenarioArgs {
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
     /// version]
-    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) to: Option<String>,
 
     /// Override a scenario key with a TOML value; can be repeated. ROLLPROOF_SET takes several overrides, separated by
     /// newlines or by `;` outside quotes, and is applied before any --set flags
-    #[arg(long = "set", env = SCENARIO_OVERRIDES_ENV_VAR, value_name = "PATH=VALUE", help_heading = SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(long = "set", env = SCENARIO_OVERRIDES_ENV_VAR, value_name = "PATH=VALUE")]
+    #[arg(help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) overrides: Vec<String>,
 
     /// Use this upgrade strategy instead of the scenario's (see `rollproof list strategies`)
-    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) strategy: Option<String>,
 
     /// Simulate the kubectl, kubeadm and kops commands in this file instead of the scenario's strategy; they are never
     /// executed (see `rollproof guide runbooks`). Built-in runbooks: book-ch18, kubeadm
     #[arg(long, env = "ROLLPROOF_RUNBOOK", value_name = "FILE", conflicts_with = "strategy")]
-    #[arg(help_heading = SCENARIO_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) runbook: Vec<PathBuf>,
 
     /// Multiply every client's request rate and stream count by this factor
     #[arg(
         long, env = "ROLLPROOF_LOAD", value_name = "FACTOR", value_parser = values::parse_load_factor,
-        help_heading = SCENARIO_OPTIONS_HELP_HEADING
+        help_heading = SCENARIO_HELP_HEADING
     )]
     pub(crate) load: Option<f64>,
 
     /// Ignore a gap (input that cannot be simulated) by its id, so that it does not make the verdict UNDECIDED;
     /// repeatable
-    #[arg(long, env = "ROLLPROOF_ACCEPT", value_name = "ID", value_delimiter = ',', help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_ACCEPT", value_name = "ID", value_delimiter = ',')]
+    #[arg(help_heading = VERDICT_HELP_HEADING)]
     pub(crate) accept: Vec<String>,
 
     /// Exit 3 (UNDECIDED) if the verdict depends on a value that the input does not give
-    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = on_off_flag_parser(), help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = on_off_flag_parser(), help_heading = VERDICT_HELP_HEADING)]
     pub(crate) strict: bool,
 }
 
@@ -104,26 +106,27 @@ pub(crate) struct RunArgs {
     pub(crate) input: ScenarioArgs,
 
     /// Random seed; the same seed reproduces the same run
-    #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) seed: u64,
 
     /// Number of threads; has no effect here, because a single run uses one thread
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
-    #[arg(help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,
 
     /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::parse_run_format)]
-    #[arg(env = "ROLLPROOF_WRITE", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_WRITE", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) write: Vec<&'static Format>,
 
     /// Output directory for result.json, report.txt and charts
-    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR")]
+    #[arg(help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) out: PathBuf,
 
     /// Print the result without writing any files
     #[arg(long, conflicts_with = "write", value_parser = on_off_flag_parser())]
-    #[arg(env = "ROLLPROOF_NO_OUT", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_NO_OUT", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) no_out: bool,
 }
 
@@ -134,7 +137,7 @@ pub(crate) struct ShellArgs {
     pub(crate) input: ScenarioArgs,
 
     /// Random seed; the same seed and commands reproduce the same session
-    #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) seed: u64,
 }
 
@@ -145,90 +148,92 @@ pub(crate) struct ProveArgs {
     pub(crate) input: ScenarioArgs,
 
     /// Maximum number of faults to inject in one run
-    #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULT_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u32).range(0..=i64::from(FAULTS_MAX)))]
     pub(crate) faults: u32,
 
     /// Faults to inject: names from `rollproof list faults`, or the sets core, independent and correlated
     #[arg(long, default_value = "independent", value_name = "KIND", value_delimiter = ',')]
-    #[arg(help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = FAULT_HELP_HEADING)]
     pub(crate) kinds: Vec<String>,
 
     /// Also estimate the probability that the upgrade fails if faults occur randomly at this hourly rate
-    #[arg(long, value_name = "RATE", value_parser = values::parse_faults_per_hour, help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "RATE", value_parser = values::parse_faults_per_hour, help_heading = FAULT_HELP_HEADING)]
     pub(crate) faults_per_hour: Option<f64>,
 
     /// Mean time between failures of each kind on each node or pod, for the chance of each flaw and residual risk
     /// [default: 90d]
     #[arg(long, value_name = "TIME", value_parser = values::parse_mtbf, conflicts_with = "faults_per_hour")]
-    #[arg(help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = FAULT_HELP_HEADING)]
     pub(crate) mtbf: Option<rollproof::base::Span>,
 
     /// Inject each fault on every target at every time, not only once for similar nodes, pods and upgrade steps
-    #[arg(long, help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, help_heading = FAULT_HELP_HEADING)]
     pub(crate) all: bool,
 
     /// Invariants to check (see `rollproof list invariants`) [default: those in the scenario's objective]
     #[arg(long = "invariants", visible_alias = "laws", value_name = "NAME", value_delimiter = ',')]
-    #[arg(value_parser = values::parse_invariant_name, help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(value_parser = values::parse_invariant_name, help_heading = VERDICT_HELP_HEADING)]
     pub(crate) laws: Vec<String>,
 
     /// Maximum number of random seeds to run for each number of faults
-    #[arg(long, default_value_t = 10_000, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 10_000, env = "ROLLPROOF_SEEDS", value_name = "N")]
+    #[arg(help_heading = VERDICT_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     pub(crate) seeds: u64,
 
     /// Run random seeds until the fraction of failing runs is shown to be below this bound
     #[arg(long, default_value_t = 0.001, value_name = "RATE", value_parser = values::parse_fraction)]
-    #[arg(help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = VERDICT_HELP_HEADING)]
     pub(crate) bound: f64,
 
     /// Statistical confidence level for --bound
     #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::parse_fraction)]
-    #[arg(help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = VERDICT_HELP_HEADING)]
     pub(crate) confidence: f64,
 
     /// Skip the static checks for risky settings (those of `rollproof check`)
-    #[arg(long, help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(long, help_heading = VERDICT_HELP_HEADING)]
     pub(crate) no_static: bool,
 
     /// Compare the result with this baseline file: exit 1 on a regression, but not on a failure already in the baseline
-    #[arg(long, value_name = "FILE", help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "FILE", help_heading = VERDICT_HELP_HEADING)]
     pub(crate) baseline: Option<PathBuf>,
 
     /// Save the current result in the --baseline file
-    #[arg(long, requires = "baseline", help_heading = VERDICT_OPTIONS_HELP_HEADING)]
+    #[arg(long, requires = "baseline", help_heading = VERDICT_HELP_HEADING)]
     pub(crate) update_baseline: bool,
 
     /// Stop at the first failing runs, and do not minimize the counterexample
-    #[arg(long, help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) fail_fast: bool,
 
     /// On a large cluster, find all flaws even if a sample of the faults refutes the plan (implied by --baseline)
-    #[arg(long, conflicts_with = "fail_fast", help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, conflicts_with = "fail_fast", help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) full_search: bool,
 
     /// Stop after this much wall-clock time, such as 90s or 10m, and report what was not tested
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) time_budget: Option<std::time::Duration>,
 
     /// Run only shard K of N; combine the shards with `rollproof merge`
-    #[arg(long, value_name = "K/N", value_parser = values::parse_shard, help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "K/N", value_parser = values::parse_shard, help_heading = EXECUTION_HELP_HEADING)]
     #[arg(conflicts_with_all = ["baseline", "fail_fast", "time_budget"])]
     pub(crate) shard: Option<Shard>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
-    #[arg(help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,
 
     /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::parse_proof_format)]
-    #[arg(env = "ROLLPROOF_WRITE", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(env = "ROLLPROOF_WRITE", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) write: Vec<&'static Format>,
 
     /// Output directory for result.json, report.txt, the proof certificate and any counterexample
-    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR")]
+    #[arg(help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) out: PathBuf,
 }
 
@@ -239,35 +244,35 @@ pub(crate) struct AdviseArgs {
     pub(crate) input: ScenarioArgs,
 
     /// Do not suggest changes to this scenario key or table, such as app.web.replicas or strategy; can be repeated
-    #[arg(long, value_name = "PATH", help_heading = SEARCH_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "PATH", help_heading = SEARCH_HELP_HEADING)]
     pub(crate) keep: Vec<String>,
 
     /// With 1, also search for changes that remove the flaws that `rollproof prove` finds with one injected fault
-    #[arg(long, default_value_t = 0, value_name = "K", help_heading = SEARCH_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 0, value_name = "K", help_heading = SEARCH_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u32).range(0..=1))]
     pub(crate) faults: u32,
 
     /// Number of random seeds to test the changes with [default: 200, or fewer if runs are long]
-    #[arg(long, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = SEARCH_OPTIONS_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = SEARCH_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) seeds: Option<u64>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
-    #[arg(help_heading = SEARCH_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = SEARCH_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,
 
     /// Stop searching after this much wall-clock time, such as 90s or 10m, and report the best tested result so far
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = SEARCH_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = SEARCH_HELP_HEADING)]
     pub(crate) time_budget: Option<std::time::Duration>,
 
     /// Write the scenario with the suggested changes to this new file
-    #[arg(long, value_name = "FILE", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "FILE", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) apply: Option<PathBuf>,
 
     /// Write the suggested changes to this new directory as Kubernetes patches, and exit with the verdict on the
     /// patched manifests
-    #[arg(long, value_name = "DIR", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "DIR", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) patch: Option<PathBuf>,
 }
 
@@ -278,62 +283,64 @@ pub(crate) struct CompareArgs {
     pub(crate) input: ScenarioArgs,
 
     /// Upgrade strategies to compare (comma-separated)
-    #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPARISON_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPARISON_HELP_HEADING)]
     pub(crate) strategies: Vec<String>,
 
     /// Scenario key and the values to compare, such as app.web.replicas=2,4 or 'app.*.pre_stop=0s,10s'; can be
     /// repeated. Every combination of values, strategies and the scenario's variants is simulated, up to 256
-    #[arg(long, value_name = "PATH=A,B", help_heading = COMPARISON_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "PATH=A,B", help_heading = COMPARISON_HELP_HEADING)]
     pub(crate) vary: Vec<String>,
 
     /// Number of random seeds; every variant runs with the same seeds
-    #[arg(long, default_value_t = 200, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = COMPARISON_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 200, env = "ROLLPROOF_SEEDS", value_name = "N")]
+    #[arg(help_heading = COMPARISON_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) seeds: u64,
 
     /// Confidence level of the reported intervals
     #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::parse_fraction)]
-    #[arg(help_heading = COMPARISON_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = COMPARISON_HELP_HEADING)]
     pub(crate) confidence: f64,
 
     /// With 1, also prove each variant with one injected fault, and rank the variants by the chance of extra harm
-    #[arg(long, default_value_t = 0, value_name = "K", help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 0, value_name = "K", help_heading = FAULT_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u32).range(0..=1))]
     pub(crate) faults: u32,
 
     /// Faults to inject: names from `rollproof list faults`, or sets [default: independent]
-    #[arg(long, value_name = "KIND", value_delimiter = ',', help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "KIND", value_delimiter = ',', help_heading = FAULT_HELP_HEADING)]
     pub(crate) kinds: Vec<String>,
 
     /// Invariants to check under faults (see `rollproof list invariants`) [default: those in the scenario's objective]
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = values::parse_invariant_name)]
-    #[arg(help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = FAULT_HELP_HEADING)]
     pub(crate) invariants: Vec<String>,
 
     /// Mean time between failures of each kind on each node or pod [default: 90d]
-    #[arg(long, value_name = "TIME", value_parser = values::parse_mtbf, help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "TIME", value_parser = values::parse_mtbf, help_heading = FAULT_HELP_HEADING)]
     pub(crate) mtbf: Option<rollproof::base::Span>,
 
     /// Highest acceptable fraction of failing runs in each proof; a lower one narrows the chances [default: 0.001]
-    #[arg(long, value_name = "RATE", value_parser = values::parse_fraction, help_heading = FAULT_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "RATE", value_parser = values::parse_fraction, help_heading = FAULT_HELP_HEADING)]
     pub(crate) bound: Option<f64>,
 
     /// Run only shard K of N; combine the shards with `rollproof merge`
-    #[arg(long, value_name = "K/N", value_parser = values::parse_shard, help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "K/N", value_parser = values::parse_shard, help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) shard: Option<Shard>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
-    #[arg(help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,
 
     /// Also write reports in these formats: html, markdown, csv-seeds
     #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::parse_comparison_format)]
-    #[arg(help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) write: Vec<&'static ComparisonFormat>,
 
     /// Output directory for result.json, report.txt and charts
-    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = OUTPUT_FILE_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR")]
+    #[arg(help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) out: PathBuf,
 }
 
@@ -344,31 +351,31 @@ pub(crate) struct RareFailureEstimationArgs {
     pub(crate) input: ScenarioArgs,
 
     /// Failure to estimate: etcd-quorum (etcd loses quorum) or ready:NAME (workload NAME has no Ready pod)
-    #[arg(long, default_value = "etcd-quorum", value_name = "EVENT", help_heading = ESTIMATION_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value = "etcd-quorum", value_name = "EVENT", help_heading = ESTIMATION_HELP_HEADING)]
     pub(crate) of: String,
 
     /// Number of runs for each replicate and level; more runs give a more precise estimate
-    #[arg(long, default_value_t = 500, value_name = "N", help_heading = ESTIMATION_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 500, value_name = "N", help_heading = ESTIMATION_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(2..=1_000_000))]
     pub(crate) effort: u64,
 
     /// Number of independent repetitions of --effort runs
-    #[arg(long, default_value_t = 32, value_name = "N", help_heading = ESTIMATION_OPTIONS_HELP_HEADING)]
+    #[arg(long, default_value_t = 32, value_name = "N", help_heading = ESTIMATION_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(2..=100_000))]
     pub(crate) replicates: u64,
 
     /// Confidence level of the reported interval
     #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::parse_fraction)]
-    #[arg(help_heading = ESTIMATION_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = ESTIMATION_HELP_HEADING)]
     pub(crate) confidence: f64,
 
     /// Highest acceptable probability: exit 0 if the estimate is below it, 1 if above, 3 if inconclusive
-    #[arg(long, value_name = "P", value_parser = values::parse_fraction, help_heading = ESTIMATION_OPTIONS_HELP_HEADING)]
+    #[arg(long, value_name = "P", value_parser = values::parse_fraction, help_heading = ESTIMATION_HELP_HEADING)]
     pub(crate) bound: Option<f64>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
-    #[arg(help_heading = EXECUTION_OPTIONS_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,
 }
 

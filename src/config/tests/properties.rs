@@ -90,7 +90,9 @@ proptest! {
     fn a_printed_tree_parses_back_equal(
         entries in prop::collection::btree_map(any::<String>(), any_value_tree(), 0..6)
     ) {
-        let ValueKind::Table(table) = table_value_from_entries(entries) else { unreachable!("the generated value is a table") };
+        let ValueKind::Table(table) = table_value_from_entries(entries) else {
+            unreachable!("the generated value is a table")
+        };
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let id = sources.add("x", &printed(&table));
         let again = parse(&sources, id, &problems);

@@ -5,7 +5,7 @@
 //! and after those runs, this module does two things:
 //!
 //! - If the upgrade fails only because of the assumed node capacity or load balancer, it simulates more capacity or
-//! connection draining instead, and tells the user so.
+//!   connection draining instead, and tells the user so.
 //! - If the upgrade passes, it tests each kind of assumed setting in one more run, with a plausible worse value.
 
 mod facts;

@@ -23,13 +23,13 @@ pub static FORMAT: Format = Format {
     render: render_chrome_trace,
 };
 
-const UPGRADE_CHROME_TRACE_PROCESS_ID: u32 = 1;
+const UPGRADE_TRACE_PID: u32 = 1;
 const CLUSTER_CHROME_TRACE_PROCESS_ID: u32 = 2;
 
 fn render_chrome_trace(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
     let RenderedResult::Run(outcome, trace) = run_or_proof else { return None };
     let mut events = vec![
-        process_name_event(UPGRADE_CHROME_TRACE_PROCESS_ID, &outcome.strategy),
+        process_name_event(UPGRADE_TRACE_PID, &outcome.strategy),
         process_name_event(CLUSTER_CHROME_TRACE_PROCESS_ID, "cluster"),
     ];
     events.extend(phase_trace_events(outcome));
@@ -57,14 +57,14 @@ fn phase_trace_events(outcome: &Outcome) -> Vec<Json> {
             units.push(&step.unit);
             let row = units.len();
             events.push(json!({
-                "ph": "M", "name": "thread_name", "pid": UPGRADE_CHROME_TRACE_PROCESS_ID, "tid": row, "args": { "name": step.unit },
+                "ph": "M", "name": "thread_name", "pid": UPGRADE_TRACE_PID, "tid": row, "args": { "name": step.unit },
             }));
             row - 1
         });
         let (start, end) =
             (seconds_to_micros(step.start_s), seconds_to_micros(step.end_s.unwrap_or(outcome.sim_seconds)));
         events.push(json!({
-            "ph": "X", "name": step.phase, "pid": UPGRADE_CHROME_TRACE_PROCESS_ID, "tid": row + 1, "ts": start, "dur": end - start,
+            "ph": "X", "name": step.phase, "pid": UPGRADE_TRACE_PID, "tid": row + 1, "ts": start, "dur": end - start,
         }));
     }
     events

@@ -321,8 +321,8 @@ static KUBE_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     &KUBE_VIP_SETTINGS,
     &[KUBE_VIP_LEASE_CITATION],
 ));
-const KUBE_VIP_LEASE_CITATION: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 \
-    s, retry period 2 s; the lease is released on graceful shutdown";
+const KUBE_VIP_LEASE_CITATION: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline \
+    10 s, retry period 2 s; the lease is released on graceful shutdown";
 const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "0",
     max_retries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
@@ -358,8 +358,8 @@ static KEEPALIVED_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&
 ));
 const KUBEADM_HA_GUIDE_CITATION: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
-const VRRP_FAILOVER_CITATION: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the \
-    skew time (0.6 s at priority 100), or only the skew time if the holder resigns";
+const VRRP_FAILOVER_CITATION: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus \
+    the skew time (0.6 s at priority 100), or only the skew time if the holder resigns";
 static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
     source: KUBEADM_HA_GUIDE_CITATION,
     algorithm: "\"preferred\"",

@@ -93,8 +93,8 @@ pub(crate) static INSTANCE_PRESETS: SettingPresetCatalog = SettingPresetCatalog 
         &AZURE_VM_PRESET_TABLE,
         &IN_PLACE_HOST_PRESET_TABLE,
     ],
-    default_citation: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
-         at boot",
+    default_citation: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download \
+        their binaries at boot",
 };
 
 struct MachineLifecycleTimeDefaults {
@@ -175,8 +175,8 @@ static EC2_PREBUILT_IMAGE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinitio
     &[EC2_BOOT_TIME_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const EC2_BOOT_TIME_CITATION: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
-     aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
+const EC2_BOOT_TIME_CITATION: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch \
+    request; aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
 static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
     source: EC2_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
@@ -193,8 +193,8 @@ static GCE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_
     &[GCE_BOOT_TIME_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const GCE_BOOT_TIME_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
-    scale-up request until pods run";
+const GCE_BOOT_TIME_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes \
+    from a scale-up request until pods run";
 static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
     source: GCE_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
@@ -211,8 +211,8 @@ static AZURE_VM_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     &[AZURE_BOOT_TIME_CITATION],
 ))
 .with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-const AZURE_BOOT_TIME_CITATION: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives \
-    the same time for pods that wait for a new node";
+const AZURE_BOOT_TIME_CITATION: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation \
+    gives the same time for pods that wait for a new node";
 static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
     source: AZURE_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
@@ -356,8 +356,8 @@ const fn node_group_settings(defaults: &CloudNodeGroupDefaults) -> [Setting; 8] 
     ]
 }
 
-const INSTANCE_HEALTH_CHECKS_OFF_CITATION: &str = "rollproof's choice: instance health checks are off, so that automatic \
-                   replacement does not shorten injected faults; real Auto Scaling groups enable them";
+const INSTANCE_HEALTH_CHECKS_OFF_CITATION: &str = "rollproof's choice: instance health checks are off, so that \
+    automatic replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "auto-scaling-group",

@@ -75,7 +75,7 @@ static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = duration_setting(
 pub(crate) const PROBE_KINDS_BY_NAME: [(&str, ProbeKind); 2] =
     [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
 /// The value of a synthetic probe's `target` that probes every control-plane node.
-pub(crate) const PROBE_TARGET_ALL_CONTROL_PLANE_NODES: &str = "each-member";
+pub(crate) const PROBE_TARGET_ALL_MEMBERS: &str = "each-member";
 pub(crate) const PROBE_TARGET_LOAD_BALANCER: &str = "load-balancer";
 
 pub(crate) fn read_synthetic_probes(
@@ -128,13 +128,12 @@ fn read_synthetic_probe(
 
 fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {
     match (item.string()?, kind) {
-        (PROBE_TARGET_ALL_CONTROL_PLANE_NODES, _) => Some(ProbeTarget::EachMember),
+        (PROBE_TARGET_ALL_MEMBERS, _) => Some(ProbeTarget::EachMember),
         (PROBE_TARGET_LOAD_BALANCER, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
         (PROBE_TARGET_LOAD_BALANCER, ProbeKind::EtcdPut) => {
             let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
-            let help = format!(
-                "set `target` to `{PROBE_TARGET_ALL_CONTROL_PLANE_NODES}`, or to a control-plane node such as `master-1`"
-            );
+            let help =
+                format!("set `target` to `{PROBE_TARGET_ALL_MEMBERS}`, or to a control-plane node such as `master-1`");
             ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
             None
         }
@@ -143,7 +142,7 @@ fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, sp
             Ok(_) | Err(_) => {
                 let message = format!("`{label}` is not a valid target for a synthetic probe");
                 let help = format!(
-                    "set `target` to `{PROBE_TARGET_ALL_CONTROL_PLANE_NODES}`, `{PROBE_TARGET_LOAD_BALANCER}`, or a \
+                    "set `target` to `{PROBE_TARGET_ALL_MEMBERS}`, `{PROBE_TARGET_LOAD_BALANCER}`, or a \
                      control-plane node such as `master-1`"
                 );
                 ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));

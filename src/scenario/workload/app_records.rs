@@ -436,7 +436,8 @@ pub(crate) static INGRESS_CONTROLLER_PRESETS: SettingPresetCatalog = SettingPres
     description: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to \
         backend pods.",
     presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
-    default_citation: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
+    default_citation: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most \
+        common",
 };
 static INGRESS_NGINX_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nginx",

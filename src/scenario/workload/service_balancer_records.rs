@@ -42,8 +42,8 @@ static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(
 ));
 const AWS_IN_TREE_PROVIDER_CITATION: &str =
     "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
-const ELB_CONNECTION_DRAINING_CITATION: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off \
-    unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
+const ELB_CONNECTION_DRAINING_CITATION: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is \
+    off unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
     completed";
 static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
     source: AWS_IN_TREE_PROVIDER_CITATION,
@@ -164,9 +164,9 @@ static ALB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::n
 ));
 const AWS_LB_CONTROLLER_INGRESS_CITATION: &str =
     "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
-const ALB_PROPAGATION_DELAY_CITATION: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was \
-    deregistered after 2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new target \
-    is healthy after one check";
+const ALB_PROPAGATION_DELAY_CITATION: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that \
+    was deregistered after 2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new \
+    target is healthy after one check";
 const ALB_TARGET_REMOVAL_CITATION: &str =
     "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
 const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
@@ -221,8 +221,8 @@ static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDe
     &GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
     &[GOOGLE_L4_HEALTH_CHECK_CITATION],
 ));
-const GOOGLE_L4_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed \
-    checks 8 s apart (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
+const GOOGLE_L4_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three \
+    failed checks 8 s apart (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
 const GOOGLE_CONNECTION_DRAINING_CITATION: &str =
     "kubernetes/ingress-gce pkg/l4/backends/backends.go: connection draining for 30 s";
 const fn google_l4_balancer_settings(

@@ -34,7 +34,8 @@ pub(crate) fn loss_risk_limits_by_workload(
         let Some(limit) = app.time_at_risk_limit else { continue };
         if scenario_wide_limit.is_none_or(|scenario_wide_limit| scenario_wide_limit > limit.max_duration) {
             let message = format!(
-                "`{}.{MAX_TIME_AT_RISK_TOML_KEY}` has no effect, because `objective.{MAX_TIME_AT_RISK_TOML_KEY}` allows more",
+                "`{}.{MAX_TIME_AT_RISK_TOML_KEY}` has no effect, because `objective.{MAX_TIME_AT_RISK_TOML_KEY}` \
+                 allows more",
                 app.table_header
             );
             let help = format!(

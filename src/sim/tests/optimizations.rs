@@ -82,7 +82,8 @@ proptest! {
         name in prop::sample::select(&KUBE_PROXY_SCENARIOS[..]), seed in 1_u64..1_000
     ) {
         let ((lazy, few), (eager, many)) = (
-            trace_hash_and_event_count(name, seed, |_| {}), trace_hash_and_event_count(name, seed, World::delivers_eagerly)
+            trace_hash_and_event_count(name, seed, |_| {}),
+            trace_hash_and_event_count(name, seed, World::delivers_eagerly)
         );
         prop_assert_eq!(lazy, eager, "{} {}", name, seed);
         prop_assert!(few <= many);

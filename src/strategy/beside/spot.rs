@@ -76,8 +76,8 @@ const fn spot_interruption_settings(
 ) -> [Setting; 4] {
     const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const SPOT_INTERRUPTION_TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during an \
-                        upgrade, because real ones are unpredictable";
+    const SPOT_INTERRUPTION_TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during \
+        an upgrade, because real ones are unpredictable";
     [
         setting(
             "first",

@@ -147,7 +147,8 @@ fn check_aks_settings(values: &SettingValues) -> Vec<Option<ToolSettingProblem>>
 fn check_maintenance_window_length(values: &SettingValues, key: &'static str) -> Option<ToolSettingProblem> {
     let lasts = values.span(key);
     let message = format!(
-        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW_DURATION}, but `{key}` is {lasts}"
+        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW_DURATION}, but `{key}` is \
+         {lasts}"
     );
     let help = "the shorter window is simulated, but you may not be able to configure it";
     (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW_DURATION)

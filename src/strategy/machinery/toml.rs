@@ -114,9 +114,9 @@ fn warn_if_surge_spans_node_pools(stage: &Stage, item: &Item<'_>, reader: &Reade
 }
 
 /// Error message for a workers-only upgrade step or setting that a custom plan applies to control-plane nodes.
-const WORKER_STEP_ON_CONTROL_PLANE_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a \
-                             control-plane node, use the `terminate` step, preceded by `remove-member` to also remove \
-                             its etcd member";
+const WORKER_STEP_ON_CONTROL_PLANE_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to \
+    replace a control-plane node, use the `terminate` step, preceded by `remove-member` to also remove its etcd \
+    member";
 
 /// Whether a step that runs at the end of a node group's upgrade requires surge nodes.
 fn final_step_needs_surge_nodes(finish_step: &FinalStep) -> bool {

@@ -169,17 +169,12 @@ mod tests {
     }
 
     /// Enumerates every order in which the load balancer can try the targets.
-    fn brute_force_refusal_and_timeout_odds(
-        targets: &[ConnectFailureOdds],
-        tries: u32,
-        max_timeouts: u64,
-    ) -> (f64, f64) {
+    fn brute_force_loss_chances(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let (mut refused, mut silenced) = (0.0, 0.0);
         for (index, target) in targets.iter().enumerate() {
             let rest = [&targets[..index], &targets[index + 1..]].concat();
             let retry = |max_timeouts| {
-                (tries > 1 && !rest.is_empty())
-                    .then(|| brute_force_refusal_and_timeout_odds(&rest, tries - 1, max_timeouts))
+                (tries > 1 && !rest.is_empty()).then(|| brute_force_loss_chances(&rest, tries - 1, max_timeouts))
             };
             let after_refusal = retry(max_timeouts).unwrap_or((1.0, 0.0));
             let after_timeout = max_timeouts.checked_sub(1).and_then(retry).unwrap_or((0.0, 1.0));
@@ -199,7 +194,8 @@ mod tests {
             let mixed = ConnectFailureOdds { refused: 0.25, timed_out: 0.5 };
             let all = [ALWAYS_CONNECTING_LB_TARGET, REFUSING_TARGET, UNRESPONSIVE_TARGET, mixed];
             let targets: Vec<ConnectFailureOdds> = kinds.into_iter().map(|kind| all[kind]).collect();
-            assert_loss_chances(&targets, tries, max_timeouts, brute_force_refusal_and_timeout_odds(&targets, tries, max_timeouts));
+            let expected = brute_force_loss_chances(&targets, tries, max_timeouts);
+            assert_loss_chances(&targets, tries, max_timeouts, expected);
         }
     }
 

@@ -111,7 +111,7 @@ mod tests {
     /// Reference implementation that runs every probe attempt. Returns the time and new value of each change of
     /// outcome.
     fn probe_transitions_by_brute_force(
-        result_change_times: &[u64],
+        change_times: &[u64],
         start_nanos: u64,
         schedule: ProbeSchedule,
         success_and_failure_thresholds: (u32, u32),
@@ -121,7 +121,7 @@ mod tests {
         let mut changes = Vec::new();
         let mut at = Time::from_nanos(start_nanos).next_tick(schedule.first_probe_at, schedule.period);
         while at.nanos() < end_nanos {
-            let succeeds = result_change_times.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
+            let succeeds = change_times.iter().filter(|flip| **flip <= at.nanos()).count() % 2 == 1;
             run = if last == Some(succeeds) { run + 1 } else { 1 };
             last = Some(succeeds);
             let threshold = if succeeds { success_and_failure_thresholds.0 } else { success_and_failure_thresholds.1 };
@@ -137,7 +137,7 @@ mod tests {
     /// Computes the same changes as `probe_transitions_by_brute_force` using `ProbeState`, with one step per change of
     /// the probe's result.
     fn probe_transitions_using_probe_state(
-        result_change_times: &[u64],
+        change_times: &[u64],
         start_nanos: u64,
         schedule: ProbeSchedule,
         success_and_failure_thresholds: (u32, u32),
@@ -145,9 +145,9 @@ mod tests {
     ) -> Vec<(Time, bool)> {
         let mut changes = Vec::new();
         let mut outcome = false;
-        let early = result_change_times.iter().filter(|flip| **flip <= start_nanos).count();
+        let early = change_times.iter().filter(|flip| **flip <= start_nanos).count();
         let mut probe = ProbeState::new_probing_since(Time::from_nanos(start_nanos), early % 2 == 1);
-        for next in result_change_times[early..].iter().copied().chain([end_nanos]) {
+        for next in change_times[early..].iter().copied().chain([end_nanos]) {
             if probe.next_attempt_would_succeed() != outcome {
                 let threshold = if probe.next_attempt_would_succeed() {
                     success_and_failure_thresholds.0
@@ -170,18 +170,18 @@ mod tests {
     proptest! {
         #[test]
         fn computed_thresholds_match_running_every_probe_attempt(
-            mut result_change_times in proptest::collection::vec(0_u64..2_000, 0..40),
+            mut change_times in proptest::collection::vec(0_u64..2_000, 0..40),
             first in 0_u64..200,
             phase in 0_u64..300,
             period in 1_u64..60,
             successes in 1_u32..4,
             failures in 1_u32..6,
         ) {
-            result_change_times.sort_unstable();
-            result_change_times.dedup();
+            change_times.sort_unstable();
+            change_times.dedup();
             let ticks = ProbeSchedule { first_probe_at: Time::from_nanos(phase), period: Span::nanos(period) };
-            let eager = probe_transitions_by_brute_force(&result_change_times, first, ticks, (successes, failures), 2_500);
-            let computed = probe_transitions_using_probe_state(&result_change_times, first, ticks, (successes, failures), 2_500);
+            let eager = probe_transitions_by_brute_force(&change_times, first, ticks, (successes, failures), 2_500);
+            let computed = probe_transitions_using_probe_state(&change_times, first, ticks, (successes, failures), 2_500);
             prop_assert_eq!(computed, eager);
         }
     }
