@@ -152,7 +152,8 @@ impl Simulation {
         Ok(self.event_count == events + 1 && !self.has_active_faults(reference))
     }
 
-    /// Ends the run now and evaluates it. `None` if only a complete run can decide whether the upgrade passes.
+    /// Ends the run now and returns it with `true`, which marks it as stopped early. Returns `None` if only a complete
+    /// run can decide whether the upgrade passes.
     fn stop_early_if_verdict_is_known(mut self, scenario: &Scenario) -> Result<Option<(FinishedRun, bool)>, RunError> {
         self.end_run_at(self.world.now())?;
         let ended = self.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?;

@@ -35,46 +35,41 @@ pub fn dispersion<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
     permutation_test(few, many, |rank, count| rank.abs_diff(count + 1))
 }
 
-/// Runs an exact two-sample permutation test. Its statistic is the sum of the scores of `smaller_sample`, which may
-/// also be the larger of the two. `score` receives twice a value's rank (ties get their average rank) and the size of
-/// both samples together.
-fn permutation_test<T: Ord + Copy>(
-    smaller_sample: &[T],
-    larger_sample: &[T],
-    score: impl Fn(usize, usize) -> usize,
-) -> Tails {
-    if smaller_sample.is_empty() || larger_sample.is_empty() {
+/// Runs an exact two-sample permutation test. Its statistic is the sum of the scores of `sample`. `score` receives
+/// twice a value's rank (ties get their average rank) and the size of both samples together.
+fn permutation_test<T: Ord + Copy>(sample: &[T], other_sample: &[T], score: impl Fn(usize, usize) -> usize) -> Tails {
+    if sample.is_empty() || other_sample.is_empty() {
         return Tails::CERTAIN;
     }
-    let (ranks, of_few) = tie_average_ranks(smaller_sample, larger_sample);
+    let (ranks, ranks_of_sample) = tie_average_ranks(sample, other_sample);
     let count = ranks.len();
     let scores: Vec<usize> = ranks.iter().map(|rank| score(*rank, count)).collect();
-    let observed: usize = of_few.iter().map(|rank| score(*rank, count)).sum();
+    let observed: usize = ranks_of_sample.iter().map(|rank| score(*rank, count)).sum();
     let total: usize = scores.iter().sum();
     // Either sample's rank score sum determines the other's, so compute the distribution for the smaller sample.
-    let tails = match smaller_sample.len() <= larger_sample.len() {
-        true => subset_sum_tails(&scores, smaller_sample.len(), observed),
+    let tails = match sample.len() <= other_sample.len() {
+        true => subset_sum_tails(&scores, sample.len(), observed),
         false => {
-            let of_rest = subset_sum_tails(&scores, larger_sample.len(), total - observed);
+            let of_rest = subset_sum_tails(&scores, other_sample.len(), total - observed);
             Tails { low: of_rest.high, high: of_rest.low }
         }
     };
     Tails { low: tails.low.max(MIN_P_VALUE), high: tails.high.max(MIN_P_VALUE) }
 }
 
-/// Returns the doubled mid-ranks of the pooled sample in ascending order, and those of `smaller_sample` alone. Ranks
+/// Returns the doubled mid-ranks of the pooled sample in ascending order, and those of `sample` alone. Ranks
 /// start at 1.
-fn tie_average_ranks<T: Ord + Copy>(smaller_sample: &[T], larger_sample: &[T]) -> (Vec<usize>, Vec<usize>) {
-    let mut pooled: Vec<(T, bool)> = smaller_sample.iter().map(|value| (*value, true)).collect();
-    pooled.extend(larger_sample.iter().map(|value| (*value, false)));
+fn tie_average_ranks<T: Ord + Copy>(sample: &[T], other_sample: &[T]) -> (Vec<usize>, Vec<usize>) {
+    let mut pooled: Vec<(T, bool)> = sample.iter().map(|value| (*value, true)).collect();
+    pooled.extend(other_sample.iter().map(|value| (*value, false)));
     pooled.sort_unstable();
-    let (mut ranks, mut of_few) = (Vec::with_capacity(pooled.len()), Vec::with_capacity(smaller_sample.len()));
+    let (mut ranks, mut ranks_of_sample) = (Vec::with_capacity(pooled.len()), Vec::with_capacity(sample.len()));
     for tied in pooled.chunk_by(|one, other| one.0 == other.0) {
         let doubled = 2 * ranks.len() + tied.len() + 1;
         ranks.extend(tied.iter().map(|_| doubled));
-        of_few.extend(tied.iter().filter(|(_, is_few)| *is_few).map(|_| doubled));
+        ranks_of_sample.extend(tied.iter().filter(|(_, is_few)| *is_few).map(|_| doubled));
     }
-    (ranks, of_few)
+    (ranks, ranks_of_sample)
 }
 
 /// Returns the tail probabilities of `observed_sum` among the sums of all subsets of `subset_size` scores.
@@ -152,16 +147,12 @@ mod tests {
     use super::*;
 
     /// Computes a rank test's two one-sided p-values by enumerating every subset of the pooled ranks.
-    fn brute_force_rank_p_values(
-        smaller_sample: &[u32],
-        larger_sample: &[u32],
-        score: fn(usize, usize) -> usize,
-    ) -> Tails {
-        let (ranks, of_few) = tie_average_ranks(smaller_sample, larger_sample);
+    fn brute_force_rank_p_values(sample: &[u32], other_sample: &[u32], score: fn(usize, usize) -> usize) -> Tails {
+        let (ranks, ranks_of_sample) = tie_average_ranks(sample, other_sample);
         let count = ranks.len();
-        let observed: usize = of_few.iter().map(|rank| score(*rank, count)).sum();
+        let observed: usize = ranks_of_sample.iter().map(|rank| score(*rank, count)).sum();
         let (mut low, mut high, mut all) = (0.0, 0.0, 0.0);
-        for choice in (0_u32..1 << count).filter(|choice| choice.count_ones() as usize == smaller_sample.len()) {
+        for choice in (0_u32..1 << count).filter(|choice| choice.count_ones() as usize == sample.len()) {
             let sum: usize = (0..count).filter(|i| choice >> i & 1 == 1).map(|i| score(ranks[i], count)).sum();
             all += 1.0;
             low += f64::from(u8::from(sum <= observed));
@@ -217,8 +208,8 @@ mod tests {
     fn the_fft_method_matches_plain_dynamic_programming() {
         for (n, m, kinds) in [(16, 60, 9), (30, 30, 50), (40, 45, 1_000_000), (3, 150, 1_000_000), (40, 90, 5)] {
             let (few, many) = (seeded_random_integers(n, kinds, 5), seeded_random_integers(m, kinds, 6));
-            let (ranks, of_few) = tie_average_ranks(&few, &many);
-            let theirs = Tails::from_unnormalized_pmf(of_few.iter().sum(), &count_subset_sums(&ranks, n));
+            let (ranks, ranks_of_sample) = tie_average_ranks(&few, &many);
+            let theirs = Tails::from_unnormalized_pmf(ranks_of_sample.iter().sum(), &count_subset_sums(&ranks, n));
             assert_close(location(&few, &many), theirs, &format!("{n} against {m}"));
         }
     }

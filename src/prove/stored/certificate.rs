@@ -239,7 +239,7 @@ impl Certificate {
         number(&self.model_version).is_some_and(|theirs| number(MODEL_VERSION).is_some_and(|own| theirs < own))
     }
 
-    /// The scenario and proof options, regardless of the model version, so that the current model can redo the proof.
+    /// Loads the certificate's scenario and proof options, even if an older simulator wrote it, to prove it again.
     ///
     /// # Errors
     /// If the certificate is invalid or incompatible with this build.

@@ -51,9 +51,9 @@ impl Backends {
 }
 
 impl ConnectOutcomes {
-    /// Adds the connection outcomes for a client on `node` that retries until one of the pods `members` answers. While
-    /// all members are down, its connections count as successful, and the application's availability decides the
-    /// result.
+    /// Adds the connection outcomes for a client on `node` that retries until one of the pods `members` answers. An
+    /// outage of all members is not counted here: the application starts to reject requests once the client's retry
+    /// period is over.
     pub(super) fn add_failover_pod_outcomes(&mut self, node: NodeId, members: &[PodId], backends: &Backends) {
         let serves = |pod: &PodId| backends.connect_response(Some(node), *pod) == ConnectResponse::Accept;
         let serving: Vec<PodId> = members.iter().copied().filter(serves).collect();
