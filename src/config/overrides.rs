@@ -57,19 +57,27 @@ impl Override {
         Override { path, value }
     }
 
-    /// Whether this override sets something inside a table named `key`, as `a.key.b=1` does.
-    pub(crate) fn descends_into(&self, key: &str) -> bool {
-        self.path.iter().rev().skip(1).any(|segment| segment.key.name == key)
-    }
-
     /// Writes the value into `root`, creating intermediate tables and replacing any previous value. Reports an error
     /// and returns `false` if the path does not resolve.
     ///
     /// `exclusive` lists groups of mutually exclusive keys. Setting one of them, or anything nested in it, removes the
     /// rest of its group from the same table. A key may be qualified with its parents, as in `pdb.min_available`.
     pub fn apply(&self, root: &mut Table, exclusive: &[&[&str]], problems: &Diagnostics) -> bool {
+        self.apply_expanding_shorthands(root, exclusive, |_, _| {}, problems)
+    }
+
+    /// Like [`Override::apply`], but calls `expand` with each table and key that the path continues below. It can turn
+    /// a shorthand into a table, whose other keys the override then keeps.
+    pub(crate) fn apply_expanding_shorthands(
+        &self,
+        root: &mut Table,
+        exclusive: &[&[&str]],
+        expand: fn(&mut Table, &str),
+        problems: &Diagnostics,
+    ) -> bool {
         let paths = wildcard::expand_wildcard_path(&self.path, root);
-        match paths.and_then(|paths| paths.iter().try_for_each(|path| self.insert_at_path(path, root, exclusive))) {
+        let insert = |path: &Vec<_>| self.insert_at_path(path, root, exclusive, expand);
+        match paths.and_then(|paths| paths.iter().try_for_each(insert)) {
             Ok(()) => true,
             Err(problem) => {
                 problems.report(problem);
@@ -83,6 +91,7 @@ impl Override {
         path: &[OverridePathSegment],
         root: &mut Table,
         exclusive_key_groups: &[&[&str]],
+        expand_shorthand: fn(&mut Table, &str),
     ) -> Result<(), Diagnostic> {
         let mut table = root;
         let mut names: Vec<&str> = Vec::new();
@@ -91,6 +100,9 @@ impl Override {
             let Some((segment, further)) = rest.split_first() else { return Ok(()) };
             names.push(&segment.key.name);
             remove_mutually_exclusive_keys(table, &names, exclusive_key_groups);
+            if !further.is_empty() {
+                expand_shorthand(table, &segment.key.name);
+            }
             let at = entry_index_or_insert_table(table, &segment.key);
             let slot = &mut table.entries[at].1;
             rest = further;

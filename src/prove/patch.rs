@@ -55,7 +55,7 @@ use super::review::{self, AssumptionReview};
 use super::runs::batch::{
     BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed_with_detail,
 };
-use crate::base::{Collect, DynSort, Version};
+use crate::base::{Collect, DynSort};
 use crate::config::Setting;
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, SettingChangeRequest, patch_folder_files, plan_patches,
@@ -165,7 +165,7 @@ impl Patch {
     pub(crate) fn from_advice_using_manifest_names(
         advice: &Advice,
         files: &InputFiles,
-        version: Version,
+        version: crate::base::Version,
         setting_path_of: impl Fn(&AdvisedChange) -> String,
     ) -> Patch {
         let request = |change| to_setting_change_request(setting_path_of(change), change);

@@ -158,6 +158,7 @@ fn saving_a_session_overwrites_another_file_only_with_the_force_flag() {
     folder.write("d", "notes");
     folder.run_with_stdin("shell book-ch18 --to 1.14.10", "save --forced\n");
     assert_eq!(folder.read("d"), "notes");
+    assert!(!folder.join("--forced").exists());
     folder.run_with_stdin("shell book-ch18 --to 1.14.10", "save --force d\n");
     assert_ne!(folder.read("d"), "notes");
 }

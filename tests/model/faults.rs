@@ -473,6 +473,22 @@ fn a_sidecar_that_exits_during_the_lameduck_period_drops_requests() {
 }
 
 #[test]
+fn a_draining_sidecar_does_not_hide_an_abrupt_exit_after_the_lameduck_period() {
+    let sidecar = "app.web.sidecar={ on_sigterm = 'drain', pre_stop = '14s' }";
+    let overrides = ["app.web.pre_stop='0s'", "app.web.lameduck='15s'", "app.web.on_sigterm='exit'", sidecar];
+    let kept = "[app.web.traffic.kept]\nfrom = \"pool:clients\"\nconnections = \"kept-alive\"\nrps = 5000\n";
+    assert!(run_traced(&scenario_with_overrides("gke-surge", kept, &overrides), 1).0.requests.lost > 0);
+}
+
+#[test]
+fn overriding_a_router_key_leaves_other_workloads_and_the_keyword_none_alone() {
+    let apps = "[app.a]\nrouter = \"none\"\n[app.b]\nrouter = \"envoy\"\n";
+    let overridden = scenario_with_overrides("none", apps, &["app.a.router.next_tries=2"]);
+    let written = scenario_with_overrides("none", &apps.replace("\"none\"", "{ next_tries = 2 }"), &[]);
+    assert_eq!(overridden.hash, written.hash);
+}
+
+#[test]
 fn overriding_one_key_of_a_preset_keeps_the_preset() {
     for (key, preset, setting) in [("group", "scale-set", "retry='10s'"), ("machine", "azure", "boot='10s'")] {
         let overrides = [format!("node_pool.workers.{key}='{preset}'"), format!("node_pool.workers.{key}.{setting}")];

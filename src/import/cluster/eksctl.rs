@@ -10,6 +10,9 @@ use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::YamlRef;
 
+/// The number of nodes in a group without a size. Source: eksctl's documented default for `desiredCapacity`.
+const EKSCTL_DEFAULT_NODE_COUNT: u32 = 2;
+
 pub(super) fn read_eksctl_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     let Some(object) = objects.iter().find(|object| object.kind == Kind::Eksctl) else { return cluster };
@@ -84,10 +87,9 @@ fn read_node_group(
         .filter(|(max, _)| *max > 0)
         .map(|(max, location)| ValueWithOrigin::from_input(max, location));
     let (min, max) = (size("minSize"), size("maxSize"));
-    let empty = max.filter(|(max, _)| *max == 0);
-    let given = empty.or(size("desiredCapacity").or(min).filter(|(count, _)| *count > 0));
-    pool.count = Some(given.map_or_else(
-        || ValueWithOrigin::assumed(2, "eksctl defaults to 2 nodes"),
+    let given = size("desiredCapacity").or(min).filter(|(count, _)| *count > 0);
+    pool.count = Some(given.or(max.filter(|(max, _)| *max < EKSCTL_DEFAULT_NODE_COUNT)).map_or_else(
+        || ValueWithOrigin::assumed(EKSCTL_DEFAULT_NODE_COUNT, "eksctl defaults to 2 nodes"),
         |(count, location)| ValueWithOrigin::from_input(count, location),
     ));
     if let (Some((min, location)), Some((max, _))) = (min, max)

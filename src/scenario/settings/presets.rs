@@ -10,27 +10,30 @@ const MUTUALLY_EXCLUSIVE_TOML_KEYS: &[&[&str]] =
 /// Turns `machine = "ec2"` into `machine = { preset = "ec2" }`, for every `machine` and `load_balancer` key. Both forms
 /// then have the same scenario hash.
 pub(crate) fn expand_preset_shorthands(root: &mut Table) {
-    expand_preset_names(root, &["machine", "load_balancer"]);
+    if let Some(plane) = root.child_table_mut("cluster").and_then(|cluster| cluster.child_table_mut("control_plane")) {
+        expand_preset_name_to_table(plane, "load_balancer");
+        expand_preset_name_to_table(plane, "machine");
+    }
+    for pool in root.tables_in_array_mut("node_pool") {
+        expand_preset_name_to_table(pool, "machine");
+    }
+    let apps = root.child_table_mut("app").into_iter().flat_map(|apps| &mut apps.entries);
+    for app in apps.filter_map(|(_, app)| app.as_table_mut()) {
+        expand_preset_name_to_table(app, "load_balancer");
+    }
 }
 
 /// Applies a `--set` override. One that changes a single setting of a preset keeps the rest of that preset.
 pub(crate) fn apply_override(change: &Override, root: &mut Table, problems: &Diagnostics) {
-    // Expanding these keys in every scenario would change the hashes that stored certificates and baselines contain.
-    for key in ["group", "router", "l2_announcement"].into_iter().filter(|key| change.descends_into(key)) {
-        expand_preset_names(root, &[key]);
-    }
-    change.apply(root, MUTUALLY_EXCLUSIVE_TOML_KEYS, problems);
+    // Expanding these keys everywhere would change the hashes that stored certificates and baselines contain.
+    let expand = |table: &mut Table, key: &str| {
+        let is_off = table.get(key).and_then(|value| value.as_str()) == Some("none");
+        if matches!(key, "group" | "router" | "l2_announcement") && !is_off {
+            expand_preset_name_to_table(table, key);
+        }
+    };
+    change.apply_expanding_shorthands(root, MUTUALLY_EXCLUSIVE_TOML_KEYS, expand, problems);
     expand_preset_shorthands(root);
-}
-
-fn expand_preset_names(root: &mut Table, keys: &[&str]) {
-    let expand = |table: &mut Table| keys.iter().for_each(|key| expand_preset_name_to_table(table, key));
-    if let Some(plane) = root.child_table_mut("cluster").and_then(|cluster| cluster.child_table_mut("control_plane")) {
-        expand(plane);
-    }
-    root.tables_in_array_mut("node_pool").for_each(expand);
-    let apps = root.child_table_mut("app").into_iter().flat_map(|apps| &mut apps.entries);
-    apps.filter_map(|(_, app)| app.as_table_mut()).for_each(expand);
 }
 
 fn expand_preset_name_to_table(table: &mut Table, key: &str) {

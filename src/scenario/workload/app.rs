@@ -9,7 +9,7 @@ use super::parsed::{ParsedLameduckAndL2Announcement, ParsedPdb, ParsedWorkload};
 use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
 use super::{apis, pdb};
-use crate::base::{Collect, DynSort, Id, Rate, Span};
+use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues, code};
@@ -184,12 +184,19 @@ fn apply_sidecar_shutdown(
     ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
     let values = &fields.values;
     let pre_stop = values.span("pre_stop");
-    let app_serves_for = app.pre_stop + lameduck.map_or(Span::ZERO, |lameduck| lameduck.duration);
-    if !values.flag("native") && (pre_stop < app_serves_for || app.on_sigterm == OnSigterm::Ignore) {
-        (app.pre_stop, app.on_sigterm) = (pre_stop, read_sigterm_behavior(&fields));
-        app.sidecar_goes_first = true;
-        *lameduck = None;
+    let stops_first = pre_stop < app.pre_stop || app.on_sigterm == OnSigterm::Ignore;
+    let stops_in_lameduck = lameduck.is_some_and(|lameduck| pre_stop < app.pre_stop + lameduck.duration);
+    if values.flag("native") || !(stops_first || stops_in_lameduck) {
+        return;
     }
+    let on_sigterm = read_sigterm_behavior(&fields);
+    // The main container may end its lameduck period while the sidecar still drains, so keep the more abrupt exit.
+    let app_is_more_abrupt =
+        matches!((app.on_sigterm, on_sigterm), (OnSigterm::Exit, _) | (OnSigterm::CloseIdle, OnSigterm::Drain));
+    if stops_first || !app_is_more_abrupt {
+        app.on_sigterm = on_sigterm;
+    }
+    (app.pre_stop, app.sidecar_goes_first, *lameduck) = (pre_stop, true, None);
 }
 
 /// Resolves the node pools in a workload's `pool` key, sorted so that their written order does not matter.

@@ -195,6 +195,13 @@ fn node_groups_that_can_have_no_nodes_are_left_out() {
 }
 
 #[test]
+fn an_eksctl_group_that_scales_from_zero_stays_within_its_maximum_size() {
+    let groups = "managedNodeGroups: [{name: ng, desiredCapacity: 0, minSize: 0, maxSize: 1}]";
+    let config = crate::common::flow_style_manifest("eksctl.io/v1alpha5", "ClusterConfig", "name: shop", groups);
+    assert_values(&import_yaml_text(&config), "[[node_pool]]", &["count"], &["1"]);
+}
+
+#[test]
 fn a_malformed_instance_type_gives_a_pool_of_unknown_size() {
     for name in ["écpu-é4gb", "m5.2000000000xlarge"] {
         let groups = format!("managedNodeGroups: [{{name: ng, instanceType: {name}}}]");

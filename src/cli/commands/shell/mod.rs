@@ -351,6 +351,9 @@ fn parse_output_file_argument(
     let forced = arguments.strip_prefix("--force").filter(|rest| rest.chars().next().is_none_or(char::is_whitespace));
     let name = forced.unwrap_or(arguments).trim().trim_matches(['"', '\'']);
     let refuse = |message: String, help: String| Failure::Input(format_error(&message, Some(&help)));
+    if name.starts_with("--") {
+        return Err(refuse(format!("unknown option `{name}`"), format!("type `{command} [--force] FILE`")));
+    }
     let path = Some(Path::new(name)).filter(|_| !name.is_empty()).or(default);
     let path =
         path.ok_or_else(|| refuse(format!("`{command}` needs a file name"), format!("type `{command} runbook.sh`")))?;
