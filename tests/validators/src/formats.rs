@@ -23,7 +23,8 @@ fn sarif_has_a_result_for_each_finding_at_its_workload() {
     let known = run.tool.driver.rules.as_ref().expect("the SARIF run lists rules");
     assert!(rules.iter().all(|rule| known.iter().any(|known| known.id == *rule)));
     assert!(known.iter().all(|rule| rule.full_description.is_some() && rule.help.is_some()));
-    let result = &serde_json::from_str::<serde_json::Value>(&text).expect("the output is JSON")["runs"][0]["results"][0];
+    let result =
+        &serde_json::from_str::<serde_json::Value>(&text).expect("the output is JSON")["runs"][0]["results"][0];
     let place = &result["locations"][0]["physicalLocation"];
     let line = include_str!("../../../scenarios/no-prestop.toml").lines().position(|line| line == "[app.web]");
     assert_eq!(place["region"]["startLine"], line.expect("the scenario has the workload") + 1);
