@@ -29,6 +29,7 @@ mod networking;
 mod options;
 mod page;
 mod patches;
+mod pins;
 mod prove;
 mod prove_command;
 mod rare;

@@ -61,6 +61,11 @@ pub fn scenario_names_on_disk() -> Vec<String> {
     names
 }
 
+/// Six hexadecimal digits that change when `bytes` do.
+pub fn short_hash(bytes: impl AsRef<[u8]>) -> String {
+    blake3::hash(bytes.as_ref()).to_hex()[..6].to_owned()
+}
+
 pub fn owned_strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|&text| text.to_owned()).collect()
 }

@@ -35,6 +35,7 @@ mod library;
 mod live_dumps;
 mod manifests;
 mod operators;
+mod pins;
 #[cfg(feature = "proptest")]
 mod planted;
 mod platforms;

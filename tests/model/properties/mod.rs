@@ -1,6 +1,6 @@
 //! Properties of every run, tested on random clusters, strategies, workloads, clients and faults.
 
-mod plans;
+pub mod plans;
 
 use plans::{RandomScenario, any_scenario};
 use proptest::prelude::*;

@@ -1,0 +1,62 @@
+//! Pins the output of `import`, `check --resolved`, `advise -o json` and `schema`. A refactoring moves no pin, and a
+//! commit that moves one says why. Update them with `INSTA_UPDATE=always cargo test --all-features pins`.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+
+use crate::common::{files_under, repository_root, scenario_names_on_disk, short_hash};
+use crate::harness::{output_with_stdin, rollproof};
+
+/// The exit code and stdout of a command in the repository, without the version numbers that each release changes.
+fn output(command_line: &str, stdin: &[u8]) -> String {
+    let words: Vec<_> = command_line.split_whitespace().collect();
+    let output = output_with_stdin(rollproof(&words).current_dir(repository_root()), stdin);
+    let model = format!("\"model_version\": \"{}\"", rollproof::MODEL_VERSION);
+    format!("{:?}\n{}", output.code, output.stdout.replace(env!("CARGO_PKG_VERSION"), "").replace(&model, ""))
+}
+
+fn pin(command_line: &str) -> String {
+    format!("{} {command_line}", short_hash(output(command_line, &[])))
+}
+
+/// The sorted paths, relative to the repository, of the files under `dir` that end in `suffix`.
+fn inputs(dir: &str, suffix: &str) -> Vec<String> {
+    let files = files_under(&repository_root().join(dir));
+    let relative = files.iter().filter_map(|path| path.strip_prefix(repository_root()).ok()?.to_str());
+    let mut paths: Vec<_> = relative.filter(|path| path.ends_with(suffix)).map(|it| it.replace('\\', "/")).collect();
+    paths.sort();
+    paths
+}
+
+#[test]
+fn imports_keep_their_output() {
+    let mut manifests = vec!["scenarios/shop".to_owned(), "scenarios/shop-fixed".to_owned()];
+    manifests.extend(inputs("tests/conformance/patch_cases", ".yaml").into_iter().filter(|it| !it.contains("kustom")));
+    let mut lines: Vec<_> = manifests.iter().map(|path| pin(&format!("import {path} --to 1.35"))).collect();
+    for dump in inputs("tests/conformance/recorded/dumps", ".json.gz") {
+        let (file, mut json) = (std::fs::File::open(repository_root().join(&dump)).expect("a dump"), Vec::new());
+        flate2::read::GzDecoder::new(file).read_to_end(&mut json).expect("the dump is gzip");
+        lines.push(format!("{} import {dump}", short_hash(output("import -", &json))));
+    }
+    insta::assert_snapshot!("import", lines.join("\n"));
+}
+
+#[test]
+fn schemas_and_resolved_scenarios_keep_their_output() {
+    let mut by_folder: BTreeMap<String, String> = BTreeMap::new();
+    for name in scenario_names_on_disk() {
+        let folder = name.rsplit_once('/').map_or_else(String::new, |(folder, _)| format!("{folder}/"));
+        *by_folder.entry(folder).or_default() += &output(&format!("check --resolved scenarios/{name}.toml"), &[]);
+    }
+    let resolved = by_folder.iter().map(|(dir, all)| format!("{} check --resolved scenarios/{dir}*", short_hash(all)));
+    let lines: Vec<_> = ["schema", "schema result"].map(pin).into_iter().chain(resolved).collect();
+    insta::assert_snapshot!("schema", lines.join("\n"));
+}
+
+#[test]
+fn advice_keeps_its_output() {
+    let flawed = inputs("scenarios/flaws", ".toml").into_iter().filter(|path| !path.ends_with("-repaired.toml"));
+    let shop = ["eks-managed", "gke-surge", "kubeadm"].map(|it| format!("scenarios/shop --to 1.36 --strategy {it}"));
+    let lines: Vec<_> = flawed.chain(shop).map(|input| pin(&format!("advise {input} --seeds 2 -o json"))).collect();
+    insta::assert_snapshot!("advise", lines.join("\n"));
+}
