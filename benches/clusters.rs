@@ -8,11 +8,11 @@ use dump::{live_dump, manifests};
 use timing::Row;
 
 const BENCHMARK_CASES: [Row; 11] = [
-    ("run, 100 / 200", "run --no-out", || manifests(100, 200)),
-    ("run, 300 / 600", "run --no-out", || manifests(300, 600)),
-    ("run, 1,000 / 2,000", "run --no-out", || manifests(1_000, 2_000)),
-    ("run, live dump, 100 / 200", "run --no-out", || live_dump(100, 200)),
-    ("run, live dump, 300 / 600", "run --no-out", || live_dump(300, 600)),
+    ("run, 100 / 200", "run --seed 1 --no-out", || manifests(100, 200)),
+    ("run, 300 / 600", "run --seed 1 --no-out", || manifests(300, 600)),
+    ("run, 1,000 / 2,000", "run --seed 1 --no-out", || manifests(1_000, 2_000)),
+    ("run, live dump, 100 / 200", "run --seed 1 --no-out", || live_dump(100, 200)),
+    ("run, live dump, 300 / 600", "run --seed 1 --no-out", || live_dump(300, 600)),
     ("import, 200 / 2,000", "import", || manifests(200, 2_000)),
     ("import, 2,000 / 20,000", "import", || manifests(2_000, 20_000)),
     ("import, live dump, 200 / 2,000", "import", || live_dump(200, 2_000)),

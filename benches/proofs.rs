@@ -14,8 +14,8 @@ const BENCHMARK_CASES: [Row; 8] = [
     ("30 nodes, 40 apps, first refutation", "prove --fail-fast", || managed_cluster_toml(30, 40, 11)),
     ("30 nodes, 40 apps, one fault", "prove", || managed_cluster_toml(30, 40, 11)),
     ("100 nodes, 150 apps, one fault", "prove", || managed_cluster_toml(100, 150, 22)),
-    ("one app of 10,000 pods, one at a time", "run", || large_workload_toml(10_000, "1")),
-    ("one app of 100,000 pods, 1 % at a time", "run", || large_workload_toml(100_000, "\"1%\"")),
+    ("one app of 10,000 pods, one at a time", "run --seed 1", || large_workload_toml(10_000, "1")),
+    ("one app of 100,000 pods, 1 % at a time", "run --seed 1", || large_workload_toml(100_000, "\"1%\"")),
 ];
 
 fn main() -> std::io::Result<()> {

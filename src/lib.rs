@@ -2,13 +2,13 @@
 //!
 //! # Usage
 //!
-//! Import your manifests as a [`Scenario`], and simulate their upgrade with a random seed:
+//! Import your manifests as a [`Scenario`], and look for the worst case of their upgrade:
 //!
 //! ```
 //! use rollproof::{ImportOptions, Scenario, Verdict};
 //!
 //! let scenario = Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default())?;
-//! let outcome = scenario.run(1)?;
+//! let outcome = scenario.search()?;
 //! assert_eq!(outcome.verdict, Verdict::Refuted);
 //! for finding in &outcome.findings {
 //!     println!("{}\n  fix: {}", finding.title(), finding.fix);
@@ -38,7 +38,8 @@
 //! | To | Use |
 //! |---|---|
 //! | Get a scenario | [`Scenario::from_manifests`], [`Scenario::from_file`], [`Scenario::builder`] |
-//! | Simulate one upgrade | [`Scenario::run`], [`Outcome`], [`Finding`] |
+//! | Check an upgrade | [`Scenario::search`], [`Outcome`], [`Finding`] |
+//! | Simulate one seed | [`Scenario::run`] |
 //! | Find and test fixes | [`Scenario::advise`] |
 //! | Search many seeds and faults | [`Scenario::prove`] |
 //! | Compare strategies | [`Scenario::compare`] |
@@ -133,6 +134,7 @@ pub mod results {
     pub use crate::prove::tally::RunTotals;
     pub use crate::scenario::{Gap, ObjectName, Severity, Warnings};
     pub use crate::sim::caveats::{Assumption, Caveats, Coverage};
+    pub use crate::sim::findings::Replay;
     pub use crate::sim::outcome::{
         ApiFigures, Cost, EtcdFigures, FiredFault, Latency, NodeCount, PodFigures, ProbeFigures, Reason, Remark,
         Requests, RestoreFigures, ScenarioId, Share, Step, Upgrade, UpgradeResult,

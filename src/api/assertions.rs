@@ -36,13 +36,14 @@ impl fmt::Debug for VerdictError {
 }
 
 impl Outcome {
-    /// Fails a test, through `?`, unless the run holds.
+    /// Fails a test, through `?`, unless the run or search holds.
     ///
     /// # Errors
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let reasons = self.reasons.iter().map(|reason| format!("{}: {}", reason.law, reason.message));
-        let subject = format!("the run with seed {}", self.seed);
+        let sets = self.overrides.iter().map(|set| format!(" and {set}")).collect::<String>();
+        let subject = format!("the run with seed {}{sets}", self.seed);
         error_unless_verdict_holds(self.verdict, &subject, reasons.collect_vec(), &self.findings)
     }
 }
@@ -76,6 +77,7 @@ fn error_unless_verdict_holds(
     for finding in findings.iter().filter(|finding| !finding.accepted) {
         let location = finding.location.as_ref().map(|location| format!("{location}: ")).unwrap_or_default();
         report += &format!("\n{}\n  fix: {}", escaped(&(location + &finding.title())), escaped(&finding.fix));
+        report.extend(finding.occurrence().map(|text| format!("\n  {}", escaped(&text))));
     }
     Err(VerdictError { verdict, report })
 }

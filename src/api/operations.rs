@@ -1,14 +1,16 @@
-//! The main operations on a scenario: `run`, `advise`, `prove` and `compare`.
+//! The main operations on a scenario: `search`, `run`, `advise`, `prove` and `compare`.
 
 use std::sync::atomic::AtomicBool;
 
 use crate::prove::compare::{RiskOptions, compare_risks};
+use crate::prove::worst_case::{self, MAX_RUNS};
 use crate::prove::{self, ExecOptions, NoJournal, SampleFaultsBeforeFullSearch, SearchFailure, SearchOptions};
-use crate::scenario::grid::Grid;
+use crate::scenario::{self, grid::Grid};
+use crate::sim::findings::Replay;
 use crate::sim::{FinishedRun, RunOptions};
 use crate::{Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, Variant};
 
-/// The error from `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
+/// The error from `search`, `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SearchError {
@@ -31,7 +33,56 @@ impl Scenario {
         self
     }
 
-    /// Runs one seed. For an imported scenario, the verdict accounts for unsimulated input and assumed values.
+    /// Looks for the worst case without faults, as `rollproof run` does, using all CPU cores.
+    ///
+    /// It makes as many runs as fit into about a second, and at least three. Where the scenario does not say where pods
+    /// run or how long they take to start, some runs put replicas on the same node and start pods slowly.
+    ///
+    /// ```
+    /// use rollproof::{Scenario, Verdict};
+    ///
+    /// let scenario = Scenario::from_file("scenarios/no-prestop.toml")?;
+    /// let outcome = scenario.search()?;
+    /// let replay = outcome.findings[0].replay.as_ref().ok_or("a search names a run for each finding")?;
+    /// assert_eq!(scenario.replay(replay)?.verdict, Verdict::Refuted);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the cluster never became healthy, or because of a simulator bug.
+    pub fn search(&self) -> Result<Outcome, SearchError> {
+        self.search_with(None)
+    }
+
+    /// Like [`Scenario::search`], with this number of runs.
+    ///
+    /// # Errors
+    /// Also fails if `runs` is 0 or above a million.
+    pub fn search_runs(&self, runs: u64) -> Result<Outcome, SearchError> {
+        match runs {
+            1..=MAX_RUNS => self.search_with(Some(runs)),
+            _ => Err(SearchError::Mistaken(format!("a search needs between 1 and {MAX_RUNS} runs"))),
+        }
+    }
+
+    fn search_with(&self, runs: Option<u64>) -> Result<Outcome, SearchError> {
+        let search = |exec: &mut ExecOptions<'_>| worst_case::search(self, runs, RunOptions::default(), exec);
+        Ok(run_without_progress_or_cancel(search)?.outcome)
+    }
+
+    /// Repeats the run in which [`Scenario::search`] saw a finding.
+    ///
+    /// # Errors
+    /// Fails if `replay` does not fit this scenario, or like [`Scenario::run`].
+    pub fn replay(&self, replay: &Replay) -> Result<Outcome, SearchError> {
+        let changed = scenario::parse_with(&self.name, &scenario::document(self), (&replay.overrides, None), &self.own);
+        let changed = changed.map_err(|error| SearchError::Mistaken(error.to_string()))?;
+        let changed = changed.with_locations(self.locations());
+        Ok(prove::batch::catch_run_failure(replay.seed, Vec::new, || changed.run(replay.seed))?)
+    }
+
+    /// Runs one seed, which is one sample; [`Scenario::search`] looks for the worst case. For an imported scenario, the
+    /// verdict accounts for unsimulated input and assumed values.
     ///
     /// ```
     /// use rollproof::Scenario;

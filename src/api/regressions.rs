@@ -2,6 +2,7 @@
 
 use crate::config::escaped;
 use crate::prove::baseline::{AcceptedResult, Baseline, baseline_key};
+use crate::sim::Evidence;
 use crate::{BaselineFile, Proof, Verdict};
 
 /// The result of checking a `prove` result for regressions against the previously accepted result (the baseline).
@@ -70,14 +71,9 @@ impl BaselineFile {
         };
         let regressions = self.regressions(proof);
         let has_gaps = proof.caveats.open_gaps().next().is_some();
-        let verdict = match (regressions.is_empty(), proof.verdict) {
-            (false, _) => Verdict::Refuted,
-            (true, Verdict::Undecided) => Verdict::Undecided,
-            // Report "undecided" if parts of the input were not simulated, because they could hide a regression behind
-            // a failure that the baseline file already accepts.
-            (true, Verdict::Refuted) if has_gaps => Verdict::Undecided,
-            (true, Verdict::Holds | Verdict::Refuted) => Verdict::Holds,
-        };
+        // A gap could hide a regression behind a failure that the baseline accepts.
+        let incomplete = proof.verdict == Verdict::Undecided || has_gaps;
+        let verdict = Evidence { violated: !regressions.is_empty(), incomplete }.simulated();
         let mut notes = Vec::new();
         if regressions.is_empty() {
             let is_same = AcceptedResult { asked: now.asked.clone(), ..before.clone() } == now;

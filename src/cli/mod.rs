@@ -37,7 +37,7 @@ pub fn main() -> ExitCode {
         terminal.print_note(&format!("note: the scenario is changed by {}", scenario_variables.join(", ")));
     }
     let seed = match &args.command {
-        Command::Run(run) => Some(run.seed),
+        Command::Run(run) => run.seed,
         Command::Shell(shell) => Some(shell.seed),
         Command::Init(_)
         | Command::Prove(_)
@@ -79,7 +79,7 @@ pub fn main() -> ExitCode {
 fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
     match &args.command {
         Command::Init(init) => init::run_init_command(init, terminal),
-        Command::Run(run) => run::simulate_and_report_one_seed(args, run, terminal),
+        Command::Run(run) => run::run(args, run, terminal),
         Command::Prove(prove) => prove::run_prove_command(args, prove, None, terminal),
         Command::Advise(asked) => advise::run_advise_command(args, asked, terminal),
         Command::Compare(compare) => compare::run_compare_command(args, compare, None, terminal),

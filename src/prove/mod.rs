@@ -32,6 +32,7 @@ pub mod report;
 pub mod review;
 mod runs;
 mod stored;
+pub(crate) mod worst_case;
 
 pub use assess::{cost, levels, objective, outage, risk, weighing};
 pub use comparison::{compare, ranking};

@@ -52,20 +52,20 @@ use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
 use super::options::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
 use super::review::{self, AssumptionReview};
-use super::runs::batch::{
-    BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed_with_detail,
-};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure};
+use super::runs::cases::Cases;
 use crate::base::{Collect, DynSort};
 use crate::config::Setting;
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, SettingChangeRequest, patch_folder_files, plan_patches,
 };
 use crate::import::{Imported, InputFiles, Options, UnusableInput, import};
+use crate::scenario::stress::Stress;
 use crate::scenario::{self, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
-use crate::sim::{Outcome, OutcomeDetailLevel, RunOptions};
+use crate::sim::{Evidence, Outcome, RunOptions};
 use crate::strategy::CATALOG;
 
 /// The changes of an [`Advice`] as Kubernetes patches.
@@ -122,10 +122,13 @@ pub struct PatchVerdicts {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct PatchTrial {
-    /// The verdict that `rollproof run` gives for the patched scenario with `seed`.
+    /// The verdict on the patched scenario. It holds only if `rollproof run` would.
     pub verdict: Verdict,
     /// The first seed on which the patched scenario fails, or 1 if it fails on none.
     pub seed: u64,
+    /// The scenario keys with which that seed fails, each as `PATH=VALUE`. Omitted if it needs none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<String>,
     /// The results of simulating the patched scenario, aggregated over all seeds.
     #[serde(flatten)]
     pub figures: SeedResults,
@@ -269,36 +272,61 @@ fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<
 }
 
 /// The fields of one seed's outcome that are aggregated over all seeds.
-struct SingleSeedRunSummary {
+struct SeedSummary {
     seed: u64,
+    stress: Stress,
     verdict: Verdict,
     metrics: SeedResults,
     affected_workloads: Vec<String>,
 }
 
-impl SingleSeedRunSummary {
-    fn from_run(seed: u64, outcome: Outcome) -> SingleSeedRunSummary {
+impl SeedSummary {
+    fn new(outcome: Outcome, stress: Stress) -> SeedSummary {
         let metrics = SeedResults::from_run(&outcome);
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect_vec();
-        SingleSeedRunSummary { seed, verdict: outcome.verdict, metrics, affected_workloads: affected }
+        SeedSummary { seed: outcome.seed, stress, verdict: outcome.verdict, metrics, affected_workloads: affected }
+    }
+}
+
+impl PatchVerdicts {
+    /// Keeps the verdicts from holding unless the proof of `advise --faults` does. That proof covers all of the advised
+    /// changes, so it says nothing about a patch that lacks some.
+    #[cfg(feature = "cli")]
+    pub(crate) fn require_fault_tolerance(&mut self, patch: &Patch, advice: &Advice) {
+        let reason = match advice.under_faults.violated {
+            true => "one fault still causes a flaw",
+            false => "not proven with one fault",
+        };
+        self.with_manual.iter_mut().for_each(|trial| trial.limit(advice.under_faults, reason));
+        let partial = Evidence { violated: false, incomplete: !patch.manual.is_empty() };
+        self.patch_only.limit(advice.under_faults.and(partial), reason);
     }
 }
 
 impl PatchTrial {
     /// Replaces the verdict and results in `advice` with those from simulating the patched manifests, if the verdicts
     /// differ. The advice was tested on an edited scenario, but the patched manifests are what the user will apply.
+    /// What the advice found with faults, or had no time to test, still counts.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
-        // After a timeout, the fixes may have failed on a seed that was never simulated with the patched manifests. In
-        // that case, keep the verdict in `advice`.
-        let has_other_seeds = advice.out_of_time
-            && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
-        if advice.verdict != self.verdict && !has_other_seeds {
-            (advice.verdict, advice.caveats) = (self.verdict, self.caveats.clone());
+        let cut_short = Evidence { violated: false, incomplete: advice.out_of_time };
+        let verdict = Evidence::from(self.verdict).and(advice.under_faults).and(cut_short).simulated();
+        // After a timeout, the fixes may have failed on a seed that was never simulated with the patched manifests.
+        let has_other_seeds = advice.out_of_time && advice.verdict == Verdict::Refuted;
+        if advice.verdict != verdict && !has_other_seeds {
+            (advice.verdict, advice.caveats) = (verdict, self.caveats.clone());
             (advice.after, advice.findings) = (self.figures, self.findings.clone());
             advice.remains = self.findings.iter().map(RemainingProblem::from_finding).collect_vec();
+        }
+    }
+
+    /// Adds evidence that the runs without faults do not have. `reason` says why it keeps the trial from holding.
+    fn limit(&mut self, evidence: Evidence, reason: &str) {
+        let verdict = evidence.and(self.verdict).simulated();
+        if verdict != self.verdict {
+            (self.verdict, self.reason) = (verdict, Some(reason.to_owned()));
         }
     }
 
@@ -310,6 +338,7 @@ impl PatchTrial {
             Err(SearchFailure::Broken { never_healthy: true, why, seed, .. }) => Ok(PatchTrial {
                 verdict: Verdict::Refuted,
                 seed,
+                overrides: Vec::new(),
                 figures: SeedResults { seeds, failing: seeds, ..SeedResults::default() },
                 affected: Vec::new(),
                 reason: Some(why),
@@ -328,46 +357,54 @@ impl PatchTrial {
         let (stop, over) = (runner.stop_flag(), runner.is_out_of_time_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
 
-        let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
+        let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
         let baseline = review.scenario_to_simulate(scenario);
+        let cases = Cases::new(&baseline);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(SearchFailure::Stopped),
             false if *seed != ENUMERATED_SEED && over() => Ok(None),
-            false => run_seed_with_detail(&baseline, *seed, OutcomeDetailLevel::Totals, stop)
-                .map(|outcome| Some(SingleSeedRunSummary::from_run(*seed, outcome))),
+            false => cases.worst(*seed, stop).map(|(outcome, stress)| Some(SeedSummary::new(outcome, stress))),
         };
         let all = (1..=seeds).collect_vec();
-        let samples: Vec<SingleSeedRunSummary> =
+        let mut samples: Vec<SeedSummary> =
             runner.map_parallel(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
-        let reviewed = |seed| {
-            let progress = runner.exec_options().progress;
-            let run = || review::run_with_progress(scenario, seed, RunOptions::cancellable(stop), progress);
+        if samples.iter().all(|sample| sample.verdict == Verdict::Holds) {
+            samples.extend(cases.first_failure(seeds, runner)?.as_ref().map(sample).transpose()?.flatten());
+        }
+        let cut_short = Evidence { violated: false, incomplete: over() };
+        let reviewed = |seed, stress| {
+            let (scenario, progress) = (scenario.stressed(stress), runner.exec_options().progress);
+            let run = || review::run_with_progress(&scenario, seed, RunOptions::cancellable(stop), progress);
             catch_run_failure(seed, Vec::new, run).map(|it| it.outcome)
         };
         let mut failing = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect_vec();
         // Take the verdict from the first failing seed, preferring violations to undecided runs. Skip a seed that fails
         // only because of the node capacity or load balancer that was guessed at import.
         failing.dyn_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
-        let outcome = loop {
-            let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
-            let outcome = reviewed(sample.seed)?;
+        let (outcome, stress) = loop {
+            let Some(sample) = failing.first() else { break (reviewed(ENUMERATED_SEED, Stress::NONE)?, Stress::NONE) };
+            let outcome = reviewed(sample.seed, sample.stress)?;
             if outcome.verdict == sample.verdict {
-                break outcome;
+                break (outcome, sample.stress);
             }
             failing.remove(0);
         };
         let mut figures = SeedResults::default();
         samples.iter().for_each(|sample| figures.add_seeds(sample.metrics));
         let affected = failing.iter().flat_map(|sample| &sample.affected_workloads).collect_set();
-        Ok(PatchTrial {
+        let unnamed = |finding| Finding { runs_affected: None, replay: None, ..finding };
+        let mut trial = PatchTrial {
             verdict: outcome.verdict,
             seed: outcome.seed,
+            overrides: stress.overrides(),
             figures: SeedResults { failing: failing.len() as u64, ..figures },
             affected: affected.into_iter().cloned().collect_vec(),
-            reason: outcome.reasons.first().map(|reason| reason.message.clone()),
+            reason: outcome.reasons.first().map(|reason| stress.qualify(&reason.message)),
             caveats: outcome.caveats,
-            findings: outcome.findings,
-        })
+            findings: outcome.findings.into_iter().map(unnamed).collect_vec(),
+        };
+        trial.limit(cut_short, "the time budget ran out");
+        Ok(trial)
     }
 }
 

@@ -21,7 +21,7 @@ use crate::fault::Trigger;
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{MODEL_VERSION, PredeterminedFaultInjectionTimes, Simulation};
+use crate::sim::{Evidence, MODEL_VERSION, PredeterminedFaultInjectionTimes, Simulation};
 use crate::statistics::Interval;
 use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, LevelCounts, RareProcess, Replicate};
@@ -437,13 +437,12 @@ fn build_rare_event_result(
         replicates: options.replicates,
         levels,
         bound: options.bound,
-        verdict: match options.bound {
-            Some(bound) if low > bound => Verdict::Refuted,
-            Some(bound) if high > bound => Verdict::Undecided,
-            // The rare event occurred in no run, so there is only an upper limit on its probability and no estimate.
-            None if probability == 0.0 => Verdict::Undecided,
-            Some(_) | None => Verdict::Holds,
-        },
+        verdict: Evidence {
+            violated: options.bound.is_some_and(|bound| low > bound),
+            // An event that occurred in no run has only an upper limit on its probability, and no estimate.
+            incomplete: options.bound.map_or(probability == 0.0, |bound| high > bound),
+        }
+        .simulated(),
     }
 }
 

@@ -18,8 +18,12 @@ use super::explore::sampled::SamplingResult;
 use super::explore::singles::{SingleFaultSearch, SkippedInjections};
 use super::minimize::counterexample::Counterexample;
 use super::options::{ENUMERATED_SEED, InjectionCoverage, SearchOptions};
+use super::runs::cases::Cases;
 use super::runs::tally::RunTotals;
 use crate::base::{Collect, DynSort, Span};
+use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
+use crate::sim::Evidence;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::Interval;
@@ -282,6 +286,24 @@ impl ProofStage {
     pub(super) fn from_runs_with_one_randomly_timed_fault(run_totals: RunTotals, aimed: u64) -> ProofStage {
         let found = SamplingResult { faults: 1, tally: run_totals, decision: None };
         ProofStage { rate: None, ..ProofStage::sampled(found, aimed, 0.5) }
+    }
+
+    /// The stage for the cases of a default `run`. `tally` is `None` if the time budget ran out first.
+    pub(super) fn worst_cases(tally: Option<RunTotals>) -> ProofStage {
+        let complete = tally.is_some();
+        let found = SamplingResult { faults: 0, tally: tally.unwrap_or_default(), decision: None };
+        ProofStage { method: SearchMethod::Enumerated, complete, rate: None, ..ProofStage::sampled(found, 0, 0.5) }
+    }
+
+    /// The conditions under which the stage's failing run of `scenario` was simulated.
+    pub(super) fn stress(&self, scenario: &Scenario) -> Stress {
+        let is_case = self.faults == 0 && self.method == SearchMethod::Enumerated;
+        let run = self.tally.first.as_ref().filter(|_| is_case);
+        run.map_or(Stress::NONE, |run| Cases::new(scenario).stress(run.seed))
+    }
+
+    pub(super) const fn evidence(&self) -> Evidence {
+        Evidence { violated: self.tally.refuted > 0, incomplete: !self.complete || self.tally.undecided > 0 }
     }
 
     /// Summarizes the runs that each injected two faults as a stage of a proof (a search over seeds and faults).

@@ -117,7 +117,7 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
     }
     spec.budgets.retain(|budget| !budget.apps.is_empty());
     for &app in apps {
-        (spec.apps[app].local_data, spec.apps[app].keeper) = (false, PodController::Controller);
+        remove_refusals(spec, layout, app);
         if let Some(index) = layout.operators.application_index.get(&app) {
             let application = &mut layout.operators.applications[*index];
             // Remove the operator's PDBs, except those of per-node storage pods. These are simulated as a DaemonSet, so
@@ -127,9 +127,6 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
             application.pdb = node_storage_with_pdb
                 .map_or(OperatorPdbPolicy::None, |_| OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Allow));
         }
-        if let Some(pods) = layout.apps.get_mut(app.index()) {
-            (pods.do_not_disrupt, pods.safe_to_evict) = (None, None);
-        }
     }
     let hooks = layout.operators.eviction_hooks.iter_mut();
     hooks
@@ -138,7 +135,20 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
     spec.webhooks.iter_mut().filter(|webhook| apps.contains(&webhook.app)).for_each(|webhook| webhook.fails = false);
 }
 
+/// Removes what makes a tool refuse to evict a workload's pods: emptyDir data, the lack of a controller, and annotations.
+fn remove_refusals(spec: &mut Spec, layout: &mut ClusterLayout, app: AppId) {
+    (spec.apps[app].local_data, spec.apps[app].keeper) = (false, PodController::Controller);
+    if let Some(pods) = layout.apps.get_mut(app.index()) {
+        (pods.do_not_disrupt, pods.safe_to_evict) = (None, None);
+    }
+}
+
 impl Scenario {
+    /// Lets the upgrade tool try to evict a workload's pods. Its PodDisruptionBudgets still apply.
+    pub(crate) fn allow_evictions(&mut self, app: AppId) {
+        remove_refusals(Arc::make_mut(&mut self.spec), Arc::make_mut(&mut self.layout), app);
+    }
+
     /// Whether the scenario's `accept` list tolerates problems of this severity in the workload. Accepting an outage
     /// also accepts dropped requests.
     pub(crate) fn accepts_finding(&self, app: AppId, severity: Severity) -> bool {

@@ -76,6 +76,7 @@ pub struct Scenario {
     pub(crate) prices: Vec<(PoolId, f64)>,
     /// The cluster's individual nodes with their labels and taints, its scheduling constraints, and where pods start.
     pub(crate) layout: Arc<ClusterLayout>,
+    pub(super) stress: super::stress::StatedStress,
     /// The value of each workload's `app.NAME.role` key, such as `data-store`, or `None` if the key is unset.
     pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
     pub(super) object_names: IdVec<AppId, super::ObjectName>,
@@ -400,12 +401,13 @@ fn build_scenario(
     warnings: Warnings,
 ) -> Scenario {
     let hash = table_hash_hex(&root);
-    Scenario {
+    let mut scenario = Scenario {
         name: parsed_parts.name,
         about: parsed_parts.description,
         hash,
         spec: parsed_parts.spec,
         layout: parsed_parts.layout,
+        stress: parsed_parts.stress,
         roles: parsed_parts.roles,
         object_names: parsed_parts.object_names,
         manifest_locations: None,
@@ -433,7 +435,9 @@ fn build_scenario(
         assumed: parsed_parts.verdict_settings.assumed,
         strict: parsed_parts.verdict_settings.assumptions_prevent_pass,
         resolved_toml: parsed_parts.resolved_toml,
-    }
+    };
+    scenario.apply_stress();
+    scenario
 }
 
 /// The scenario as a standalone TOML file, with its name and all overrides included.

@@ -21,6 +21,7 @@ mod scale_traffic;
 mod schema;
 mod settings;
 pub mod shipped;
+pub(crate) mod stress;
 #[cfg(test)]
 mod tests;
 mod upgrade;

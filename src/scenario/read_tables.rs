@@ -12,6 +12,7 @@ use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, pool};
 use super::settings::resolved_toml::ResolvedTomlWriter;
+use super::stress::StatedStress;
 use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
@@ -38,6 +39,7 @@ pub(super) struct ParsedScenarioTables {
     pub(super) description: String,
     pub(super) spec: Arc<Spec>,
     pub(super) layout: Arc<ClusterLayout>,
+    pub(super) stress: StatedStress,
     pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
     pub(super) object_names: IdVec<AppId, ObjectName>,
     pub(super) accepted_findings: AcceptedFindings,
@@ -144,6 +146,7 @@ pub(super) fn read_scenario_tables(
         control_plane_hosting: plane,
         rebalancing: pool::build_zone_rebalancer(&pools),
         layout: Arc::new(layout),
+        stress: cluster.stress,
         object_names: objects,
         accepted_findings: accepted,
         time_at_risk_limits: loss_risk_limits_by_workload(&apps, objectives.without_faults.max_exposed, problems),

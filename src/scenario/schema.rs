@@ -172,7 +172,7 @@ fn cluster_schema() -> Json {
     ]);
     let plane = section_json_schema(&CONTROL_PLANE_TABLE, &plane, &[]);
     let etcd = section_json_schema(&ETCD_TABLE, &[("version", versions(&[]))], &[]);
-    let properties = json!({
+    let mut properties = json!({
         "version": versions(&["from", "to"]),
         "control_plane": plane,
         "allow_pending_pods": layout::allow_pending_pods_schema(),
@@ -180,6 +180,7 @@ fn cluster_schema() -> Json {
         "timings": section_json_schema(&CLUSTER_TIMINGS_TABLE, &[], &[]),
         "cloud": section_json_schema(&CLOUD_SETTINGS_TABLE, &[], &[]),
     });
+    super::stress::schemas().into_iter().for_each(|(key, schema)| properties[key] = schema);
     closed_object_schema(properties, &["version"])
 }
 

@@ -45,11 +45,7 @@ pub(super) fn build_outcome(
     let upgrade = build_upgrade_result_summary(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
     open.extend(simulation_limit_reason(scenario, run, ending, limit));
-    let verdict = match (reasons.is_empty(), open.is_empty()) {
-        (false, _) => Verdict::Refuted,
-        (true, false) => Verdict::Undecided,
-        (true, true) => Verdict::Holds,
-    };
+    let verdict = super::Evidence { violated: !reasons.is_empty(), incomplete: !open.is_empty() }.simulated();
     reasons.extend(open);
     let (now, ended_at, figures) = (run.world.now(), run.actors.upgrade_ended_at(), &run.statistics);
     let scaled_to_zero = scenario.spec.apps.iter().filter(|app| app.replicas == 0);
@@ -58,6 +54,9 @@ pub(super) fn build_outcome(
         scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
         model_version: super::MODEL_VERSION.to_owned(),
         seed: run.seed,
+        overrides: Vec::new(),
+        runs: 1,
+        runs_refuted: u64::from(verdict == Verdict::Refuted),
         strategy: scenario.strategy.name().to_owned(),
         presets: scenario.presets.clone(),
         never_struck: run.faults.describe_unfired_faults(&run.world),

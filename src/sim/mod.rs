@@ -32,6 +32,7 @@ pub use early_stop::{FaultFreeReference, FaultFreeReference as Calm};
 pub(crate) use faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
 pub use fork::{PauseReason, PauseReason as Held, StartedPhase, StartedPhase as Begun};
 pub use result::outcome::Outcome;
+pub(crate) use result::verdict::Evidence;
 pub use result::{caveats, findings, outcome};
 pub use simulation::{
     RunError, RunError as InternalError, RunOptions, RunOptions as Watch, Simulation, settles_within,

@@ -39,3 +39,4 @@ mod runbooks;
 mod scope;
 mod shards;
 mod sigterm;
+mod worst_case;

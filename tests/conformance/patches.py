@@ -260,7 +260,8 @@ def check(space: Workspace, source: Path, seeds: int) -> str:
     (space.folder / "after.yaml").write_text(built.stdout)
     new_warnings = warnings(space, "after.yaml", options) - warnings(space, "before.yaml", options)
     expect(not new_warnings, "the patched manifests raise no new warning", new_warnings)
-    _, outcome = space.result("run", "after.yaml", *options, f"--seed={patch['seed']}", "--no-out")
+    replay = [f"--seed={patch['seed']}", *(f"--set={override}" for override in patch.get("overrides", []))]
+    _, outcome = space.result("run", "after.yaml", *options, *replay, "--no-out")
     expect(outcome.get("verdict") == advice["verdict"], "`run` gives the verdict that `advise` printed", patch)
     for procedure in patch["apply"][:1]:
         check_procedure(space, procedure["commands"], after)

@@ -32,13 +32,7 @@ fn built_scenario_round_trips_through_toml() {
     let read = Scenario::from_toml(&document(&built)).expect("the built scenario parses");
     assert_eq!(built.hash, read.hash);
     assert_eq!(built.faults.len(), 1);
-    // The two scenarios have differently formatted TOML, so remove the line numbers from the findings of their runs.
-    let [built_outcome, read_outcome] = [built, read].map(|scenario| {
-        let mut outcome = scenario.run(3).expect("the scenario runs");
-        outcome.findings.iter_mut().for_each(|finding| finding.location = None);
-        outcome
-    });
-    assert_eq!(built_outcome, read_outcome);
+    assert_eq!(built.run(3).expect("the scenario runs"), read.run(3).expect("the scenario runs"));
 }
 
 #[test]

@@ -57,6 +57,7 @@ mod terraform;
 mod tools;
 mod versions;
 mod webhooks;
+mod worst_case;
 
 // The example crate in `tests/outside` is compiled into this test binary under its own crate name, so its tests need no
 // separate build. `.ci/package` compiles it against the packaged crate.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use rollproof::prove::Shard;
 use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
+use rollproof::prove::worst_case::MAX_RUNS;
 use rollproof::report::compare_formats::ComparisonFormat;
 use rollproof::report::formats::Format;
 
@@ -105,11 +106,16 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) input: ScenarioArgs,
 
-    /// Random seed; the same seed reproduces the same run
-    #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
-    pub(crate) seed: u64,
+    /// Make only the run with this random seed, such as to replay a finding; one run is a sample, and can miss problems
+    #[arg(long, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
+    pub(crate) seed: Option<u64>,
 
-    /// Number of threads; has no effect here, because a single run uses one thread
+    /// Number of runs in the search for the worst case [default: as many as take about a second, and at least 3]
+    #[arg(long = "seeds", env = "ROLLPROOF_RUNS", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
+    #[arg(conflicts_with = "seed", value_parser = clap::value_parser!(u64).range(1..=MAX_RUNS))]
+    pub(crate) runs: Option<u64>,
+
+    /// Number of threads; does not affect the result [default: one per processor]
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
     #[arg(help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,

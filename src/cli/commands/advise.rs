@@ -63,7 +63,10 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     let verify = |(patch, manifests)| {
         patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut exec_options)
     };
-    let verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
+    let mut verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
+    if let Some((verified, patch)) = verified.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
+        verified.require_fault_tolerance(patch, &advice);
+    }
     drop(progress);
     let delivery = patch.as_ref().map(|patch| WrittenPatch::new(patch, verified.as_ref()));
     write_fixes_and_print_advice(args, options, &source, advice, delivery, terminal)

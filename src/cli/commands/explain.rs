@@ -35,7 +35,9 @@ pub(crate) fn run_explain_command(
     let (Some(seed), Some(digest)) = (at["seed"].as_u64(), at["digest"].as_str()) else {
         return Err(invalid("result.json lacks the `seed` or `digest` field needed to replay the run"));
     };
-    let scenario = scenario::load(&folder.join(file), &[], None)?;
+    // A counterexample's file already has the keys that the search set.
+    let overrides = saved_result["overrides"].as_array().into_iter().flatten().filter_map(Json::as_str);
+    let scenario = scenario::load(&folder.join(file), &overrides.map(str::to_owned).collect_vec(), None)?;
     let run_options = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.ctrl_c_flag().flag()) };
     let finished =
         review::run(&scenario, seed, run_options).map_err(|error| single_run_error_to_failure(&error, seed))?;

@@ -1,16 +1,22 @@
-//! `rollproof run`: simulates a scenario with one seed, and writes the report and result directory.
+//! `rollproof run`: looks for the worst case of a scenario or simulates one seed, and writes the report and result
+//! directory.
 
+use std::sync::Arc;
+
+use rollproof::prove::search::ENUMERATED_SEED;
+use rollproof::prove::{ExecOptions, NoJournal, SearchFailure, worst_case};
 use rollproof::report::formats::{RenderedResult, ResultOrigin, reproduce};
 use rollproof::report::safe::escaped;
 use rollproof::report::text::{ReportDestination, Style};
 use rollproof::report::{json, text, timeline};
-use rollproof::scenario::Scenario;
+use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::Verdict;
-use rollproof::{scenario, sim};
+use rollproof::sim::{FinishedRun, RunOptions};
 
 use super::advise;
+use crate::base::Collect;
 use crate::cli::args::{Args, RunArgs};
-use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::exit::{Exit, Failure, search_error_to_failure, single_run_error_to_failure};
 use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::RunSpinner;
 use crate::cli::output::result;
@@ -19,86 +25,81 @@ use crate::cli::storage::files::{OutputDir, write_requested_report_formats};
 use crate::cli::storage::index;
 
 /// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
-const MAX_PODS_TO_RECORD_TRACE_BY_DEFAULT: u64 = 500_000;
+const TRACE_POD_LIMIT: u64 = 500_000;
 
-pub(crate) fn simulate_and_report_one_seed(
-    args: &Args,
-    run: &RunArgs,
-    terminal: &mut Terminal,
-) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let scenario = load_scenario(&run.input, terminal)?;
     terminal.print_warnings(&scenario);
+    let seed = run.seed.unwrap_or(ENUMERATED_SEED);
     if args.verbose {
-        let (name, hash) = (escaped(&scenario.name), escaped(&scenario.hash));
-        terminal.print_note(&format!("scenario {name} {hash}, seed {}", run.seed));
-        let jobs = run.jobs.unwrap_or(1);
-        terminal.print_note(&format!("threads: 1 ({jobs} requested; a single run always uses one thread)"));
+        terminal.print_note(&format!("scenario {} {}", escaped(&scenario.name), escaped(&scenario.hash)));
     }
+    let mut finished = simulate(run, &scenario, terminal)?;
+    let outcome = &mut finished.outcome;
+    if outcome.verdict == Verdict::Refuted {
+        outcome.next_command = advise::suggested_advise_command_line(&run.input);
+        outcome.next = vec![format!("Test and write the fixes: {}", reproduce(&outcome.next_command))];
+    }
+    let folder = (!run.no_out).then(|| OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, seed));
+    let input: Arc<[String]> = match &folder {
+        Some(Ok(folder)) => source::scenario_args_for_rerun_command(&run.input, folder).into(),
+        Some(Err(_)) | None => source::input_and_override_args(&run.input).into(),
+    };
+    outcome.findings.iter_mut().flat_map(|it| &mut it.replay).for_each(|replay| replay.input = Arc::clone(&input));
+    let command = rerun_command(&input, run.seed, run.runs);
+    let written = folder.map_or(Ok(()), |folder| save(&folder?, run, &scenario, &finished, &command, terminal));
+    if args.verbose {
+        let (seed, events, digest) = (finished.outcome.seed, finished.outcome.events, &finished.outcome.digest);
+        terminal.print_note(&format!("seed {seed}: simulated {events} events; run digest {digest}"));
+    }
+    let page = |terminal: &Terminal| result::render_run_report(terminal, &finished, command);
+    result::print_result(args, terminal, &finished.outcome, page, written)?;
+    Ok(finished.outcome.verdict.into())
+}
+
+fn simulate(run: &RunArgs, scenario: &Scenario, terminal: &Terminal) -> Result<FinishedRun, Failure> {
     let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
-    let trace = pods <= MAX_PODS_TO_RECORD_TRACE_BY_DEFAULT || !run.write.is_empty();
+    let trace = pods <= TRACE_POD_LIMIT || !run.write.is_empty();
     if !trace {
-        let most = rollproof::report::figures::format_count(MAX_PODS_TO_RECORD_TRACE_BY_DEFAULT);
+        let most = rollproof::report::figures::format_count(TRACE_POD_LIMIT);
         terminal.print_note(&format!(
             "note: event tracing is off above {most} pods, so the report has no causal chains or charts"
         ));
         terminal.print_note("  help: pass --write markdown to turn tracing on; it needs about 2 KB of memory per pod");
     }
-    let progress = RunSpinner::new("simulating", terminal.shows_progress());
-    let report = |seconds: f64| progress.set_simulated_time(seconds);
-    let stage = |what: &str, done, of| progress.set_stage(what, done, of);
-    let run_options = sim::RunOptions { trace, progress: Some(&report), stop: Some(terminal.ctrl_c_flag().flag()) };
-    let mut finished = scenario
-        .run_with_options_and_progress(run.seed, run_options, &stage)
-        .map_err(|error| single_run_error_to_failure(&error, run.seed))?;
-    if finished.outcome.verdict == Verdict::Refuted {
-        finished.outcome.next_command = advise::suggested_advise_command_line(&run.input);
-        finished.outcome.next =
-            vec![format!("Test and write the fixes: {}", reproduce(&finished.outcome.next_command))];
+    let spinner = RunSpinner::new("simulating", terminal.shows_progress());
+    let report = |seconds: f64| spinner.set_simulated_time(seconds);
+    let progress = &|stage: &str, done, total| spinner.set_stage(stage, done, total);
+    let stop = terminal.ctrl_c_flag().flag();
+    let options = RunOptions { trace, progress: Some(&report), stop: Some(stop) };
+    if let Some(seed) = run.seed {
+        let finished = scenario.run_with_options_and_progress(seed, options, progress);
+        return finished.map_err(|error| single_run_error_to_failure(&error, seed));
     }
-    drop(progress);
-    let written =
-        (!run.no_out).then(|| save_run_and_get_rerun_command(run, &scenario, &finished, terminal)).transpose();
-    let command = match &written {
-        Ok(Some(command)) => command.clone(),
-        Ok(None) | Err(_) => argv_to_repeat_run(&source::input_and_override_args(&run.input), run.seed),
-    };
-    if args.verbose {
-        let outcome = &finished.outcome;
-        terminal.print_note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
-    }
-    let page = |terminal: &Terminal| result::render_run_report(terminal, &finished, command);
-    result::print_result(args, terminal, &finished.outcome, page, written.map(drop))?;
-    Ok(finished.outcome.verdict.into())
+    let jobs = run.jobs.unwrap_or_default() as usize;
+    let mut exec = ExecOptions { jobs, progress, stop, over: &|| false, journal: &mut NoJournal };
+    worst_case::search(scenario, run.runs, options, &mut exec).map_err(|failure| match failure {
+        SearchFailure::Stopped => Failure::Interrupted("the search stopped; no files were written".to_owned()),
+        failure => search_error_to_failure(failure),
+    })
 }
 
-/// Writes the result directory, including the `--write` formats, and returns the command that repeats the run.
-fn save_run_and_get_rerun_command(
+/// Writes the result directory. `result.json` comes last, so that it exists only if all other files do.
+fn save(
+    folder: &OutputDir,
     run: &RunArgs,
     scenario: &Scenario,
-    finished: &sim::FinishedRun,
+    FinishedRun { outcome, trace }: &FinishedRun,
+    command: &[String],
     terminal: &Terminal,
-) -> Result<Vec<String>, Failure> {
-    let folder = OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, run.seed)?;
-    let words = source::scenario_args_for_rerun_command(&run.input, &folder);
-    let command = argv_to_repeat_run(&words, run.seed);
+) -> Result<(), Failure> {
     let origin =
-        ResultOrigin { path: &source::scenario_path_for_reports(&run.input, &folder), command: &reproduce(&command) };
-    let rendered = RenderedResult::Run(&finished.outcome, finished.trace.as_ref());
-    write_requested_report_formats(&folder, &run.write, rendered, origin)?;
-    write_run_reports(&folder, finished, &scenario::document(scenario))?;
-    index::update_results_index(&run.out)?;
-    terminal.print_written_path(folder.path());
-    Ok(command)
-}
-
-/// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all other files do.
-fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: &str) -> Result<(), Failure> {
-    folder.write(source::SAVED_SCENARIO_FILE, document.as_bytes())?;
-    let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
-    // In `report.txt`, refer to the saved scenario by a relative path, so that the command to reproduce the run still
-    // works if the result directory is moved.
-    let command = argv_to_repeat_run(&[source::SAVED_SCENARIO_FILE.to_owned()], outcome.seed);
-    let page = text::render_for(outcome, trace, &Style { color: false, command }, ReportDestination::File);
+        ResultOrigin { path: &source::scenario_path_for_reports(&run.input, folder), command: &reproduce(command) };
+    write_requested_report_formats(folder, &run.write, RenderedResult::Run(outcome, trace.as_ref()), origin)?;
+    folder.write(source::SAVED_SCENARIO_FILE, scenario::document(scenario).as_bytes())?;
+    // A relative path keeps the command in `report.txt` working if the directory is moved.
+    let command = rerun_command(&[source::SAVED_SCENARIO_FILE.to_owned()], run.seed, run.runs);
+    let page = text::render_for(outcome, trace.as_ref(), &Style { color: false, command }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;
     if let Some(trace) = trace {
         let defect =
@@ -106,13 +107,17 @@ fn write_run_reports(folder: &OutputDir, finished: &sim::FinishedRun, document: 
         let svg = timeline::svg(outcome, trace).map_err(defect)?;
         folder.write_chart("timeline", &svg, &timeline::png(outcome, trace).map_err(defect)?)?;
     }
-    folder.write("result.json", json::render(outcome).as_bytes())
+    folder.write("result.json", json::render(outcome).as_bytes())?;
+    index::update_results_index(&run.out)?;
+    terminal.print_written_path(folder.path());
+    Ok(())
 }
 
-/// The command that repeats this run. `scenario_args` holds the arguments that select the scenario.
-fn argv_to_repeat_run(scenario_args: &[String], seed: u64) -> Vec<String> {
-    let (start, seed) = (["rollproof", "run"].map(str::to_owned), ["--seed".to_owned(), seed.to_string()]);
-    [&start, scenario_args, &seed].concat()
+/// The command that gives the same result. `input` holds the arguments that select the scenario.
+fn rerun_command(input: &[String], seed: Option<u64>, runs: Option<u64>) -> Vec<String> {
+    let options = [("--seed", seed), ("--seeds", runs)].into_iter();
+    let options = options.filter_map(|(option, value)| Some([option.to_owned(), value?.to_string()])).flatten();
+    ["rollproof", "run"].map(str::to_owned).into_iter().chain(input.iter().cloned()).chain(options).collect_vec()
 }
 
 #[cfg(test)]
@@ -145,7 +150,7 @@ mod tests {
                 strict: false,
             };
             let folder = OutputDir::from_path_unchecked("out/x".as_ref());
-            argv_to_repeat_run(&source::scenario_args_for_rerun_command(&scenario_args, &folder), 7)
+            rerun_command(&source::scenario_args_for_rerun_command(&scenario_args, &folder), Some(7), None)
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(rerun_command_for("my plan.toml"), [&start[..], &["--seed", "7"]].concat());

@@ -2,8 +2,7 @@
 //!
 //! A single run has no known end, so its indicator shows the simulated time instead of a bar.
 
-use std::cell::{OnceCell, RefCell};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -151,11 +150,11 @@ impl Drop for StageProgress {
     }
 }
 
-/// A spinner that shows the simulated time of a single run.
+/// A spinner that shows the stage of `run`, and the simulated time of its current run. Any thread can update it.
 pub(crate) struct RunSpinner {
     started_at: Instant,
-    bar: OnceCell<ProgressBar>,
-    label: RefCell<String>,
+    bar: OnceLock<ProgressBar>,
+    label: Mutex<String>,
     is_visible: bool,
 }
 
@@ -166,21 +165,26 @@ impl RunSpinner {
         reason = "the progress display needs the wall clock; no simulation result depends on it"
     )]
     pub(crate) fn new(label: &'static str, is_visible: bool) -> RunSpinner {
-        let label = RefCell::new(label.to_owned());
-        RunSpinner { started_at: Instant::now(), bar: OnceCell::new(), label, is_visible }
+        let label = Mutex::new(label.to_owned());
+        RunSpinner { started_at: Instant::now(), bar: OnceLock::new(), label, is_visible }
     }
 
     /// Sets the spinner's label to the stage name and the run number, `done + 1` of `total`.
     pub(crate) fn set_stage(&self, stage_name: &str, done: u64, total: u64) {
-        self.label.replace(format!("{stage_name}, {} of {total}", done + 1));
+        let label = format!("{stage_name}, {} of {total}", total.min(done + 1));
+        self.show(&label);
+        *self.label.lock().unwrap_or_else(PoisonError::into_inner) = label;
     }
 
     pub(crate) fn set_simulated_time(&self, seconds: f64) {
-        if !self.is_visible || self.started_at.elapsed() < PROGRESS_DISPLAY_DELAY {
-            return;
+        let label = self.label.lock().unwrap_or_else(PoisonError::into_inner);
+        self.show(&format!("{label}: simulated time {}", clock(seconds)));
+    }
+
+    fn show(&self, message: &str) {
+        if self.is_visible && self.started_at.elapsed() >= PROGRESS_DISPLAY_DELAY {
+            self.bar.get_or_init(|| self.start()).set_message(message.to_owned());
         }
-        let bar = self.bar.get_or_init(|| self.start());
-        bar.set_message(format!("{}: simulated time {}", self.label.borrow(), clock(seconds)));
     }
 
     fn start(&self) -> ProgressBar {

@@ -125,9 +125,7 @@ impl FixSearch<'_, '_> {
             advice.remains.push(RemainingProblem { of, why });
             advice.findings.push(finding);
         }
-        if advice.verdict == Verdict::Holds {
-            advice.verdict = fault_fixes.results.verdict;
-        }
+        advice.under_faults = fault_fixes.results.verdict.into();
         advice.with_faults = Some(fault_fixes.results);
     }
 }

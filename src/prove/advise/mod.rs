@@ -24,15 +24,13 @@ use super::options::ENUMERATED_SEED;
 use super::remedies::RootCause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
+use super::runs::cases::{Cases, none_if_unhealthy};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
-use crate::sim;
+use crate::sim::{self, Evidence};
 use search::{CandidateFixWithResults, FixSearch};
-use trials::{
-    CandidateFixRunner, NormalAndSlowPodStartResults, ScenarioWithSeeds, last_change_per_setting,
-    none_if_cluster_never_healthy,
-};
+use trials::{CandidateFixRunner, NormalAndSlowPodStartResults, ScenarioWithSeeds, last_change_per_setting};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{AdviseOptions as Question, quick_advice as next};
@@ -81,7 +79,7 @@ const MAX_FIX_SEARCH_RETRIES: usize = 3;
 const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
 
 /// Searches for changes that make the scenario's upgrade pass. If the time budget runs out ([`ExecOptions::over`]), it
-/// returns the best result that it has simulated so far.
+/// returns the best result that it has simulated so far, which does not hold.
 ///
 /// # Errors
 /// If the unchanged scenario cannot be simulated, or the search is interrupted.
@@ -93,9 +91,10 @@ pub fn advise(
     let runner = BatchRunner::new(exec)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
-    let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, stop))?;
+    let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, stop))?;
     let effective = review.scenario_to_simulate(scenario);
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
+    search.covers_run = true;
     let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.estimated_cpu_cost_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
@@ -116,9 +115,11 @@ pub fn advise(
         (confirmed, _) = search.confirm_on_unused_seeds(&state, &all, false)?;
     }
     let mut advice = search.build_advice(scenario, &unchanged, &state, confirmed)?;
+    advice.under_faults.incomplete = options.faults > 0;
     if let Some(fault_fixes) = fault_fixes {
         search.add_fault_injection_results(&mut advice, scenario, &state, fault_fixes);
     }
+    let evidence = Evidence::from(advice.verdict).and(advice.under_faults);
     // Show each change's benefit by simulating the scenario without it. Skip this if runs are slow, or if some changes
     // protect against faults: these simulations inject no faults, so such a change would look useless.
     if search.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN && !had_flaws {
@@ -128,8 +129,8 @@ pub fn advise(
     let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(scenario));
     let monitor = ProgressAndCancellation::new(stop, runner.exec_options().progress);
-    advice.caveats = catch_fixed_seed_run_failure(|| review.caveats(&advised, advice.verdict, monitor))?;
-    advice.verdict = advice.caveats.caveat_adjusted_verdict(advice.verdict);
+    advice.caveats = catch_fixed_seed_run_failure(|| review.caveats(&advised, evidence.simulated(), monitor))?;
+    advice.verdict = evidence.verdict(&advice.caveats);
     advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     Ok(advice)
@@ -244,6 +245,14 @@ impl FixSearch<'_, '_> {
                 return Ok((confirmed, new.into_iter().collect_vec()));
             }
         }
+        let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
+        if self.covers_run
+            && holds
+            && let Some(seed) = Cases::new(&state.scenario).first_failure(all_seeds.len() as u64, self.runner)?
+        {
+            confirmed.normal_start.add_seeds(self.trial_runner.run_seeds(&state.scenario, &[seed])?);
+            return Ok((confirmed, Vec::from_iter(stop_at_new_problem.then_some(seed))));
+        }
         Ok((confirmed, Vec::new()))
     }
 
@@ -286,8 +295,7 @@ impl FixSearch<'_, '_> {
             return Ok(Vec::new());
         };
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
-        let tried =
-            none_if_cluster_never_healthy(self.trial_runner.run_seeds(&worse, &self.seeds))?.unwrap_or_default();
+        let tried = none_if_unhealthy(self.trial_runner.run_seeds(&worse, &self.seeds))?.unwrap_or_default();
         let is_cut = |cause: &RootCause| matches!(cause, RootCause::CutConnections | RootCause::IgnoresSigterm);
         let new = tried.problems.values().filter(|problem| !state.problems.contains_key(&problem.subject));
         let apps = new.filter(|problem| problem.causes.iter().any(is_cut)).filter_map(|it| it.subject.workload());

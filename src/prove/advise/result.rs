@@ -14,7 +14,7 @@ use crate::scenario::{ObjectName, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
-use crate::sim::{MODEL_VERSION, Outcome};
+use crate::sim::{Evidence, MODEL_VERSION, Outcome};
 
 /// A scenario's results over several seeds: how many failed, the requests lost, and the worst duration and cost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -140,6 +140,9 @@ pub struct Advice {
     /// without faults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with_faults: Option<super::SingleFaultResults>,
+    /// What the runs with a fault have established. No run without faults can overturn it.
+    #[serde(skip)]
+    pub(crate) under_faults: Evidence,
     /// The advised changes, starting with the changes for the worst problem.
     pub changes: Vec<AdvisedChange>,
     /// The advised changes, grouped by the problem that they fix.
@@ -151,7 +154,8 @@ pub struct Advice {
     /// The workloads that would still drop requests of keep-alive clients, or requests in flight, unless their own code
     /// shuts down gracefully. Manifests do not show whether the code does.
     pub application_changes: Vec<ObjectName>,
-    /// Whether the time budget ran out, so that there may be more to fix or fewer seeds were simulated.
+    /// Whether the time budget ran out, so that there may be more to fix or fewer seeds were simulated. The verdict
+    /// is then not `holds`.
     pub out_of_time: bool,
     /// The `FILE:LINE` of each imported workload's manifest, by workload name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -229,28 +233,30 @@ impl FixSearch<'_, '_> {
         let why = "a simulation limit is reached before the upgrade ends; raise it in [limits]";
         let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
         let (fixes, changes) = self.advised_changes_by_problem_and_as_list(original_scenario, unchanged, state);
+        let out_of_time = self.is_out_of_time();
         Ok(Advice {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             model_version: MODEL_VERSION.to_owned(),
             strategy: scenario.strategy.name().to_owned(),
-            verdict: match (after.failing, findings.is_empty()) {
-                (0, _) => Verdict::Holds,
-                (_, true) => Verdict::Undecided,
-                (_, false) => Verdict::Refuted,
-            },
+            verdict: Evidence {
+                violated: after.failing > 0 && !findings.is_empty(),
+                incomplete: after.failing > 0 || out_of_time,
+            }
+            .simulated(),
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
             before: if changes.is_empty() { after } else { unchanged.normal_start.totals },
             after,
             slow_start: confirmed.slow_start.totals,
             with_faults: None,
+            under_faults: Evidence::default(),
             changes,
             fixes,
             remains: findings.iter().map(RemainingProblem::from_finding).chain(at_limit).collect_vec(),
             findings: findings.into_iter().filter(|_| after.failing > 0).collect_vec(),
             application_changes: Vec::new(),
-            out_of_time: self.is_out_of_time(),
+            out_of_time,
             places: BTreeMap::new(),
             document: String::new(),
         })

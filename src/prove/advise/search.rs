@@ -10,12 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
 use super::trials::{
     CandidateFixRunner, MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep, ScenarioWithSeeds,
-    last_change_per_setting, none_if_cluster_never_healthy, with_slow_pod_starts,
+    last_change_per_setting, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
+use crate::prove::runs::cases::none_if_unhealthy;
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
@@ -79,6 +80,8 @@ pub(super) struct FixSearch<'p, 'w> {
     protected_keys: &'p [String],
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
+    /// Whether the fixes must also pass the cases of a default `run` that come after the requested seeds.
+    pub(super) covers_run: bool,
     cached_results: RefCell<BTreeMap<CandidateFixCacheKey, NormalAndSlowPodStartResults>>,
     /// Whether a best-practice fix for one workload, such as a preStop hook, also goes to all workloads configured like
     /// it.
@@ -108,6 +111,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             index: ScenarioIndex::new(scenario),
             protected_keys,
             seeds: vec![seed],
+            covers_run: false,
             cached_results: RefCell::default(),
             fixes_similar_workloads: false,
             similar_workloads: BTreeMap::new(),
@@ -136,7 +140,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let Some(scenario) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
         let blocking_apps = blockers.keys().copied().collect_set();
         let scenario = if blockers.is_empty() { scenario } else { scenario.without_eviction_blockers(&blocking_apps) };
-        none_if_cluster_never_healthy(self.simulate_candidate(scenario, steps, blockers.clone()))
+        none_if_unhealthy(self.simulate_candidate(scenario, steps, blockers.clone()))
     }
 
     fn simulate_candidate(

@@ -11,6 +11,7 @@ use crate::engine::Dist;
 use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::remedies::{ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
+use crate::prove::runs::cases::{self, Cases};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, OutcomeDetailLevel};
@@ -56,6 +57,16 @@ impl MultiSeedResults {
         tried
     }
 
+    /// Adds the problems of another run of the same seed. The totals stay those of one run, a failing one if any.
+    fn add_case(&mut self, case: MultiSeedResults) {
+        let Some((seed, _)) = case.failing_seeds.first().cloned() else { return };
+        if self.failing_seeds.is_empty() {
+            self.totals = case.totals;
+        }
+        self.add_problems(case.problems.into_values());
+        self.failing_seeds = vec![(seed, self.problems.keys().cloned().collect_set())];
+    }
+
     pub(super) fn add_seeds(&mut self, more: MultiSeedResults) {
         self.totals.add_seeds(more.totals);
         self.failing_seeds.extend(more.failing_seeds);
@@ -96,10 +107,6 @@ pub(super) struct ScenarioWithSeeds<'a> {
     pub(super) seeds: &'a [u64],
 }
 
-/// Simulation events take longer when there are many groups of simulated clients. A run's cost is therefore its event
-/// count times `1 + groups / N`, where N is this value. An estimate from the `clusters` benchmark.
-const CLIENT_GROUP_COUNT_THAT_DOUBLES_CPU_COST: u64 = 16;
-
 pub(super) struct CandidateFixRunner<'p, 'w> {
     scenario: &'p Scenario,
     scenario_toml: String,
@@ -113,11 +120,9 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         CandidateFixRunner { scenario, scenario_toml, runner, max_events_per_run: Cell::new(1) }
     }
 
-    /// Estimates the cost of one run: the highest event count of any run so far, multiplied by a factor that grows with
-    /// the number of simulated client groups. Unlike wall-clock time, it is the same on every machine.
+    /// The [cost](cases::cost) of the longest run so far.
     pub(super) fn estimated_cpu_cost_per_run(&self) -> u64 {
-        let weight = 1 + self.scenario.spec.groups.len() as u64 / CLIENT_GROUP_COUNT_THAT_DOUBLES_CPU_COST;
-        self.max_events_per_run.get().saturating_mul(weight)
+        cases::cost(self.scenario, self.max_events_per_run.get())
     }
 
     /// Returns a copy of the scenario with the fixes in `steps` applied, or `None` if they make it invalid.
@@ -135,7 +140,8 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     }
 
     /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one
-    /// parallel batch. Starts no further run once `is_out_of_time` returns true.
+    /// parallel batch. With normal start-ups, a seed also covers its [case](Cases). Starts no further run once
+    /// `is_out_of_time` returns true.
     pub(super) fn run_with_normal_and_slow_pod_starts(
         &self,
         normal_start: ScenarioWithSeeds<'_>,
@@ -145,6 +151,7 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         let (stop, sets) = (self.runner.stop_flag(), std::iter::once(normal_start).chain(slow_start).collect_vec());
         let indexes = sets.iter().map(|set| ScenarioIndex::new(set.scenario)).collect_vec();
         let runs = (0..sets.len()).flat_map(|at| sets[at].seeds.iter().map(move |seed| (at, *seed))).collect_vec();
+        let cases = Cases::new(sets[0].scenario);
         let one = |&(at, seed): &(usize, u64)| {
             // Check for cancellation here, because a short run can end before it checks the flag itself.
             if stop.load(Ordering::Relaxed) {
@@ -154,7 +161,12 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
                 return Ok((MultiSeedResults::default(), 0));
             }
             let outcome = run_seed_with_detail(sets[at].scenario, seed, OutcomeDetailLevel::Findings, stop)?;
-            Ok((MultiSeedResults::from_run(seed, &outcome, &indexes[at]), outcome.events))
+            let mut results = MultiSeedResults::from_run(seed, &outcome, &indexes[at]);
+            if let Some(stressed) = cases.stressed(seed).filter(|_| at == 0) {
+                let outcome = run_seed_with_detail(stressed, seed, OutcomeDetailLevel::Findings, stop)?;
+                results.add_case(MultiSeedResults::from_run(seed, &outcome, &indexes[at]));
+            }
+            Ok((results, outcome.events))
         };
         let mut all = <[MultiSeedResults; 2]>::default();
         for ((at, _), ran) in runs.iter().zip(self.runner.map_parallel(&runs, one)) {
@@ -172,21 +184,13 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 pub(super) fn with_slow_pod_starts(scenario: &Scenario, apps: impl Iterator<Item = AppId>) -> Option<Scenario> {
     let index = ScenarioIndex::new(scenario);
     let is_slower =
-        |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.slowest_start_up_to_test(*app));
+        |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.app(*app).slow_start_up());
     let mut apps = apps.filter(is_slower).peekable();
     let mut exiting = scenario.spec.apps.ids().filter(|app| index.is_assumed_to_ignore_sigterm(*app)).peekable();
     apps.peek().or(exiting.peek())?;
     let mut slow = scenario.clone();
     let spec = Arc::make_mut(&mut slow.spec);
-    apps.for_each(|app| spec.apps[app].start_up = Dist::Fixed(index.slowest_start_up_to_test(app)));
+    apps.for_each(|app| spec.apps[app].start_up = Dist::Fixed(index.app(app).slow_start_up()));
     exiting.for_each(|app| spec.apps[app].on_sigterm = OnSigterm::Exit);
     Some(slow)
-}
-
-/// Maps a "cluster never becomes healthy" error to `None`: it rules out a candidate fix, but is not fatal.
-pub(super) fn none_if_cluster_never_healthy<T>(result: Result<T, SearchFailure>) -> Result<Option<T>, SearchFailure> {
-    match result {
-        Err(SearchFailure::Broken { never_healthy: true, .. }) => Ok(None),
-        result => result.map(Some),
-    }
 }

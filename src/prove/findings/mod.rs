@@ -27,27 +27,29 @@ use crate::world::ids::AppId;
 const MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS: usize = 4;
 
 /// Stores in `finished`, a run of the scenario `simulated`, the problems found and the workloads that were unharmed.
-/// `original_scenario` is the unmodified input, which supplies the file and line of each workload.
+/// `original_scenario` is the unmodified input, which supplies the file and line of each workload. Returns the number
+/// of events of the run and its reruns.
 pub(super) fn add_findings(
     finished: &mut FinishedRun,
     simulated: &Scenario,
     original_scenario: &Scenario,
     run_options: RunOptions<'_>,
-) -> Result<(), RunError> {
+) -> Result<u64, RunError> {
     let index = ScenarioIndex::new(simulated);
     let mut report =
-        FindingCollector { index: &index, original_scenario, findings: Vec::new(), subjects: BTreeSet::new() };
+        FindingCollector { index: &index, original_scenario, findings: Vec::new(), reported: BTreeSet::new() };
     let mut problems = diagnose_problems(&index, &finished.outcome);
     problems.extend(user_accepted_drain_block_problems(simulated));
-    let mut blockers = unaccepted_drain_blockers(&problems).collect_set();
+    let mut blockers = Blockers::default();
+    let mut is_blocked = blockers.extend(&problems);
     report.add_problems(&problems, finished, false);
     report.report_delayed_dns_queries(finished);
-    let mut safe = report.unharmed_workloads_if_upgrade_completed(finished);
+    let (mut safe, mut events) = (report.unharmed_workloads_if_upgrade_completed(finished), finished.outcome.events);
     for _ in 0..MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS {
-        if safe.is_some() || unaccepted_drain_blockers(&problems).next().is_none() {
+        if !is_blocked {
             break;
         }
-        let unblocked = simulated.without_eviction_blockers(&blockers);
+        let unblocked = blockers.remove_from(simulated);
         let again = match sim::run(&unblocked, finished.outcome.seed, RunOptions { progress: None, ..run_options }) {
             Ok(again) => again,
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
@@ -55,26 +57,65 @@ pub(super) fn add_findings(
             // so far. Report no error, because the user did not write that scenario.
             Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => break,
         };
-        problems = diagnose_problems(&ScenarioIndex::new(&unblocked), &again.outcome);
-        problems.retain(|problem| !report.subjects.contains(&problem.subject));
-        blockers.extend(unaccepted_drain_blockers(&problems));
+        events += again.outcome.events;
+        let unblocked = ScenarioIndex::new(&unblocked);
+        problems = diagnose_problems(&unblocked, &again.outcome);
+        // Harm to a workload that was unblocked by removing its PodDisruptionBudget says nothing about the real one.
+        let lost_pdb = |app: AppId| {
+            blockers.held.contains(&app)
+                && (index.has_operator_pdb(app) || !index.pdbs(app).is_empty() && unblocked.pdbs(app).is_empty())
+        };
+        problems.retain(|problem| !problem.subject.workload().is_some_and(lost_pdb));
+        is_blocked = blockers.extend(&problems);
+        problems.retain(|problem| !report.reported.contains(&topic(problem)));
         report.add_problems(&problems, &again, true);
-        safe = report.unharmed_workloads_if_upgrade_completed(&again);
+        safe = report.unharmed_workloads_if_upgrade_completed(&again).or(safe);
     }
-    finished.outcome.safe_workloads =
-        safe.into_iter().flatten().map(|app| simulated.workload_object_name(app).clone()).collect_vec();
+    let safe = safe.into_iter().flatten().filter(|app| !report.has_finding(*app));
+    finished.outcome.safe_workloads = safe.map(|app| simulated.workload_object_name(app).clone()).collect_vec();
     finished.outcome.findings = report.findings;
     finished.outcome.findings.dyn_sort_by_key(finding_sort_key);
-    Ok(())
+    Ok(events)
+}
+
+/// What a finding is about: its subject, and whether that blocks the drain. A blocker can also lose traffic once it is
+/// evicted, which is a second finding.
+fn topic(problem: &DiagnosedProblem) -> (AffectedObject, bool) {
+    (problem.subject.clone(), problem.severity == Severity::Blocks)
+}
+
+/// The workloads that have blocked a drain.
+#[derive(Default)]
+struct Blockers {
+    /// The tool does not try to evict their pods.
+    refused: BTreeSet<AppId>,
+    /// The cluster denies their eviction, or a write that the upgrade needs.
+    held: BTreeSet<AppId>,
+}
+
+impl Blockers {
+    /// Adds the unaccepted blockers among `problems`, and returns whether any was new.
+    fn extend(&mut self, problems: &[DiagnosedProblem]) -> bool {
+        const REFUSALS: [RootCause; 3] = [RootCause::EmptyDir, RootCause::BarePod, RootCause::DoNotDisrupt];
+        let mut is_new = false;
+        for problem in problems.iter().filter(|problem| !problem.accepted) {
+            let is_refusal = problem.causes.iter().all(|cause| REFUSALS.contains(cause));
+            let kind = if is_refusal { &mut self.refused } else { &mut self.held };
+            is_new |= problem.workload_blocking_upgrade().is_some_and(|app| kind.insert(app));
+        }
+        is_new
+    }
+
+    fn remove_from(&self, scenario: &Scenario) -> Scenario {
+        let mut unblocked = scenario.without_eviction_blockers(&self.held);
+        self.refused.iter().for_each(|app| unblocked.allow_evictions(*app));
+        unblocked
+    }
 }
 
 /// The sort key that puts the worst finding first and the accepted findings last.
 pub(super) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
     (finding.accepted, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
-}
-
-fn unaccepted_drain_blockers(problems: &[DiagnosedProblem]) -> impl Iterator<Item = AppId> {
-    problems.iter().filter(|problem| !problem.accepted).filter_map(DiagnosedProblem::workload_blocking_upgrade)
 }
 
 /// Returns a problem, marked as accepted, for each workload that the user allows to block drains. No run shows these
@@ -92,7 +133,8 @@ struct FindingCollector<'a> {
     index: &'a ScenarioIndex<'a>,
     original_scenario: &'a Scenario,
     findings: Vec<Finding>,
-    subjects: BTreeSet<AffectedObject>,
+    /// The [`topic`] of each finding.
+    reported: BTreeSet<(AffectedObject, bool)>,
 }
 
 impl FindingCollector<'_> {
@@ -101,7 +143,7 @@ impl FindingCollector<'_> {
             let found = describe_problem(self.index, self.original_scenario, problem, run.trace.as_ref());
             let at_s = found.at_s.filter(|_| !after_unblocking);
             self.findings.push(Finding { at_s, after_unblocking, ..found });
-            self.subjects.insert(problem.subject.clone());
+            self.reported.insert(topic(problem));
         }
     }
 
@@ -111,24 +153,27 @@ impl FindingCollector<'_> {
         let mut problems = Vec::new();
         for (&app, evidence) in run.outcome.workloads.iter().filter(|(_, it)| !it.delayed_queries.total.is_zero()) {
             run.outcome.requests.exposed_s += evidence.delayed_queries.without_other_request_loss_risk.as_secs_f64();
-            let subject = AffectedObject::Workload(app);
-            if !self.subjects.contains(&subject) {
+            if !self.has_finding(app) {
+                let subject = AffectedObject::Workload(app);
                 let mut problem = DiagnosedProblem::new(subject, Severity::Errors, vec![RootCause::StaleDnsConntrack]);
                 problem.evidence.time_at_risk = evidence.delayed_queries.total;
                 problems.push(DiagnosedProblem { accepted: true, ..problem });
             }
         }
-        // Restore `subjects` (the workloads already reported) afterwards, so that these DNS servers can be reported
-        // again. A rerun of a blocked upgrade may show a worse problem for them than delayed queries.
-        let subjects = self.subjects.clone();
+        // A rerun of a blocked upgrade may show a worse problem for these DNS servers, so they do not count as reported.
+        let reported = self.reported.clone();
         self.add_problems(&problems, run, false);
-        self.subjects = subjects;
+        self.reported = reported;
+    }
+
+    fn has_finding(&self, app: AppId) -> bool {
+        [false, true].into_iter().any(|blocks| self.reported.contains(&(AffectedObject::Workload(app), blocks)))
     }
 
     /// Returns the workloads that receive requests and had no problem in `run`. `None` if the upgrade did not complete.
     fn unharmed_workloads_if_upgrade_completed(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
-            self.subjects.contains(&AffectedObject::Workload(*app))
+            self.has_finding(*app)
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())
         };
         let apps = self.index.scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app) && !is_harmed(app));

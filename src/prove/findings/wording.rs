@@ -77,6 +77,10 @@ pub(crate) fn describe_problem(
         after_unblocking: false,
         accepted: problem.accepted,
         is_tolerated: problem.is_tolerated_dns_delay(),
+        runs_affected: None,
+        replay: None,
+        runs: 0,
+        needs: Default::default(),
     }
 }
 

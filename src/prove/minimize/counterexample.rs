@@ -56,6 +56,9 @@ pub struct Counterexample {
     pub digest: String,
     /// The failing run of the original scenario, before minimization.
     pub plans_own: OriginalFailure,
+    /// The scenario keys that the search set for that run, each as `PATH=VALUE`. Omitted if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<String>,
 }
 
 impl fmt::Display for Counterexample {
@@ -141,8 +144,13 @@ pub(in crate::prove) fn build_counterexample(
 /// The scenario's TOML table with these faults appended and its pass criteria (`[objective]`) written out.
 pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = scenario.table.clone();
-    // Remove the `[assumed]` table, which marks settings as guessed, so that a replay does not try other values for
-    // them.
+    // Remove the `[assumed]` table, so that a replay tries no other values. `cluster.slow_start` depends on it, so
+    // write out its effect.
+    for app in scenario.slowed().into_iter().map(|app| &scenario.spec.apps[app]) {
+        if let Some(keys) = table.child_table_mut("app").and_then(|apps| apps.child_table_mut(&app.name)) {
+            edit::set_key(keys, "start_up", edit::string_value(&app.slow_start_up().to_string()));
+        }
+    }
     edit::remove_value_at_path(&mut table, &edit::key_path(&[crate::scenario::assumed::ASSUMED_VALUES_TOML_KEY]));
     edit::set_key(&mut table, "name", edit::string_value(&scenario.name));
     edit::set_key(&mut table, "objective", pass_criteria_table(scenario));
@@ -237,6 +245,7 @@ fn assemble_counterexample(
         tries: minimizer.run_count,
         digest: finished.outcome.digest.clone(),
         plans_own: original_failure,
+        overrides: Vec::new(),
     })
 }
 

@@ -16,7 +16,7 @@ use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
 use crate::prove::runs::batch::{ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, RunError, RunOptions};
+use crate::sim::{self, Evidence, RunError, RunOptions};
 
 pub use crate::prove::options::ENUMERATED_SEED;
 
@@ -73,7 +73,8 @@ pub(crate) fn prove_with_optional_fault_sample(
     screening: SampleFaultsBeforeFullSearch,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    let mode = FaultSearchConfig { options: search_options, screening, depth: FaultAnalysisDepth::Fixes };
+    let mode =
+        FaultSearchConfig { options: search_options, screening, depth: FaultAnalysisDepth::Fixes, covers_run: true };
     search_faults_and_review_assumptions(scenario, options, mode, exec)
 }
 
@@ -84,7 +85,7 @@ pub(crate) fn prove_without_counterexample(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm);
-    search_faults_and_review_assumptions(scenario, options, mode, exec)
+    search_faults_and_review_assumptions(scenario, options, FaultSearchConfig { covers_run: true, ..mode }, exec)
 }
 
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.
@@ -97,7 +98,7 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
     let (stop, over) = (exec.stop, exec.over);
     let without_faults = |scenario: &Scenario| with_objective_for(scenario, options, 0, &[]);
     let review = run_to_completion_even_if_out_of_time(stop, over, |stop| {
-        AssumptionReview::new(&without_faults(scenario), ENUMERATED_SEED, stop)
+        AssumptionReview::new(&without_faults(scenario), stop)
     })?;
     let effective = review.scenario_to_simulate(scenario);
     let mut proof = search_for_violation(&effective, options, mode, exec)?;
@@ -110,14 +111,16 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
         review.caveats(&without_faults(&effective), simulated, ProgressAndCancellation::new(stop, exec.progress))
     })?;
     proof.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
-    proof.verdict = proof.caveats.caveat_adjusted_verdict(simulated);
+    proof.verdict = Evidence::from(simulated).verdict(&proof.caveats);
     if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
         proof.finding = objection;
     }
     proof.levels = verdicts_by_fault_count(&proof);
-    if let Some(witness) = proof.stages.first().and_then(|stage| stage.tally.first.as_ref()) {
+    let mut fault_free = proof.stages.iter().filter(|stage| stage.faults == 0);
+    if let Some((stage, witness)) = fault_free.find_map(|stage| Some((stage, stage.tally.first.as_ref()?))) {
+        let held = without_faults(&effective).stressed(stage.stress(&effective));
         proof.findings = run_to_completion_even_if_out_of_time(stop, over, |stop| {
-            let (held, run_options) = (without_faults(&effective), RunOptions { stop, ..RunOptions::default() });
+            let run_options = RunOptions { stop, ..RunOptions::default() };
             let mut finished = sim::run(&held, witness.seed, run_options)?;
             findings::add_findings(&mut finished, &held, scenario, run_options)?;
             Ok(finished.outcome.findings)

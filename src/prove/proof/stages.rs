@@ -26,16 +26,20 @@ use crate::prove::placement::TargetedFault;
 use crate::prove::report::{
     NoUpgradeComparison, PassCriteria, Proof, ProofStage, Scope, format_count_with_noun, rng_output_fingerprint,
 };
-use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, none_if_timed_out};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, aggregate_runs, none_if_timed_out};
+use crate::prove::runs::cases::{self, Cases};
+use crate::prove::runs::tally::RunSummary;
 use crate::scenario::Scenario;
-use crate::sim::MODEL_VERSION;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
+use crate::sim::{Evidence, MODEL_VERSION, Outcome};
 use crate::statistics::sequential::{RateTest, TrialCounts};
 
 /// About how many seeds run without faults before the search starts to inject faults. Applies only with `--fail-fast`
 /// or an initial sample of faults; otherwise all fault-free seeds run first.
 const SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS: u64 = 32;
+
+const WORST_CASE_BATCH: &str = "worst-case";
 
 /// Limits the cost of measuring for how long a fault is harmful. Those runs get a budget of the simulation events that
 /// the search has used so far, divided by this number.
@@ -60,12 +64,15 @@ pub(in crate::prove) struct FaultSearchConfig {
     pub(in crate::prove) options: SearchOptions,
     pub(in crate::prove) screening: SampleFaultsBeforeFullSearch,
     pub(in crate::prove) depth: FaultAnalysisDepth,
+    /// Whether the runs without faults include those of a default `run`. A search within another command omits them.
+    pub(in crate::prove) covers_run: bool,
 }
 
 impl FaultSearchConfig {
     /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
     pub(in crate::prove) fn full_search_with_analysis_depth(depth: FaultAnalysisDepth) -> FaultSearchConfig {
-        Self { options: SearchOptions::default(), screening: SampleFaultsBeforeFullSearch::Disabled, depth }
+        let screening = SampleFaultsBeforeFullSearch::Disabled;
+        Self { options: SearchOptions::default(), screening, depth, covers_run: false }
     }
 }
 
@@ -169,6 +176,9 @@ impl<'a> ProofSearch<'a, '_> {
             self.sample_seeds(&mut fault_free, 0, u64::MAX)?;
         }
         self.stages.insert(0, ProofStage::sampled(fault_free.into_sampling_result(0), 0, self.options.confidence));
+        if self.mode.covers_run && !self.is_refuted() {
+            self.run_worst_cases()?;
+        }
         if self.is_refuted() && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
@@ -189,6 +199,26 @@ impl<'a> ProofSearch<'a, '_> {
             self.sample_seeds(&mut sampling, faults, u64::MAX)?;
             let (found, aimed) = (sampling.into_sampling_result(faults), self.targeted_faults.len() as u64);
             self.stages.push(ProofStage::sampled(found, aimed, self.options.confidence));
+        }
+        Ok(())
+    }
+
+    /// Simulates the cases of a default `run` that the sampled seeds have not covered. They become a stage of their own
+    /// only if they do not pass, because they are no random sample.
+    fn run_worst_cases(&mut self) -> Result<(), SearchFailure> {
+        let (scenario, sampled) = (with_objective_for(self.scenario, self.options, 0, &[]), self.stages[0].tally.runs);
+        let batch = self.runner.run_batch_if_time_left(WORST_CASE_BATCH, |runner| {
+            let (cases, stop) = (Cases::new(&scenario), runner.stop_flag());
+            let seeds = cases.seeds(stop)?.filter(|seed| *seed > sampled || cases.stressed(*seed).is_some());
+            let seeds = seeds.collect_vec();
+            runner.report_progress(cases::PROGRESS, 0, seeds.len() as u64);
+            let summary = |outcome: Outcome| RunSummary::of(&outcome, &[], &scenario.spec);
+            let runs = runner.map_parallel(&seeds, |seed| cases.run(*seed, stop).map(|run| run.map(summary)));
+            aggregate_runs(runs.into_iter().filter_map(Result::transpose))
+        });
+        let stage = ProofStage::worst_cases(none_if_timed_out(batch)?.map(|batch| batch.tally));
+        if stage.evidence() != Evidence::default() {
+            self.stages.push(stage);
         }
         Ok(())
     }
@@ -317,15 +347,20 @@ impl<'a> ProofSearch<'a, '_> {
 
     /// The counterexample from the first stage that has a failing run, if there is one.
     fn first_counterexample(&self) -> Result<Option<Counterexample>, SearchFailure> {
-        let first_failure = self.stages.iter().find_map(|stage| Some((stage.faults, stage.tally.first.as_ref()?)));
-        let Some((faults, run)) = first_failure else { return Ok(None) };
+        let first_failure = self.stages.iter().find_map(|stage| Some((stage, stage.tally.first.as_ref()?)));
+        let Some((stage, run)) = first_failure else { return Ok(None) };
+        let (faults, stress) = (stage.faults, stage.stress(self.scenario));
         let minimize = !self.runner.has_timed_out() && !self.mode.options.fail_fast;
         if minimize {
             self.runner.report_progress("minimizing the counterexample", 0, 0);
         }
-        let adjusted = with_objective_for(self.scenario, self.options, faults, &[]);
+        let adjusted = with_objective_for(self.scenario, self.options, faults, &[]).stressed(stress);
         let classifier = self.scenario_and_classifier_for(faults).map(|setup| &setup.classifier);
-        counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner).map(Some)
+        let mut found =
+            counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner)?;
+        found.plans_own.message = stress.qualify(&found.plans_own.message);
+        found.overrides = stress.overrides();
+        Ok(Some(found))
     }
 
     /// The invariant violations found so far. To count each only once, omits the runs that repeat a fault injection:
@@ -380,11 +415,7 @@ impl<'a> ProofSearch<'a, '_> {
     fn into_proof(self, checks: Vec<StaticFinding>, counterexample: Option<Counterexample>) -> Proof {
         let (scenario, options) = (self.scenario, self.options);
         let undecided = self.undecided_reasons();
-        let verdict = match (self.is_refuted(), undecided.is_empty()) {
-            (true, _) => Verdict::Refuted,
-            (false, true) => Verdict::Holds,
-            (false, false) => Verdict::Undecided,
-        };
+        let verdict = Evidence { violated: self.is_refuted(), incomplete: !undecided.is_empty() }.simulated();
         let objectives = (0..=options.faults).map(|faults| PassCriteria {
             faults,
             own: faults == 0 || scenario.objective_with_faults.iter().any(|(number, _)| *number <= faults),

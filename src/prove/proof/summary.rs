@@ -11,6 +11,7 @@ use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::report::{Proof, ProofStage, SearchMethod, format_count_with_noun};
 use crate::prove::runs::batch::{SearchFailure, run_seed};
 use crate::scenario::Scenario;
+use crate::sim::Evidence;
 use crate::sim::outcome::Verdict;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.
@@ -73,16 +74,10 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {
         Some(_) => !proof.scope.every_placement,
         None => stage.every > 1 || stage.alike.is_some_and(|alike| alike.left_out > 0),
     };
-    let is_decided = |stage: &&ProofStage| stage.complete && stage.tally.undecided == 0;
-    let verdict = if stages.is_empty() {
-        None
-    } else if stages.iter().any(|stage| stage.tally.refuted > 0) {
-        Some(Verdict::Refuted)
-    } else if stages.iter().all(is_decided) && stages.iter().any(|stage| stage.method == SearchMethod::Sampled) {
-        Some(proof.caveats.caveat_adjusted_verdict(Verdict::Holds))
-    } else {
-        Some(Verdict::Undecided)
-    };
+    let unsampled = !stages.iter().any(|stage| stage.method == SearchMethod::Sampled);
+    let evidence =
+        stages.iter().fold(Evidence { violated: false, incomplete: unsampled }, |all, stage| all.and(stage.evidence()));
+    let verdict = (!stages.is_empty()).then(|| evidence.verdict(&proof.caveats));
     let summary = match verdict {
         None if faults > proof.scope.faults => format!("not tested (use --faults {faults})"),
         None if proof.verdict == Verdict::Refuted => "not tested, because fewer faults refute the plan".to_owned(),

@@ -6,10 +6,7 @@ use crate::base::{Collect, IdVec, Span};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
-use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, ProbeSpec};
-
-/// The start-up time that a fix must tolerate. An estimate of a slow server, such as a JVM with a warm-up.
-const SLOW_POD_START_UP_TIME: Span = Span::secs(60);
+use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, SLOW_START_UP};
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
 pub(crate) struct ScenarioIndex<'p> {
@@ -84,22 +81,8 @@ impl<'p> ScenarioIndex<'p> {
         is_addable && spec.keeper == PodController::Controller && !spec.is_daemon() && !shares_a_volume
     }
 
-    /// The slowest start-up to test: [`SLOW_POD_START_UP_TIME`], unless a probe would kill the container sooner.
-    pub(crate) fn slowest_start_up_to_test(&self, app: AppId) -> Span {
-        let spec = self.app(app);
-        spec.startup.or(spec.liveness).map_or(SLOW_POD_START_UP_TIME, |probe| {
-            SLOW_POD_START_UP_TIME.min(max_startup_time_allowed_by_probe(probe))
-        })
-    }
-
-    /// Whether the liveness probe would kill a container that takes [`SLOW_POD_START_UP_TIME`] to start.
+    /// Whether the liveness probe would kill a container that takes [`SLOW_START_UP`] to start.
     pub(super) fn needs_startup_probe(&self, app: AppId) -> bool {
-        self.app(app).startup.is_none() && self.slowest_start_up_to_test(app) < SLOW_POD_START_UP_TIME
+        self.app(app).startup.is_none() && self.app(app).slow_start_up() < SLOW_START_UP
     }
-}
-
-/// The longest start-up that a probe tolerates: one second less than the time until it first restarts the container.
-fn max_startup_time_allowed_by_probe(probe: ProbeSpec) -> Span {
-    let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
-    Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries)).saturating_sub(Span::secs(1))
 }

@@ -5,7 +5,8 @@
 //! and after those runs, this module does two things:
 //!
 //! - If the upgrade fails only because of the assumed node capacity or load balancer, it simulates more capacity or
-//!   connection draining instead, and tells the user so.
+//!   connection draining instead, and tells the user so. A node pool grows only if both its count and its size are
+//!   assumed.
 //! - If the upgrade passes, it tests each kind of assumed setting in one more run, with a plausible worse value.
 
 mod facts;
@@ -16,13 +17,16 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
+use super::options::ENUMERATED_SEED;
+use super::runs::cases::{Cases, MIN_CASES};
 use crate::base::{Collect, Span};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValueKind, GuessedSettingValues};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
+use crate::sim::findings::Replay;
 use crate::sim::outcome::{Reason, Verdict};
-use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
+use crate::sim::{self, Evidence, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 use crate::world::messages::Fact;
 
 /// The infrastructure settings that are guessed when imported manifests do not give them. If the upgrade fails, it is
@@ -64,21 +68,19 @@ pub fn run_with_progress(
     stage: &dyn Fn(&str, u64, u64),
 ) -> Result<FinishedRun, RunError> {
     let mut finished = sim::run(scenario, seed, run_options)?;
-    let monitor =
-        ProgressAndCancellation { run_options: RunOptions { trace: false, ..run_options }, report_progress: stage };
-    let review = AssumptionReview::from_run(scenario, &finished, monitor)?;
+    let monitor = ProgressAndCancellation::of_run(run_options, stage);
+    let mut review = AssumptionReview::with_no_assumption_blamed(seed);
+    let is_blamed = review.blame(scenario, &finished, monitor)?;
     let effective = review.scenario_to_simulate(scenario);
-    if review.blamed_assumption.is_some() {
+    if is_blamed {
         finished = sim::run(&effective, seed, run_options)?;
     }
     super::findings::add_findings(&mut finished, &effective, scenario, run_options)?;
-    let outcome = &mut finished.outcome;
-    outcome.caveats = review.caveats(&effective, outcome.verdict, monitor)?;
-    outcome.verdict = outcome.caveats.caveat_adjusted_verdict(outcome.verdict);
-    if outcome.verdict == Verdict::Undecided {
-        let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
-        outcome.reasons.extend(outcome.caveats.caveats_preventing_a_pass().map(reason));
+    let replay = Replay::new(seed, &[]);
+    for finding in &mut finished.outcome.findings {
+        (finding.runs, finding.runs_affected, finding.replay) = (1, Some(1), Some(replay.clone()));
     }
+    review.conclude(&mut finished.outcome, &effective, monitor)?;
     Ok(finished)
 }
 
@@ -101,13 +103,17 @@ impl<'a> ProgressAndCancellation<'a> {
     pub(super) fn new(stop: Option<&'a AtomicBool>, report_progress: &'a dyn Fn(&str, u64, u64)) -> Self {
         ProgressAndCancellation { run_options: RunOptions { stop, ..RunOptions::default() }, report_progress }
     }
+
+    pub(super) fn of_run(run_options: RunOptions<'a>, report_progress: &'a dyn Fn(&str, u64, u64)) -> Self {
+        ProgressAndCancellation { run_options: RunOptions { trace: false, ..run_options }, report_progress }
+    }
 }
 
 /// Records whether an upgrade fails only because of the node capacity or load balancer that was guessed when the
 /// manifests were imported. If so, later runs use more capacity or connection draining instead.
 pub(super) struct AssumptionReview {
     seed: u64,
-    blamed_assumption: Option<FailureCausedByGuessedSettings>,
+    blamed: Vec<FailureCausedByGuessedSettings>,
 }
 
 /// An upgrade failure that disappears when settings guessed at import, such as the node count, get more favorable
@@ -132,62 +138,97 @@ impl AssumptionReview {
     /// Creates a review that blames no failure on the guessed node capacity or load balancer, so the scenario is
     /// simulated unchanged.
     pub(super) const fn with_no_assumption_blamed(seed: u64) -> AssumptionReview {
-        AssumptionReview { seed, blamed_assumption: None }
+        AssumptionReview { seed, blamed: Vec::new() }
     }
 
-    /// Checks on one seed whether the upgrade fails only because of the node count, node size or load balancer that was
-    /// guessed at import. Simulates nothing if none of these was guessed.
-    pub(super) fn new(scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
-        if scenario.assumed.iter().any(|assumed| GUESSED_INFRASTRUCTURE_SETTINGS.contains(&assumed.topic))
-            && let Some(first) = run_if_simulable(scenario, seed, RunOptions { stop, ..RunOptions::default() })?
-        {
-            return Self::from_run(scenario, &first, ProgressAndCancellation::new(stop, &|_, _, _| {}));
+    /// Checks on the first cases whether the upgrade fails only because of the node count, node size or load balancer
+    /// that was guessed at import. Simulates nothing if none of these was guessed.
+    pub(super) fn new(scenario: &Scenario, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
+        let mut review = Self::with_no_assumption_blamed(ENUMERATED_SEED);
+        if !scenario.assumed.iter().any(|assumed| GUESSED_INFRASTRUCTURE_SETTINGS.contains(&assumed.topic)) {
+            return Ok(review);
         }
-        Ok(Self::with_no_assumption_blamed(seed))
+        let cases = Cases::new(scenario);
+        for seed in (1..=MIN_CASES).filter(|seed| *seed == ENUMERATED_SEED || cases.stressed(*seed).is_some()) {
+            let run = run_if_simulable(cases.scenario(seed), seed, RunOptions { stop, ..RunOptions::default() })?;
+            if let Some(run) = run.filter(|run| run.outcome.verdict == Verdict::Refuted) {
+                review.blame(cases.scenario(seed), &run, ProgressAndCancellation::new(stop, &|_, _, _| {}))?;
+                break;
+            }
+        }
+        Ok(review)
     }
 
-    /// If the upgrade failed in `first_run`, checks whether it passes with more node capacity or connection draining
-    /// than was guessed when the manifests were imported.
-    fn from_run(
+    /// If the upgrade failed in `run`, checks whether it passes with more node capacity or connection draining than was
+    /// guessed when the manifests were imported. Returns whether it does, and then simulates that from now on.
+    pub(super) fn blame(
+        &mut self,
         scenario: &Scenario,
-        first_run: &FinishedRun,
+        run: &FinishedRun,
         monitor: ProgressAndCancellation<'_>,
-    ) -> Result<AssumptionReview, RunError> {
-        let (seed, stop) = (first_run.outcome.seed, monitor.run_options.stop);
-        let suspects = match first_run.outcome.verdict {
-            Verdict::Refuted => assumptions_suspected_in_failure(scenario, first_run, stop)?,
-            Verdict::Holds | Verdict::Undecided => Vec::new(),
-        };
+    ) -> Result<bool, RunError> {
+        if run.outcome.verdict != Verdict::Refuted {
+            return Ok(false);
+        }
+        let mut suspects = assumptions_suspected_in_failure(scenario, run, monitor.run_options.stop)?;
+        // The capacity is enlarged once, as in a replay, where the enlarged value is stated.
+        let is_capacity = |topic: &AssumedValueKind| *topic != AssumedValueKind::LoadBalancer;
+        suspects.retain(|topic| !self.topics().iter().any(|known| is_capacity(known) == is_capacity(topic)));
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
             let Some(variant) = variants::with_favorable_assumed_values(scenario, topics) else { continue };
             let variants::ScenarioWithAlteredAssumptions { scenario: Ok(favorable), changed_objects } = variant else {
                 continue;
             };
-            if passes_on_all_confirmation_seeds(&favorable, seed, monitor)? {
-                let failing_run =
-                    RunWithAlteredAssumptions { changed_objects, outcome: Some(first_run.outcome.clone()) };
-                let blamed_assumption =
-                    Some(FailureCausedByGuessedSettings { guessed_settings: topics.to_vec(), failing_run });
-                return Ok(AssumptionReview { seed, blamed_assumption });
+            if passes_on_all_confirmation_seeds(&favorable, run.outcome.seed, monitor)? {
+                let failing_run = RunWithAlteredAssumptions { changed_objects, outcome: Some(run.outcome.clone()) };
+                self.blamed.push(FailureCausedByGuessedSettings { guessed_settings: topics.to_vec(), failing_run });
+                return Ok(true);
             }
         }
-        Ok(AssumptionReview::with_no_assumption_blamed(seed))
+        Ok(false)
+    }
+
+    fn topics(&self) -> Vec<AssumedValueKind> {
+        self.blamed.iter().flat_map(|blamed| &blamed.guessed_settings).copied().collect_vec()
     }
 
     /// Whether more node capacity or connection draining is simulated, because the upgrade fails only with the values
     /// that were guessed at import.
     pub(super) const fn blames_failure_on_guessed_infrastructure(&self) -> bool {
-        self.blamed_assumption.is_some()
+        !self.blamed.is_empty()
     }
 
     /// Returns `scenario` unchanged, or a copy with more node capacity or connection draining if it fails only because
     /// of the values assumed for those.
     pub(super) fn scenario_to_simulate<'p>(&self, scenario: &'p Scenario) -> Cow<'p, Scenario> {
-        let blamed = self.blamed_assumption.as_ref();
-        let favorable = blamed
-            .and_then(|it| variants::with_favorable_assumed_values(scenario, &it.guessed_settings)?.scenario.ok());
-        favorable.map_or(Cow::Borrowed(scenario), Cow::Owned)
+        let favorable = variants::with_favorable_assumed_values(scenario, &self.topics());
+        favorable.and_then(|it| it.scenario.ok()).map_or(Cow::Borrowed(scenario), Cow::Owned)
+    }
+
+    /// The `--set` arguments that turn the user's scenario into `effective`, from [`Self::scenario_to_simulate`].
+    pub(super) fn overrides(&self, effective: &Scenario) -> Vec<String> {
+        let sets = |it: &FailureCausedByGuessedSettings| {
+            variants::favorable_overrides(effective, &it.guessed_settings, &it.failing_run.changed_objects)
+        };
+        self.blamed.iter().flat_map(sets).collect_vec()
+    }
+
+    /// Adds the gaps and assumptions of `scenario` to an outcome, and decides its verdict with them.
+    pub(super) fn conclude(
+        &self,
+        outcome: &mut Outcome,
+        scenario: &Scenario,
+        monitor: ProgressAndCancellation<'_>,
+    ) -> Result<(), RunError> {
+        outcome.caveats = self.caveats(scenario, outcome.verdict, monitor)?;
+        outcome.verdict = Evidence::from(outcome.verdict).verdict(&outcome.caveats);
+        if outcome.verdict == Verdict::Undecided {
+            let reason =
+                |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
+            outcome.reasons.extend(outcome.caveats.caveats_preventing_a_pass().map(reason));
+        }
+        Ok(())
     }
 
     /// Lists the manifest contents that could not be simulated, and the settings that were guessed at import. If the
@@ -204,7 +245,7 @@ impl AssumptionReview {
         let total = topics.clone().count() as u64;
         for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
-            let blamed = self.blamed_assumption.as_ref().filter(|blamed| blamed.guessed_settings.contains(&topic));
+            let blamed = self.blamed.iter().find(|blamed| blamed.guessed_settings.contains(&topic));
             if let Some(FailureCausedByGuessedSettings { failing_run, .. }) = blamed {
                 assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {

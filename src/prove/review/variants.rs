@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::{Collect, Span};
+use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Table, Value, ValueKind};
 use crate::engine::Dist;
 use crate::prove::edit;
@@ -86,7 +87,7 @@ pub(super) fn with_worse_assumed_values(
         AssumedValueKind::Lameduck => set_string_if_different(table, "lameduck", "0s"),
         AssumedValueKind::Sigterm => set_string_if_different(table, "on_sigterm", "exit"),
         AssumedValueKind::StartUp => {
-            let slowest = apps.get(name).map(|app| index.slowest_start_up_to_test(*app));
+            let slowest = apps.get(name).map(|app| index.app(*app).slow_start_up());
             let slower = slowest.filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
             slower.is_some_and(|time| set_string_if_different(table, "start_up", &time.to_string()))
         }
@@ -140,7 +141,12 @@ pub(super) fn with_favorable_assumed_values(
         KeepAlive, Lameduck, LoadBalancer, NodeCount, NodeSize, PreStop, Replication, RequestRate, Sigterm, StartUp,
         Strategy,
     };
-    scenario_with_guessed_settings_edited(scenario, topics, |topic, _, table| match topic {
+    let is_assumed = |topic, pool: &str| {
+        scenario.assumed.iter().any(|it| it.topic == topic && it.applies_to.iter().any(|name| name == pool))
+    };
+    scenario_with_guessed_settings_edited(scenario, topics, |topic, name, table| match topic {
+        // A stated count or size is a question about capacity, which more of the other would answer falsely.
+        NodeCount | NodeSize if !(is_assumed(NodeCount, name) && is_assumed(NodeSize, name)) => false,
         NodeCount | NodeSize => {
             map_assumed_integer_values(table, topic, |capacity| capacity.saturating_mul(BEST_CASE_NODE_CAPACITY_FACTOR))
         }
@@ -154,6 +160,27 @@ pub(super) fn with_favorable_assumed_values(
         }
         Strategy | PreStop | Lameduck | Sigterm | StartUp | KeepAlive | RequestRate | Replication(_) => false,
     })
+}
+
+/// The `--set` arguments for what [`with_favorable_assumed_values`] changed in these objects of `favorable`.
+pub(super) fn favorable_overrides(
+    favorable: &Scenario,
+    topics: &[AssumedValueKind],
+    changed: &BTreeSet<String>,
+) -> Vec<String> {
+    let (mut root, mut sets) = (favorable.table.clone(), Vec::new());
+    for &topic in topics {
+        for (name, table) in topic.toml_tables_for_this_setting(&mut root) {
+            let key = printed_key(&name);
+            let (path, keys) = match topic == AssumedValueKind::LoadBalancer {
+                true => (format!("app.{key}.load_balancer"), &["on_down", "draining"][..]),
+                false => (format!("node_pool.{key}"), topic.scenario_keys()),
+            };
+            let set = |key: &&str| Some(format!("{path}.{key}={}", printed_value(table.get(key)?).trim_matches('"')));
+            sets.extend(keys.iter().filter(|_| changed.contains(&name)).filter_map(set));
+        }
+    }
+    sets
 }
 
 /// Returns a copy of the scenario with edits to settings that were guessed at import. `edit_table` gets the TOML table

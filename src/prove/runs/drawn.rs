@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::sweep::HistogramSample;
 use crate::base::{Collect, DynSort};
 use crate::prove::assess::cost::to_nanos;
+use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
 
@@ -93,6 +94,9 @@ pub struct RunMetrics {
     pub(in crate::prove) causes: BTreeMap<String, u64>,
     pub(crate) digest: String,
     pub(in crate::prove) point: HistogramSample,
+    /// The conditions of the run, if the seed fails only with them.
+    #[serde(default, skip_serializing_if = "Stress::is_none")]
+    pub(in crate::prove) stress: Stress,
 }
 
 pub(crate) fn nanos_to_seconds(nanos: u64) -> f64 {
@@ -133,7 +137,12 @@ impl RunMetrics {
             causes: outcome.requests.by_cause.clone(),
             digest: outcome.digest.clone(),
             point: HistogramSample::of(outcome),
+            stress: Stress::NONE,
         }
+    }
+
+    pub(in crate::prove) fn of_case((outcome, stress): (Outcome, Stress)) -> RunMetrics {
+        RunMetrics { stress, ..RunMetrics::of(&outcome) }
     }
 
     pub(crate) fn is_completed(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Runs many simulations in parallel, and adds up their results. Every search is built on it.
 
 pub mod batch;
+pub(super) mod cases;
 pub mod drawn;
 pub mod sweep;
 pub mod tally;

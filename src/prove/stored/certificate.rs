@@ -308,7 +308,8 @@ impl Certificate {
         } else {
             SampleFaultsBeforeFullSearch::Disabled
         };
-        let mode = FaultSearchConfig { options: self.manner(), screening, depth: FaultAnalysisDepth::Counterexample };
+        let depth = FaultAnalysisDepth::Counterexample;
+        let mode = FaultSearchConfig { options: self.manner(), screening, depth, covers_run: true };
         search::search_faults_and_review_assumptions(scenario, ask, mode, exec)
     }
 

@@ -7,7 +7,7 @@ use crate::report::figures::{format_count, format_duration, instant, reformat_ti
 use crate::report::safe::escaped;
 use crate::report::sections::end_state::upgrade_result_label;
 use crate::report::sections::hints::suggested_next_steps;
-use crate::report::sections::{caveats, finding_list, reasons, risk_text};
+use crate::report::sections::{caveats, finding_list, reasons, risk_text, runs};
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
@@ -52,11 +52,12 @@ fn run_summary_markdown_lines(outcome: &Outcome) -> Vec<String> {
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
     row("Strategy", escape_md(&outcome.strategy));
+    row("Runs", runs::scope(outcome));
+    row("Figures below", escape_md(&runs::name(outcome)));
     let result = upgrade_result_label(outcome.upgrade.result);
     row("Upgrade", format!("{result} after {}", format_duration(outcome.upgrade.seconds)));
     row("Requests", format!("{} sent, {} lost", format_count(requests.sent), format_count(requests.lost)));
     row("Time at risk of dropping requests", format_duration(requests.exposed_s));
-    row("Seed", outcome.seed.to_string());
     for (cause, lost) in &requests.by_cause {
         row(&format!("Lost: {}", escape_md(cause)), format_count(*lost));
     }

@@ -54,7 +54,9 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
     let mut group_index_by_key = BTreeMap::new();
     for (index, finding) in findings.iter().enumerate() {
         let is_separate = findings.len() <= MAX_FINDINGS_WITHOUT_GROUPING || finding.workload.is_none();
-        let key = (is_separate.then_some(index), finding.accepted, finding.severity, finding.cause, &finding.fix);
+        let (kind, run) =
+            ((finding.accepted, finding.severity, finding.cause), (finding.seen(None), finding.replay_hint()));
+        let key = (is_separate.then_some(index), kind, &finding.fix, run);
         let group_index = *group_index_by_key.entry(key).or_insert(groups.len());
         groups.resize_with(groups.len().max(group_index + 1), Vec::new);
         groups[group_index].push(finding);
@@ -95,10 +97,21 @@ fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions
     print_title_with_location(page, tone, label, &title, finding);
     if finding.accepted && !finding.is_tolerated {
         let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
-        return page.paragraph(FINDING_DETAIL_INDENT, &note);
+        page.paragraph(FINDING_DETAIL_INDENT, &note);
+        return print_occurrence(page, finding, finding.share());
     }
-    page.paragraph(FINDING_DETAIL_INDENT, &finding.description());
+    page.paragraph(FINDING_DETAIL_INDENT, &finding.diagnosis());
     page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(&[finding]));
+    print_occurrence(page, finding, finding.share());
+}
+
+/// Prints when a finding occurs and how to replay it, on one line if both fit.
+fn print_occurrence(page: &mut Page, finding: &Finding, share: Option<String>) {
+    let parts = finding.seen(share).into_iter().chain(finding.replay_hint()).collect_vec();
+    let line = parts.join(" ");
+    let fits = !parts.is_empty() && FINDING_DETAIL_INDENT.len() + columns(&line) <= page.columns();
+    let lines = if fits { vec![line] } else { parts };
+    lines.iter().for_each(|line| page.paragraph(FINDING_DETAIL_INDENT, line));
 }
 
 /// Formats the fix that `findings` share as `Fix: ...`. If the fix is to accept the problem, adds the `--accept ID`
@@ -120,9 +133,11 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
     if !first.accepted {
         page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(group));
     }
+    print_occurrence(page, first, None);
     for finding in group.iter().take(shown) {
         let lost = format_lost_request_count_suffix(finding, listing);
-        let title = format!("{}: {}{lost}", finding.object.qualified(), finding.problem);
+        let share = finding.share().map(|share| format!(", {share}")).unwrap_or_default();
+        let title = format!("{}: {}{lost}{share}", finding.object.qualified(), finding.problem);
         print_title_with_location(page, ColorRole::Dim, "        - ", &title, finding);
         if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
             let named = finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect_vec();

@@ -34,10 +34,10 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
              broken quorum. With five members, etcd tolerates a failure while one control-plane node is being \
              upgraded."
         }
-        Verdict::Holds => {
-            "The upgrade passed with this seed. Run `rollproof prove` to test many seeds and to inject single faults \
-             throughout the upgrade."
+        Verdict::Holds if outcome.runs == 1 => {
+            "The upgrade passed with this seed, which is one sample. Run it without --seed to look for the worst case."
         }
+        Verdict::Holds => "Run `rollproof prove` to test more seeds and to inject faults throughout the upgrade.",
     }
 }
 

@@ -10,6 +10,7 @@ pub(super) mod losses;
 pub(super) mod phase_timeline;
 pub(super) mod reasons;
 pub(super) mod risk_text;
+pub(super) mod runs;
 pub(super) mod synthetic_probes;
 pub(super) mod versions;
 pub(super) mod winner;

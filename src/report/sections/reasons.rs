@@ -21,8 +21,10 @@ pub(crate) fn verdict_reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] 
 /// outcome has no `findings` (`sim::run` produces none), uses the first invariant violation.
 pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let findings = outcome.findings.iter().filter(|finding| !finding.accepted).map(|finding| {
-        let run = if finding.after_unblocking { ", once nothing blocks the drains" } else { "" };
-        (format!("{}{run}", finding.title()), &finding.chain)
+        let unblocked = if finding.after_unblocking { ", once nothing blocks the drains" } else { "" };
+        let replay = finding.replay.as_ref().filter(|_| outcome.runs > 1);
+        let seed = replay.map(|replay| format!(" (seed {})", replay.seed)).unwrap_or_default();
+        (format!("{}{unblocked}{seed}", finding.title()), &finding.chain)
     });
     let reasons = outcome.reasons.iter().map(|reason| (reason.message.clone(), &reason.cause));
     let mut chains = findings.chain(reasons.filter(|_| outcome.findings.is_empty()));

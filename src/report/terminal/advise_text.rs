@@ -77,10 +77,14 @@ fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
         let [before, after] = [&found.flaws_before, &found.flaws].map(|flaws| counted(flaws.len() as u64, "flaw"));
         let (residual, runs) =
             (counted(found.residual_risks.len() as u64, "residual risk"), counted(found.runs, "run"));
-        page.paragraph("  with 1 fault: ", &format!("{before} before; {after} and {residual} after ({runs})"));
+        let after = match found.verdict {
+            Verdict::Undecided => format!("not proven after {runs}"),
+            Verdict::Holds | Verdict::Refuted => format!("{after} and {residual} after ({runs})"),
+        };
+        page.paragraph("  with 1 fault: ", &format!("{before} before; {after}"));
     }
     if advice.out_of_time {
-        page.paragraph("  ", "The time budget ran out, so this is the best result that was simulated until then.");
+        page.paragraph("  ", "The time budget ran out before the changes were confirmed. Raise --time-budget.");
     }
 }
 

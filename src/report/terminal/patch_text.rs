@@ -163,6 +163,7 @@ fn print_patched_simulation_result(page: &mut Page, trial: &PatchTrial, conditio
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {
         page.paragraph("    ", &objection);
     } else if let Some(reason) = &trial.reason {
-        page.paragraph("    ", &format!("seed {}: {reason}", trial.seed));
+        let seed = (trial.figures.failing > 0).then(|| format!("seed {}: ", trial.seed));
+        page.paragraph("    ", &format!("{}{reason}", seed.unwrap_or_default()));
     }
 }

@@ -10,7 +10,7 @@ use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::phase_timeline::{self, PHASE_LETTERS, upgrade_phase_legend_label};
-use crate::report::sections::{caveats, end_state, hints, losses, reasons, synthetic_probes, versions};
+use crate::report::sections::{caveats, end_state, hints, losses, reasons, runs, synthetic_probes, versions};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult};
@@ -69,6 +69,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, desti
         page.verbatim(&command::shell_quoted_lines("   ", &outcome.next_command));
     }
     reasons::print_causal_chain(&mut page, outcome);
+    print_described_run(&mut page, outcome);
     reasons::print_violations(&mut page, outcome);
     losses::print_requests_section(&mut page, outcome);
     print_upgrade_result_and_timeline(&mut page, outcome);
@@ -88,19 +89,26 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
     if !style.command.is_empty() {
         return style.command.clone();
     }
-    let words = ["rollproof", "run", &outcome.scenario.name, "--strategy", &outcome.strategy, "--seed"];
-    words.iter().map(|&word| word.to_owned()).chain([outcome.seed.to_string()]).collect_vec()
+    let words = ["rollproof", "run", &outcome.scenario.name, "--strategy", &outcome.strategy].map(str::to_owned);
+    let (option, value) = if outcome.runs > 1 { ("--seeds", outcome.runs) } else { ("--seed", outcome.seed) };
+    words.into_iter().chain([option.to_owned(), value.to_string()]).collect_vec()
 }
 
 fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::affected_workload_count_text(outcome);
-    page.styled_line(tone, &format!("{label}: "), &tally.clone().unwrap_or_else(|| finding(outcome)));
-    let versions = version_change_suffix(trace);
-    let name = &outcome.scenario.name;
-    page.paragraph("  ", &format!("{name}: strategy {}{versions}, seed {}", outcome.strategy, outcome.seed));
-    if tally.is_some() {
-        page.paragraph("  in total: ", &finding(outcome));
+    page.styled_line(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
+    let (name, versions) = (&outcome.scenario.name, version_change_suffix(trace));
+    page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
+}
+
+/// Names the run that the remaining sections describe, unless the report has only one.
+fn print_described_run(page: &mut Page, outcome: &Outcome) {
+    let has_rerun = outcome.findings.iter().any(|finding| finding.after_unblocking);
+    if outcome.runs > 1 || has_rerun {
+        page.heading("RUN", "that the sections below describe");
+        let blocked = if has_rerun { ", with its drain blockers" } else { "" };
+        page.paragraph("  ", &format!("{}{blocked}: {}", runs::name(outcome), finding(outcome)));
     }
 }
 

@@ -9,11 +9,12 @@ use super::layout::ParsedNodeGroup;
 use super::managed;
 use super::pool::{build_machine_spec, build_node_group_spec};
 use super::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
-use crate::base::{Span, Version};
+use crate::base::{Collect, Span, Version};
 use crate::config::{Diagnostic, InputLocation, Item, Reader, SettingValues, Table, code};
 use crate::scenario::cloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
+use crate::scenario::stress::StatedStress;
 use crate::world::behaviour::NEWEST_MINOR;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::spec::{
@@ -29,6 +30,7 @@ pub(crate) struct ParsedCluster {
     pub(crate) source_locations: ClusterTomlKeyLocations,
     pub(crate) control_plane_options: ParsedControlPlaneOptions,
     pub(crate) allows_pending_pods: bool,
+    pub(crate) stress: StatedStress,
 }
 
 /// The keys of `[cluster.control_plane]` that `ControlPlaneSpec` does not hold, such as node labels and taints.
@@ -70,14 +72,18 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
     let quota = cloud.get_setting_if_enabled("quota", SettingValues::count).map(|count| count as u32);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
-    if allows_pending {
-        ctx.resolved_toml.write_table("[cluster]", &["allow_pending_pods = true".to_owned()]);
+    let stress = StatedStress::read(&mut cluster);
+    let pending = allows_pending.then(|| "allow_pending_pods = true".to_owned());
+    let lines = pending.into_iter().chain(stress.toml_lines()).collect_vec();
+    if !lines.is_empty() {
+        ctx.resolved_toml.write_table("[cluster]", &lines);
     }
     cluster.finish();
     ParsedCluster {
         control_plane,
         control_plane_options: nodes,
         allows_pending_pods: allows_pending,
+        stress,
         instance_quota: quota,
         timings: build_component_latencies(&timings),
         source_locations: ClusterTomlKeyLocations { replicas, target_version: target, has_valid_versions: versions },

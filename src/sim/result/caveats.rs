@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::outcome::Verdict;
 use crate::import::FACTS_FILE;
 use crate::scenario::Gap;
 
@@ -99,12 +98,6 @@ impl Caveats {
                 Some(format!("no violation found, but {count} gaps (input that is not simulated) could hide one"))
             }
         }
-    }
-
-    /// Returns the final verdict. A `simulated` pass becomes `Undecided` if input that could not be simulated, or a
-    /// guessed setting under `--strict`, could hide a failure.
-    pub(crate) fn caveat_adjusted_verdict(&self, simulated: Verdict) -> Verdict {
-        if simulated == Verdict::Holds && self.objection().is_some() { Verdict::Undecided } else { simulated }
     }
 
     /// The reasons why an upgrade without violations still does not pass, each with its description. The reason is

@@ -3,14 +3,19 @@
 use serde::Serialize;
 
 use super::commands::RunbookLine;
+pub use super::replay::Replay;
 use crate::base::Collect;
+use crate::base::words::counted;
+use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
 
 /// The closing words of a finding's suggested fix when the advice is to accept the outage.
 pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "plan for the outage and accept the finding";
 
 /// A problem of one workload, or of the cluster as a whole, with its cause and its fix.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+///
+/// Equality ignores `location`, because the layout of the input is not part of a result.
+#[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Finding {
@@ -60,6 +65,36 @@ pub struct Finding {
     /// Whether the finding was accepted automatically, because clients are known to tolerate the problem.
     #[serde(skip)]
     pub(crate) is_tolerated: bool,
+    /// Number of runs that showed the problem. Absent from the results of `advise` and `prove`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runs_affected: Option<u64>,
+    /// The command that repeats the run to which this finding's figures belong. Absent from the results of `advise`
+    /// and `prove`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
+    pub replay: Option<Replay>,
+    /// Number of runs of the search that `runs_affected` refers to.
+    #[serde(skip)]
+    pub(crate) runs: u64,
+    /// The conditions without which no run showed the problem.
+    #[serde(skip)]
+    pub(crate) needs: Stress,
+}
+
+impl PartialEq for Finding {
+    fn eq(&self, other: &Finding) -> bool {
+        macro_rules! equal {
+            ($($field:ident)*) => {{
+                // The pattern stops compiling if a new field is not listed.
+                let Finding { location: _, $($field),* } = self;
+                $(*$field == other.$field)&&*
+            }};
+        }
+        equal!(
+            id severity invariant object workload runbook problem cause explanation details fix affects seconds lost
+            at_s chain after_unblocking accepted is_tolerated runs_affected replay runs needs
+        )
+    }
 }
 
 impl Finding {
@@ -76,8 +111,38 @@ impl Finding {
         self.fix.ends_with(ACCEPT_OUTAGE_ADVICE)
     }
 
-    /// The explanation, the details and the affected workloads in one paragraph.
+    /// The explanation, the details, the affected workloads and the runs that showed the problem, in one paragraph.
     pub fn description(&self) -> String {
+        [self.diagnosis()].into_iter().chain(self.occurrence()).collect_vec().join(" ")
+    }
+
+    /// The runs of a search that showed the problem, such as `in 3 of 40 runs`. `None` for a single run.
+    pub(crate) fn share(&self) -> Option<String> {
+        let (affected, runs) = (self.runs_affected.filter(|_| self.runs > 1)?, counted(self.runs, "run"));
+        Some(if affected == self.runs { format!("in all {runs}") } else { format!("in {affected} of {runs}") })
+    }
+
+    /// When the problem occurs, and how to replay the run that its figures belong to.
+    pub(crate) fn occurrence(&self) -> Option<String> {
+        self.seen(self.share()).into_iter().chain(self.replay_hint()).reduce(|seen, replay| format!("{seen} {replay}"))
+    }
+
+    /// A sentence with `share` and the conditions under which the problem occurs. `None` if there is neither.
+    pub(crate) fn seen(&self, share: Option<String>) -> Option<String> {
+        let unblocked = self.after_unblocking.then(|| "once nothing blocks the drains".to_owned());
+        let needs = self.needs.phrase().map(|phrase| format!("only {phrase}"));
+        let parts = share.into_iter().chain(unblocked).chain(needs).collect_vec();
+        let fact = if self.needs.slow_start { " If they are faster, state their `start_up` time." } else { "" };
+        (!parts.is_empty()).then(|| format!("Seen {}.{fact}", parts.join(", ")))
+    }
+
+    /// The options that replay the finding's run. `None` if there is only one run.
+    pub(crate) fn replay_hint(&self) -> Option<String> {
+        self.replay.as_ref().filter(|_| self.runs > 1).map(|replay| format!("Replay: {}", replay.options()))
+    }
+
+    /// The explanation, the details and the affected workloads in one paragraph.
+    pub(crate) fn diagnosis(&self) -> String {
         /// Maximum number of affected workloads that a finding's description lists by name.
         const MAX_WORKLOADS_IN_DESCRIPTION: usize = 5;
         let affects =

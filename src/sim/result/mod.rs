@@ -4,4 +4,6 @@ pub mod caveats;
 pub(super) mod commands;
 pub mod findings;
 pub mod outcome;
+pub(crate) mod replay;
+pub(crate) mod verdict;
 pub(crate) mod workloads;

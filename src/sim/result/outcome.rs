@@ -11,7 +11,10 @@ use super::findings::{Finding, ObjectName};
 use super::workloads::{ProblemsByWorkload, RunClientImpact};
 use crate::world::messages::LossCause;
 
-/// The result of one simulated upgrade.
+/// The result of one simulated upgrade, or of a search for its worst case.
+///
+/// The verdict, findings and safe workloads of a search cover all of its runs. Its other figures describe the run that
+/// `seed` and `overrides` name.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -22,8 +25,15 @@ pub struct Outcome {
     pub scenario: ScenarioId,
     /// Version of the simulation model. The same model version, scenario and seed always give the same digest.
     pub model_version: String,
-    /// Random seed of the run.
+    /// Random seed of the run. In a search it is 1, unless that run holds and another does not.
     pub seed: u64,
+    /// The scenario keys that a search set for this run, each as `PATH=VALUE`. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<String>,
+    /// Number of runs that the verdict covers.
+    pub runs: u64,
+    /// Number of these runs that violated an invariant.
+    pub runs_refuted: u64,
     /// Name of the upgrade strategy.
     pub strategy: String,
     /// Cloud provider defaults that were assumed because the scenario does not set them. Empty if the strategy has no

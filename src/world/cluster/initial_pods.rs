@@ -9,10 +9,34 @@ use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{InitialPod, PodHealth, WorkloadKind};
 use crate::world::store::{Change, Endpoint, Phase};
 
+/// The node of each initial pod that is scheduled.
+type Placement = BTreeMap<PodId, NodeId>;
+
 impl World {
     /// Creates the initial pods. Binds those for which the scenario names a node, and lets the scheduler place all
     /// others.
     pub(super) fn place_initial_pods(&mut self) -> Result<(), UnschedulableAtStart> {
+        let packed = self.store.layout().packed.then(|| self.clone().packed_placement()).transpose()?;
+        self.place_pods(packed.as_ref())
+    }
+
+    /// Places the pods as usual, and then moves each workload's pods together. Packing while placing could leave no
+    /// room for a later workload, and would put all volumes of a StatefulSet into one zone.
+    fn packed_placement(mut self) -> Result<Placement, UnschedulableAtStart> {
+        self.place_pods(None)?;
+        let mut placement = Placement::new();
+        for app in self.spec.apps.ids() {
+            let pods = self.store.pods_of(app).iter();
+            let mut bound: Vec<_> = pods.filter_map(|pod| Some((*pod, self.store.pods().now(*pod).node?))).collect();
+            if self.store.layout().can_pack(&self.spec, app) {
+                self.schedulers.pack(app, &mut bound, &mut ctx!(self));
+            }
+            placement.extend(bound);
+        }
+        Ok(placement)
+    }
+
+    fn place_pods(&mut self, plan: Option<&Placement>) -> Result<(), UnschedulableAtStart> {
         let unbound = self.create_pods_listed_in_scenario();
         self.schedulers.prepare(&mut ctx!(self));
         // Place DaemonSet pods first, because in a real cluster they start as soon as their node joins.
@@ -22,18 +46,20 @@ impl World {
         for app in daemons.into_iter().chain(others) {
             let own = self.store.pods_of(app).to_vec();
             for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
-                pending.extend(self.schedule_pod_at_simulation_start(*pod).err().map(|why| (*pod, why)));
+                pending.extend(self.schedule_pod(*pod, plan).err().map(|why| (*pod, why)));
             }
             for index in self.initial_pod_ordinals_or_node_ids(app).into_iter().skip(own.len()) {
                 if !self.may_create_pod(app) {
                     break;
                 }
                 let pod = self.create_initial_pod(app, index);
-                pending.extend(self.schedule_pod_at_simulation_start(pod).err().map(|why| (pod, why)));
+                pending.extend(self.schedule_pod(pod, plan).err().map(|why| (pod, why)));
             }
             self.add_initial_endpoints(app);
         }
-        self.retry_pending_pods(&mut pending);
+        if plan.is_none() {
+            self.retry_pending_pods(&mut pending);
+        }
         for (pod, (listed, _)) in unbound.into_iter().filter(|(_, (_, initial))| initial.is_pending) {
             // The pod was Pending in the real cluster. If it fits on a simulated node, something that is not simulated
             // kept it Pending. Bind it, but never let it start, so that it does not count as Ready.
@@ -92,7 +118,7 @@ impl World {
                 let app = self.store.pods().app(*pod);
                 let rules = &self.store.layout().workload_layout(app).rules;
                 let may_fit_now = !rules.affinity.is_empty() || !rules.spreads.is_empty();
-                let is_placed = may_fit_now && self.schedule_pod_at_simulation_start(*pod).is_ok();
+                let is_placed = may_fit_now && self.schedule_pod(*pod, None).is_ok();
                 if is_placed {
                     self.add_initial_endpoints(app);
                 }
@@ -101,8 +127,11 @@ impl World {
         }
     }
 
-    fn schedule_pod_at_simulation_start(&mut self, pod: PodId) -> Result<(), String> {
-        let node = self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?;
+    fn schedule_pod(&mut self, pod: PodId, plan: Option<&Placement>) -> Result<(), String> {
+        let node = match plan {
+            Some(plan) => *plan.get(&pod).ok_or("it fits on no node")?,
+            None => self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?,
+        };
         if self.is_volume_on_other_node(pod, node) && !self.store.layout().allows_pending {
             return Err(RWO_VOLUME_CONFLICT_MESSAGE.to_owned());
         }

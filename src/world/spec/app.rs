@@ -415,6 +415,9 @@ pub struct AppSpec {
     pub restart_at: Option<Span>,
 }
 
+/// The start-up time of a slow server, such as a JVM with a warm-up. An estimate.
+pub(crate) const SLOW_START_UP: Span = Span::secs(60);
+
 impl AppSpec {
     /// Whether the workload is a StatefulSet.
     pub const fn is_stateful(&self) -> bool {
@@ -431,5 +434,14 @@ impl AppSpec {
     /// Whether the workload is a DaemonSet.
     pub const fn is_daemon(&self) -> bool {
         matches!(self.kind, WorkloadKind::DaemonSet { .. })
+    }
+    /// The slowest plausible start-up: [`SLOW_START_UP`], or one second less than the time after which a probe would
+    /// restart the container.
+    pub(crate) fn slow_start_up(&self) -> Span {
+        self.startup.or(self.liveness).map_or(SLOW_START_UP, |probe| {
+            let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
+            let restart = Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries));
+            SLOW_START_UP.min(restart.saturating_sub(Span::secs(1)))
+        })
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct ClusterLayout {
     pub(crate) subnets: Vec<super::Subnet>,
     /// Whether a pod that fits on no node at the start stays Pending. Otherwise the scenario is rejected.
     pub(crate) allows_pending: bool,
+    /// Whether each workload's replicas start on as few nodes as its required constraints allow.
+    pub(crate) packed: bool,
     pub(crate) controller_limits: ControllerLimits,
     pub(crate) operators: super::OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
@@ -167,6 +169,16 @@ static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingPro
 impl ClusterLayout {
     pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadSchedulingProfile {
         self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED_WORKLOAD)
+    }
+
+    /// Whether the input leaves open how many of a workload's pods share a node at the start.
+    pub(crate) fn can_pack(&self, spec: &Spec, app: AppId) -> bool {
+        let workload = &spec.apps[app];
+        let is_pinned = workload.volume.is_some_and(|volume| volume.on_node || !workload.is_stateful());
+        workload.replicas > 1
+            && !workload.is_daemon()
+            && !is_pinned
+            && self.workload_layout(app).pods.iter().all(|pod| pod.node.is_none())
     }
 
     fn node_group(&self, pool: Option<PoolId>) -> Option<&NodeGroupLayout> {

@@ -17,16 +17,17 @@ use crate::base::{Collect, DynSort};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::runs::batch::{
-    BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, run_seed_with_detail,
-};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
+use crate::prove::runs::cases::Cases;
 use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, MODEL_VERSION, OutcomeDetailLevel};
+use crate::sim::{self, Evidence, MODEL_VERSION};
 use crate::strategy::TargetVersionUse;
+use crate::world::spec::PoolSpec;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{PairedComparison as Pair, run_shard as draw_part};
@@ -50,7 +51,8 @@ pub struct Comparison {
     pub scenario: ScenarioId,
     /// Version of the simulation model.
     pub model_version: String,
-    /// The number of seeds of each variant, starting at 1.
+    /// The number of seeds of each variant, starting at 1. It is higher than requested if a variant passes those, but
+    /// fails on a later seed that `rollproof run` tries.
     pub seeds: u64,
     /// Confidence level of the intervals.
     pub confidence: f64,
@@ -104,10 +106,12 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// `holds` if the ranking can be relied on. `undecided` if it could change because some manifest contents were not
-    /// simulated or, with `--strict`, because a setting that the manifests omit was guessed.
+    /// `holds` if the ranking can be relied on. `undecided` if the top-ranked variant reached a simulation limit, or if
+    /// the ranking could change because some manifest contents were not simulated or, with `--strict`, because a setting
+    /// that the manifests omit was guessed.
     pub fn verdict(&self) -> Verdict {
-        self.caveats.caveat_adjusted_verdict(Verdict::Holds)
+        let incomplete = self.rows.first().is_some_and(|row| row.evidence().simulated() == Verdict::Undecided);
+        Evidence { violated: false, incomplete }.verdict(&self.caveats)
     }
 }
 
@@ -178,7 +182,7 @@ pub fn compare_risks(
 ) -> Result<Comparison, SearchFailure> {
     let (review, variants) = &review_variant_assumptions(variants, exec.stop)?;
     let mut runner = BatchRunner::new(exec)?;
-    let all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), &mut runner)?;
+    let (seeds, all_runs) = simulate_until_run_agrees(variants, seeds, &mut runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let any_upgrades = variants.iter().any(|variant| changes_kubernetes_version(&variant.plan));
     let undescribed = Cell::default();
@@ -201,7 +205,7 @@ pub fn compare_risks(
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
     let (scenario, simulated) =
         match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_same_variant_as(row))?))) {
-            Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
+            Some((row, it)) => (&it.variant.plan, row.evidence().simulated()),
             None => (base, Verdict::Undecided),
         };
     let mut digest = blake3::Hasher::new();
@@ -236,6 +240,23 @@ pub fn compare_risks(
     })
 }
 
+/// Simulates each variant on seeds 1 to `seeds`. If one passes them but a default `run` would not, continues for all
+/// variants up to the seed that shows it. Returns the number of seeds with the runs.
+fn simulate_until_run_agrees(
+    variants: &[Variant],
+    seeds: u64,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<(u64, Vec<Vec<RunMetrics>>), SearchFailure> {
+    let mut all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), runner)?;
+    let mut last = seeds;
+    for (variant, _) in variants.iter().zip(&all_runs).filter(|(_, runs)| runs.iter().all(|run| run.holds)) {
+        last = last.max(Cases::new(&variant.plan).first_failure(seeds, runner)?.unwrap_or(last));
+    }
+    let more = simulate_variants_on_seeds(variants, &Vec::from_iter(seeds + 1..=last), runner)?;
+    all_runs.iter_mut().zip(more).for_each(|(runs, more)| runs.extend(more));
+    Ok((last, all_runs))
+}
+
 fn changes_kubernetes_version(scenario: &Scenario) -> bool {
     scenario.strategy.entry.target != TargetVersionUse::Ignored
         && scenario.spec.control_plane.from != scenario.spec.control_plane.to
@@ -264,12 +285,14 @@ fn review_variant_assumptions(
     variants: &[Variant],
     stop: &AtomicBool,
 ) -> Result<(AssumptionReview, Vec<Variant>), SearchFailure> {
+    let mut variants = variants.to_vec();
+    state_varied_capacity(&mut variants);
     // The order in which the variants were given must not affect the result.
     let mut scenarios = variants.iter().map(|variant| &variant.plan).collect_vec();
     scenarios.dyn_sort_by_key(|&scenario| &scenario.hash);
     let mut review = AssumptionReview::with_no_assumption_blamed(ENUMERATED_SEED);
     for scenario in scenarios {
-        review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, ENUMERATED_SEED, Some(stop)))?;
+        review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
         if review.blames_failure_on_guessed_infrastructure() {
             break;
         }
@@ -278,6 +301,18 @@ fn review_variant_assumptions(
         |it: &Variant| Variant { name: it.name.clone(), plan: review.scenario_to_simulate(&it.plan).into_owned() };
     let variants = variants.iter().map(effective).collect_vec();
     Ok((review, variants))
+}
+
+/// Treats a node count or size that differs between the variants as stated in all of them, so that none is enlarged.
+fn state_varied_capacity(variants: &mut [Variant]) {
+    let varies = |of: fn(&PoolSpec) -> [u32; 2]| {
+        variants.iter().map(|variant| variant.plan.spec.pools.iter().map(of).collect_vec()).collect_set().len() > 1
+    };
+    let count = varies(|pool| [pool.count, 0]).then_some(AssumedValueKind::NodeCount);
+    let size = varies(|pool| [pool.cpu, pool.memory]).then_some(AssumedValueKind::NodeSize);
+    for variant in variants {
+        variant.plan.assumed.retain(|assumed| ![count, size].contains(&Some(assumed.topic)));
+    }
 }
 
 struct PendingRun {
@@ -298,6 +333,7 @@ fn simulate_variants_on_seeds(
     let total = (seeds.len() * variants.len()) as u64;
     let stage = format!("simulating {} variants", variants.len());
     let mut all_runs: Vec<Vec<RunMetrics>> = vec![Vec::new(); variants.len()];
+    let cases = variants.iter().map(|variant| Cases::new(&variant.plan)).collect_vec();
     for round in seeds.chunks(SEEDS_BETWEEN_PROGRESS_SAVES) {
         runner.report_progress(&stage, all_runs.iter().map(|runs| runs.len() as u64).sum(), total);
         let job = |(variant_index, seed): (usize, u64)| {
@@ -308,8 +344,7 @@ fn simulate_variants_on_seeds(
         let jobs = due.map(job).collect_vec();
         let runs = runner.map_parallel(&jobs, |job| match &job.stored_result {
             Some(run) => Ok(run.clone()),
-            None => run_seed_with_detail(&variants[job.variant_index].plan, job.seed, OutcomeDetailLevel::Totals, stop)
-                .map(|outcome| RunMetrics::of(&outcome)),
+            None => cases[job.variant_index].worst(job.seed, stop).map(RunMetrics::of_case),
         });
         for (job, run) in jobs.iter().zip(runs) {
             let run = run?;

@@ -13,8 +13,9 @@ use crate::prove::runs::drawn::{RunEnding, RunMetrics, nanos_to_seconds};
 use crate::prove::runs::sweep::SeedHistograms;
 use crate::scenario;
 use crate::scenario::grid::Cell;
-use crate::sim::Outcome;
+use crate::scenario::stress::Stress;
 use crate::sim::outcome::NodeCount;
+use crate::sim::{Evidence, FinishedRun, Outcome};
 use crate::statistics::quantiles;
 
 const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
@@ -150,6 +151,10 @@ impl VariantResult {
         self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
     }
 
+    pub(super) fn evidence(&self) -> Evidence {
+        Evidence { violated: self.refuted > 0, incomplete: !self.passes_on_every_seed() }
+    }
+
     /// Whether the variant met the scenario's limits and invariants on every seed.
     pub(crate) fn passes_on_every_seed(&self) -> bool {
         self.holds == self.runs.len() as u64
@@ -259,9 +264,17 @@ impl VariantRuns<'_> {
         self.runs.iter().position(predicate).map(|index| index as u64 + 1)
     }
 
+    fn stress(&self, seed: u64) -> Stress {
+        self.runs.get(seed as usize - 1).map_or(Stress::NONE, |run| run.stress)
+    }
+
+    fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<FinishedRun, SearchFailure> {
+        run_seed(&self.variant.plan.stressed(self.stress(seed)), seed, trace, stop)
+    }
+
     fn final_state_of_first_incomplete_run(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
-        let outcome = run_seed(&self.variant.plan, seed, false, stop)?.outcome;
+        let outcome = self.rerun(seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();
         let untouched = pools.filter(|pool| !pool.upgrade).map(|pool| &pool.name).collect_set();
         let is_upgraded = |count: &NodeCount| count.pool.as_ref().is_none_or(|pool| !untouched.contains(pool));
@@ -282,7 +295,7 @@ impl VariantRuns<'_> {
         stop: &AtomicBool,
     ) -> Result<Vec<String>, SearchFailure> {
         let refuted = self.first_seed_where(|run| run.refuted);
-        let finished = run_seed(&self.variant.plan, refuted.unwrap_or(1), refuted.is_some(), stop)?;
+        let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
             let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();
@@ -293,7 +306,7 @@ impl VariantRuns<'_> {
             Some((seed, reason)) => {
                 let mut chain = explain::reason(&finished, reason).into_iter();
                 let root_and_last = [chain.next(), chain.next_back()].into_iter().flatten();
-                lines.push(format!("seed {seed}: {}", reason.message));
+                lines.push(format!("seed {seed}: {}", self.stress(seed).qualify(&reason.message)));
                 lines.extend(root_and_last.map(|line| format!("  {}", line.trim())));
             }
             None => lines.extend(longest_upgrade_phases(&finished.outcome)),

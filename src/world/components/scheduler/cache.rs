@@ -126,9 +126,12 @@ impl SchedulerCache {
     pub(super) fn forget_pod(&mut self, pod: PodId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let assumed = self.cached_pod(pod).assumed;
         if assumed {
-            self.set_cached_pod(pod, app, CachedPod::default(), ctx);
+            self.remove_pod(pod, app, ctx);
         }
         assumed
+    }
+    pub(super) fn remove_pod(&mut self, pod: PodId, app: AppId, ctx: &Ctx<'_>) {
+        self.set_cached_pod(pod, app, CachedPod::default(), ctx);
     }
 
     /// Reserves capacity for one pod of each listed workload on its node, until `release_capacity` is called.

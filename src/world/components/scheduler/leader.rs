@@ -34,7 +34,7 @@ pub(super) struct Scheduler {
     /// Whether a Node update retries only the unschedulable pods that may fit that node, instead of all of them.
     filters_node_events: bool,
     watch_cursor: Revision,
-    cache: SchedulerCache,
+    pub(super) cache: SchedulerCache,
     node_picker: NodePicker,
     queue: SchedulingQueue,
     /// Pods that preempted lower-priority pods, each with its nominated node.

@@ -8,6 +8,7 @@ mod classes;
 mod filters;
 mod leader;
 mod node_picker;
+mod packing;
 mod pod_counts;
 mod preemption;
 mod queue;
@@ -19,7 +20,7 @@ mod unschedulable;
 mod volume_affinity;
 
 use crate::base::{Id, IdVec, Name};
-use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
+use crate::world::ids::{AppId, ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::{Election, ElectionOrWriteResponse, LeaderElectionParticipant, LeadershipChange, LeaseEvent};
 use crate::world::messages::{ApiResult, Ctx, Signal};
 use crate::world::spec::NodeLocation;
@@ -122,6 +123,15 @@ impl Schedulers {
         let Some(scheduler) = &mut self.initial_scheduler else { return Err(Unschedulable::default()) };
         scheduler.on_watch_events(Revision(0), now, false, node_infos, ctx);
         scheduler.place_pod(pod, 0, node_infos, ctx)
+    }
+
+    /// Moves a workload's bound pods onto as few of their nodes as the filters allow, after [`Schedulers::place`]. The
+    /// moves are written to `pods` and affect later calls, but nothing is bound again.
+    pub(crate) fn pack(&mut self, app: AppId, pods: &mut [(PodId, NodeId)], ctx: &mut Ctx<'_>) {
+        if let Some(scheduler) = &mut self.initial_scheduler {
+            scheduler.on_watch_events(Revision(0), ctx.store.revision(), false, &self.node_infos, ctx);
+            packing::pack(app, pods, &mut scheduler.cache, &self.node_infos, ctx);
+        }
     }
 
     /// Starts all schedulers at the beginning of a run, with `leader` leading and its cache filled. The initial pods

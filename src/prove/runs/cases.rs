@@ -1,0 +1,122 @@
+//! The runs of the search for the worst case without faults, which `run`, `advise`, `compare` and `prove` share.
+//!
+//! Case N is seed N. Two seeds in eight also get the unfavorable conditions that the scenario leaves open, so that
+//! these do not depend on chance.
+
+use std::sync::atomic::AtomicBool;
+
+use super::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
+use crate::base::Collect;
+use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
+use crate::sim::outcome::Verdict;
+use crate::sim::{Outcome, OutcomeDetailLevel};
+
+/// The fewest cases of a search: one for each kind of condition.
+pub(in crate::prove) const MIN_CASES: u64 = 3;
+/// The most cases of a search, which is also the default number of seeds of `advise` and `compare`.
+const MAX_CASES: u64 = 200;
+/// The budget of a search, in the unit of [`cost`]. An estimate of one second of CPU time.
+const BUDGET: u64 = 1_000_000;
+/// The cost of setting up and evaluating a run, in events. An estimate.
+const SETUP_EVENTS: u64 = 1_000;
+/// The number of client groups at which an event takes twice as long. An estimate from the `clusters` benchmark.
+const GROUPS_PER_DOUBLING: u64 = 16;
+const STRESS_PERIOD: u64 = 8;
+
+/// The CPU cost of simulating `events` events of this scenario. Unlike a time, it is the same on every machine.
+pub(in crate::prove) fn cost(scenario: &Scenario, events: u64) -> u64 {
+    events.saturating_mul(1 + scenario.spec.groups.len() as u64 / GROUPS_PER_DOUBLING)
+}
+
+/// The number of cases that fit into the budget if the first one took `events` events.
+pub(in crate::prove) fn affordable(scenario: &Scenario, events: u64) -> u64 {
+    (BUDGET / cost(scenario, events.saturating_add(SETUP_EVENTS))).clamp(MIN_CASES, MAX_CASES)
+}
+
+/// A scenario with its copies under unfavorable conditions.
+pub(in crate::prove) struct Cases<'s> {
+    plain: &'s Scenario,
+    open: Stress,
+    stressed: Vec<(Stress, Scenario)>,
+}
+
+impl<'s> Cases<'s> {
+    pub(in crate::prove) fn new(plain: &'s Scenario) -> Cases<'s> {
+        let mut cases = Cases { plain, open: plain.open_stress(), stressed: Vec::new() };
+        let kinds = (1..=MIN_CASES).map(|seed| cases.stress(seed)).filter(|stress| !stress.is_none()).collect_set();
+        cases.stressed = kinds.into_iter().map(|stress| (stress, plain.stressed(stress))).collect_vec();
+        cases
+    }
+
+    pub(in crate::prove) const fn stress(&self, seed: u64) -> Stress {
+        self.open.and(match seed % STRESS_PERIOD {
+            2 => Stress { packed: true, slow_start: false },
+            3 => Stress { packed: true, slow_start: true },
+            _ => Stress::NONE,
+        })
+    }
+
+    /// The scenario of this case, unless it is the plain one.
+    pub(in crate::prove) fn stressed(&self, seed: u64) -> Option<&Scenario> {
+        self.stressed.iter().find(|(stress, _)| *stress == self.stress(seed)).map(|(_, scenario)| scenario)
+    }
+
+    pub(in crate::prove) fn scenario(&self, seed: u64) -> &Scenario {
+        self.stressed(seed).unwrap_or(self.plain)
+    }
+
+    /// Simulates one case. `None` if the pods do not fit with this seed, so that there is no cluster to upgrade.
+    pub(in crate::prove) fn run(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Outcome>, SearchFailure> {
+        none_if_unhealthy(run_seed_with_detail(self.scenario(seed), seed, OutcomeDetailLevel::Totals, stop))
+    }
+
+    /// Simulates `seed` as the scenario is written and, if that holds, as a case. Returns the last of these runs, and
+    /// its conditions. A failure rate over seeds thus covers the plain runs and the cases.
+    pub(in crate::prove) fn worst(&self, seed: u64, stop: &AtomicBool) -> Result<(Outcome, Stress), SearchFailure> {
+        let detail = OutcomeDetailLevel::Totals;
+        let plain = run_seed_with_detail(self.plain, seed, detail, stop)?;
+        if let Some(stressed) = self.stressed(seed).filter(|_| plain.verdict == Verdict::Holds) {
+            let outcome = run_seed_with_detail(stressed, seed, detail, stop)?;
+            if outcome.verdict != Verdict::Holds {
+                return Ok((outcome, self.stress(seed)));
+            }
+        }
+        Ok((plain, Stress::NONE))
+    }
+
+    /// The seeds of a default search, which depend on the cost of the first run.
+    pub(in crate::prove) fn seeds(&self, stop: &AtomicBool) -> Result<std::ops::RangeInclusive<u64>, SearchFailure> {
+        Ok(1..=self.run(1, stop)?.map_or(MIN_CASES, |first| affordable(self.plain, first.events)))
+    }
+
+    /// The first case after `passed` that a default search would not pass. A command calls a scenario safe only if
+    /// there is none, so that `run` agrees with it. Cases are skipped once the time budget has run out.
+    pub(in crate::prove) fn first_failure(
+        &self,
+        passed: u64,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<Option<u64>, SearchFailure> {
+        if passed >= MAX_CASES {
+            return Ok(None);
+        }
+        let (stop, over) = (runner.stop_flag(), runner.is_out_of_time_callback());
+        let seeds = self.seeds(stop)?.filter(|seed| *seed > passed).collect_vec();
+        runner.report_progress(PROGRESS, 0, seeds.len() as u64);
+        let fails = |&seed: &u64| {
+            let outcome = if over() { None } else { self.run(seed, stop)? };
+            Ok(outcome.filter(|outcome| outcome.verdict != Verdict::Holds).map(|_| seed))
+        };
+        runner.map_parallel(&seeds, fails).into_iter().find_map(Result::transpose).transpose()
+    }
+}
+
+pub(in crate::prove) const PROGRESS: &str = "looking for the worst case";
+
+/// Maps the error of a cluster that never becomes healthy to `None`.
+pub(in crate::prove) fn none_if_unhealthy<T>(result: Result<T, SearchFailure>) -> Result<Option<T>, SearchFailure> {
+    match result {
+        Err(SearchFailure::Broken { never_healthy: true, .. }) => Ok(None),
+        result => result.map(Some),
+    }
+}

@@ -1,0 +1,169 @@
+//! `cluster.placement` and `cluster.slow_start`: unfavorable values for two things that most inputs leave open.
+//!
+//! If a scenario does not set one of these keys, the commands try it both ways.
+
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+
+use super::Scenario;
+use super::assumed::AssumedValueKind;
+use super::context::toml_key;
+use crate::base::Collect;
+use crate::config::printed::printed_value;
+use crate::config::{InputLocation, Reader, Value, ValueKind};
+use crate::engine::Dist;
+use crate::world::ids::AppId;
+use crate::world::spec::OperatorPdbPolicy;
+
+const PLACEMENT_KEY: &str = "placement";
+const SLOW_START_KEY: &str = "slow_start";
+const PACKED: &str = "packed";
+/// The values of `cluster.placement`, and whether each packs the replicas.
+const PLACEMENTS: [(&str, bool); 2] = [("scheduler", false), (PACKED, true)];
+
+/// The unfavorable conditions of one run. Milder ones sort first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub(crate) struct Stress {
+    /// Workloads that only a fast start-up protects start slowly.
+    pub(crate) slow_start: bool,
+    /// Each workload's replicas start on as few nodes as its required constraints allow.
+    pub(crate) packed: bool,
+}
+
+impl Stress {
+    pub(crate) const NONE: Stress = Stress { slow_start: false, packed: false };
+
+    pub(crate) fn is_none(&self) -> bool {
+        *self == Stress::NONE
+    }
+
+    /// The conditions that both have.
+    pub(crate) const fn and(self, other: Stress) -> Stress {
+        Stress { slow_start: self.slow_start && other.slow_start, packed: self.packed && other.packed }
+    }
+
+    /// The `--set` arguments that select these conditions.
+    pub(crate) fn overrides(self) -> Vec<String> {
+        let set = |(key, value): (&str, Value)| format!("cluster.{key}={}", printed_value(&value).trim_matches('"'));
+        self.entries().map(set).collect_vec()
+    }
+
+    /// The conditions as an if-clause. `None` if there are none.
+    pub(crate) const fn phrase(self) -> Option<&'static str> {
+        match (self.packed, self.slow_start) {
+            (false, false) => None,
+            (true, false) => Some("if replicas share a node"),
+            (false, true) => Some("if pods take up to 60 s to start"),
+            (true, true) => Some("if replicas share a node and take up to 60 s to start"),
+        }
+    }
+
+    /// Appends the conditions, if there are any, to a statement about a run.
+    pub(crate) fn qualify(self, statement: &str) -> String {
+        self.phrase().map_or_else(|| statement.to_owned(), |phrase| format!("{statement}, {phrase}"))
+    }
+
+    fn entries(self) -> impl Iterator<Item = (&'static str, Value)> {
+        let packed = self.packed.then(|| (PLACEMENT_KEY, ValueKind::String(PACKED.to_owned())));
+        let slow = self.slow_start.then_some((SLOW_START_KEY, ValueKind::Bool(true)));
+        packed.into_iter().chain(slow).map(|(key, kind)| (key, Value { kind, place: InputLocation::Nowhere }))
+    }
+}
+
+/// The two keys as a scenario states them. `None` leaves one open.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StatedStress {
+    packed: Option<bool>,
+    slow_start: Option<bool>,
+}
+
+impl StatedStress {
+    pub(super) fn read(cluster: &mut Reader<'_>) -> StatedStress {
+        StatedStress {
+            packed: cluster.optional(PLACEMENT_KEY).choice(&PLACEMENTS),
+            slow_start: cluster.optional(SLOW_START_KEY).bool(),
+        }
+    }
+
+    pub(super) fn toml_lines(self) -> impl Iterator<Item = String> {
+        let placement = PLACEMENTS.iter().find(|(_, packed)| Some(*packed) == self.packed);
+        let placement = placement.map(|(name, _)| format!("{PLACEMENT_KEY} = \"{name}\""));
+        placement.into_iter().chain(self.slow_start.map(|slow| format!("{SLOW_START_KEY} = {slow}")))
+    }
+}
+
+impl Scenario {
+    /// The conditions that the scenario leaves open and that would change one of its workloads.
+    pub(crate) fn open_stress(&self) -> Stress {
+        Stress {
+            packed: self.stress.packed.is_none() && self.spec.apps.ids().any(|app| self.can_pack(app)),
+            slow_start: self.stress.slow_start.is_none() && !self.slow_starters().is_empty(),
+        }
+    }
+
+    /// A copy that runs as with [`Stress::overrides`], but keeps the hash.
+    pub(crate) fn stressed(&self, stress: Stress) -> Scenario {
+        let mut scenario = self.clone();
+        if let Some(cluster) = scenario.table.child_table_mut("cluster") {
+            cluster.entries.extend(stress.entries().map(|(key, it)| (toml_key(key, InputLocation::Nowhere), it)));
+        }
+        scenario.stress.packed = scenario.stress.packed.or(stress.packed.then_some(true));
+        scenario.stress.slow_start = scenario.stress.slow_start.or(stress.slow_start.then_some(true));
+        scenario.apply_stress();
+        scenario
+    }
+
+    pub(super) fn apply_stress(&mut self) {
+        if self.stress.packed == Some(true) {
+            Arc::make_mut(&mut self.layout).packed = true;
+        }
+        for app in self.slowed() {
+            let spec = &mut Arc::make_mut(&mut self.spec).apps[app];
+            spec.start_up = Dist::Fixed(spec.slow_start_up());
+        }
+    }
+
+    /// The workloads that start slowly because of `cluster.slow_start`.
+    pub(crate) fn slowed(&self) -> Vec<AppId> {
+        if self.stress.slow_start == Some(true) { self.slow_starters() } else { Vec::new() }
+    }
+
+    pub(crate) fn can_pack(&self, app: AppId) -> bool {
+        self.layout.can_pack(&self.spec, app)
+    }
+
+    /// The workloads whose start-up time is assumed and whose pods a drain may all evict at once. They stay available
+    /// only if a new pod starts before the last old one stops.
+    fn slow_starters(&self) -> Vec<AppId> {
+        let assumed = self.assumed.iter().filter(|assumed| assumed.topic == AssumedValueKind::StartUp);
+        let assumed = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
+        let mut protected = std::collections::BTreeSet::new();
+        for budget in &self.spec.budgets {
+            let allowed = self.spec.evictions_allowed(budget);
+            protected.extend(budget.apps.iter().copied().filter(|app| allowed < self.spec.apps[*app].replicas));
+        }
+        let is_exposed = |id: &AppId| {
+            let app = &self.spec.apps[*id];
+            assumed.contains(&app.name)
+                && !app.is_daemon()
+                && !protected.contains(id)
+                && self.layout.operators.pdb_policy_of(*id) == OperatorPdbPolicy::None
+                && app.start_up.max().is_none_or(|most| most <= app.slow_start_up())
+        };
+        self.spec.apps.ids().filter(is_exposed).collect_vec()
+    }
+}
+
+pub(super) fn schemas() -> [(&'static str, Json); 2] {
+    let placement = "Where the pods that `pods` does not place run at the start: where the `scheduler` puts them, or \
+                     `packed` on as few nodes as each workload's required constraints and volumes allow. If this is \
+                     not set, one seed uses `scheduler`, and a search tries both.";
+    let slow_start = "Whether pods take 60 s to start, or as long as their probes allow, if their start-up time is \
+                      assumed and no PodDisruptionBudget keeps one of them running. If this is not set, one seed \
+                      uses false, and a search tries both.";
+    [
+        (PLACEMENT_KEY, json!({ "enum": PLACEMENTS.map(|(name, _)| name), "description": placement })),
+        (SLOW_START_KEY, json!({ "type": "boolean", "description": slow_start })),
+    ]
+}

@@ -1,0 +1,139 @@
+//! The packed placement and the slow start-up, and what each command reports about them.
+
+use std::collections::BTreeMap;
+
+use rollproof::{AdviseOptions, ProveOptions, Scenario, Variant, Verdict};
+
+use crate::common::{flow_style_manifest, import_yaml_text, parse, trace_of};
+
+/// A Deployment `web` with a readiness probe and a Service. `pod` holds further fields of its pods.
+fn web(replicas: u32, sleep: u32, pod: &str) -> String {
+    let container = format!(
+        "{{name: web, image: example.com/web:1, readinessProbe: {{httpGet: {{port: 80}}, periodSeconds: 2}}, \
+         lifecycle: {{preStop: {{sleep: {{seconds: {sleep}}}}}}}}}"
+    );
+    let spec = format!(
+        "spec: {{replicas: {replicas}, selector: {{matchLabels: {{app: web}}}}, template: {{metadata: {{labels: \
+         {{app: web}}}}, spec: {{{pod} terminationGracePeriodSeconds: 120, containers: [{container}]}}}}}}"
+    );
+    flow_style_manifest("apps/v1", "Deployment", "name: web", &spec)
+        + &flow_style_manifest("v1", "Service", "name: web", "spec: {selector: {app: web}, ports: [{port: 80}]}")
+}
+
+fn imported(yaml: &str, strategy: &str, overrides: &[&str]) -> Scenario {
+    let strategy = format!("strategy={{name = \"{strategy}\"}}");
+    parse("web.toml", &import_yaml_text(yaml).scenario, &[&[strategy.as_str()], overrides].concat())
+}
+
+const CLUSTER: &str = r#"
+schema = 1
+cluster.version = { from = "1.34.0", to = "1.35.0" }
+node_pool = [{ name = "workers", count = 6, zones = 3, cpu = 4000 }]
+strategy.name = "kubeadm"
+"#;
+
+/// The number of pods on each node that has any at the start, most first.
+fn pods_per_node(apps: &str) -> Vec<usize> {
+    let scenario = parse("packed.toml", &format!("{CLUSTER}{apps}"), &["cluster.placement=packed"]);
+    let pods = scenario.spec.apps.iter().map(|app| app.replicas as usize).sum();
+    let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+    for node in trace_of(&scenario, 1).hosts.iter().take(pods) {
+        *counts.entry(node.expect("the pod is scheduled")).or_default() += 1;
+    }
+    let mut counts: Vec<_> = counts.into_values().collect();
+    counts.sort_by_key(|count| std::cmp::Reverse(*count));
+    counts
+}
+
+#[test]
+fn packed_replicas_share_as_few_nodes_as_their_required_constraints_allow() {
+    for (keys, expected) in [
+        ("replicas = 6, cpu = 100", &[6][..]),
+        ("replicas = 6, cpu = 1000", &[4, 2]),
+        ("replicas = 3, spread = \"one-per-host\"", &[1, 1, 1]),
+        ("replicas = 6, spread = \"zones\", node_taints_policy = \"Honor\"", &[2, 2, 2]),
+        ("replicas = 3, kind = \"StatefulSet\", volume = {}", &[1, 1, 1]),
+    ] {
+        assert_eq!(pods_per_node(&format!("app.web = {{ {keys} }}")), expected, "{keys}");
+    }
+}
+
+#[test]
+fn packing_leaves_room_for_every_workload() {
+    let apps =
+        "app.big = { replicas = 6, cpu = 2000 }\napp.agent = { replicas = 6, cpu = 1000, spread = \"one-per-host\" }";
+    assert_eq!(pods_per_node(apps), [2; 6]);
+}
+
+#[test]
+fn pods_that_the_input_places_are_not_packed() {
+    let nodes = "node_pool.workers.nodes=[{name = \"a\"}, {name = \"b\"}, {name = \"c\"}]";
+    let placed = imported(&web(2, 5, ""), "gke-surge", &[nodes, "app.web.pods=[\"a\", \"b\"]", "app.web.start_up=1s"]);
+    assert_eq!(placed.search_runs(4).expect("a search").verdict, Verdict::Holds);
+}
+
+#[test]
+fn every_command_finds_replicas_that_could_share_a_node() {
+    let scenario = imported(&web(2, 5, ""), "gke-surge", &["app.web.start_up=10s"]);
+    assert_eq!(scenario.run(1).expect("a run").verdict, Verdict::Holds, "the scheduler spreads the replicas");
+
+    let outcome = scenario.search_runs(3).expect("a search");
+    assert_eq!((outcome.verdict, outcome.runs, outcome.seed), (Verdict::Refuted, 3, 2));
+    assert_eq!(outcome.overrides, ["cluster.placement=packed"]);
+    assert_eq!((outcome.findings[0].cause, outcome.findings[0].runs_affected), ("no-pdb", Some(2)));
+    assert!(outcome.safe_workloads.is_empty());
+
+    let proof = scenario.prove(&ProveOptions { faults: 0, seeds: 1, ..Default::default() }).expect("a proof");
+    assert_eq!((proof.verdict, proof.findings[0].cause), (Verdict::Refuted, "no-pdb"));
+
+    let mut options = AdviseOptions::default();
+    options.seeds = 1;
+    let advice = scenario.advise(&options).expect("advice");
+    assert!(advice.holds() && advice.changes.iter().any(|change| change.path.contains("pdb")), "{:?}", advice.changes);
+
+    let variants = [Variant { name: "as it is".to_owned(), plan: scenario.clone() }];
+    let comparison = scenario.compare(&variants, 1, 0.95).expect("a comparison");
+    assert_eq!((comparison.seeds, comparison.rows[0].refuted, comparison.winner), (2, 1, None));
+}
+
+#[test]
+fn a_stated_placement_is_the_only_one_tried() {
+    let stated = imported(&web(2, 5, ""), "gke-surge", &["app.web.start_up=10s", "cluster.placement=scheduler"]);
+    assert_eq!(stated.search_runs(3).expect("a search").verdict, Verdict::Holds);
+}
+
+#[test]
+fn a_replica_that_only_a_fast_start_protects_is_refuted_until_its_start_up_is_stated() {
+    let scenario = imported(&web(1, 45, ""), "gke-surge", &[]);
+    assert_eq!(scenario.run(1).expect("a run").verdict, Verdict::Holds, "the sleep outlasts a fast start");
+    let outcome = scenario.search_runs(3).expect("a search");
+    assert_eq!(
+        (outcome.findings[0].cause, &outcome.overrides[..]),
+        ("single-replica", &["cluster.slow_start=true".into()][..])
+    );
+
+    let proof = scenario.prove(&ProveOptions { faults: 0, seeds: 2, ..Default::default() }).expect("a proof");
+    let found = proof.counterexample.expect("the plan is refuted");
+    let replayed = parse("counterexample.toml", &found.scenario, &[]).run(found.seed).expect("a run");
+    assert_eq!((replayed.verdict, replayed.digest), (Verdict::Refuted, found.digest));
+
+    let stated = imported(&web(1, 45, ""), "gke-surge", &["app.web.start_up=2s"]);
+    assert_eq!(stated.search_runs(3).expect("a search").verdict, Verdict::Holds);
+}
+
+#[test]
+fn a_refused_eviction_does_not_hide_the_outage_of_the_same_workload() {
+    let scratch = "volumes: [{name: tmp, emptyDir: {}}],";
+    let outcome = imported(&web(1, 1, scratch), "kubeadm", &[]).run(1).expect("a run");
+    let findings: Vec<_> = outcome.findings.iter().map(|it| (it.cause, it.after_unblocking)).collect();
+    assert_eq!(findings, [("empty-dir", false), ("single-replica", true)]);
+}
+
+#[test]
+fn unblocking_a_workload_does_not_blame_it_for_a_missing_pdb() {
+    let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
+    let yaml = web(2, 5, "volumes: [{name: tmp, emptyDir: {}}],")
+        + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
+    let outcome = imported(&yaml, "kubeadm", &[]).search_runs(3).expect("a search");
+    assert_eq!(outcome.findings.iter().map(|it| it.cause).collect::<Vec<_>>(), ["empty-dir"]);
+}

@@ -1,0 +1,130 @@
+//! The search for the worst case, on generated manifests: its verdict survives more seeds, other names and the other
+//! commands. `MANIFEST_SETS` sets the number of sets, and `.ci/soak` raises it.
+
+mod conditions;
+mod sets;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use rollproof::prove::{ExecOptions, advise::advise, prove};
+use rollproof::sim::sweep;
+use rollproof::{AdviseOptions, Outcome, ProveOptions, Scenario, Variant, Verdict};
+use sets::{Class, ManifestSet};
+
+use crate::common::{exec_options, parse};
+
+/// The seeds with which a set that holds is tested again. No search reaches them.
+const FURTHER_SEEDS: std::ops::Range<u64> = 1001..1201;
+
+/// The first `default` sets, or as many as `MANIFEST_SETS` says.
+fn sets(default: u64) -> impl Iterator<Item = (u64, ManifestSet)> {
+    let count = std::env::var("MANIFEST_SETS").ok().and_then(|count| count.parse().ok()).unwrap_or(default);
+    (0..count).map(|index| (index, ManifestSet::generate(index)))
+}
+
+fn search(scenario: &Scenario) -> Outcome {
+    scenario.search().expect("the search ends")
+}
+
+#[test]
+fn generated_verdicts_replay_and_survive_more_seeds_and_other_names() {
+    let (mut holding, mut unstable) = (0, Vec::new());
+    for (index, set) in sets(9) {
+        let scenario = set.scenario(&[]);
+        let outcome = search(&scenario);
+        let holds = outcome.verdict == Verdict::Holds;
+        assert!(holds || set.class != Class::Sound, "set {index}: {:?}\n{}", outcome.ensure_holds(), set.yaml());
+        assert_eq!(holds, outcome.findings.is_empty(), "set {index}");
+        for finding in &outcome.findings {
+            let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
+            let is_same = |other: &rollproof::Finding| (&other.id, other.seconds) == (&finding.id, finding.seconds);
+            assert!(
+                again.verdict == Verdict::Refuted && again.findings.iter().any(is_same),
+                "set {index}: {finding:?}"
+            );
+        }
+        let simulated = set.scenario(&outcome.overrides.iter().map(String::as_str).collect::<Vec<_>>());
+        let fails_later = holds && sweep(&simulated, FURTHER_SEEDS, 0).expect("threads start").holds < 200;
+        let depends_on_name = search(&set.renamed().scenario(&[])).verdict != outcome.verdict;
+        holding += usize::from(holds);
+        unstable.extend((fails_later || depends_on_name).then_some((index, fails_later, depends_on_name)));
+    }
+    eprintln!("{holding} sets hold; (set, fails on a further seed, depends on a name): {unstable:?}");
+    assert!(
+        holding > 0 && unstable.len() * 100 <= holding,
+        "{holding} sets hold, but these are unstable: {unstable:?}"
+    );
+}
+
+/// Asserts that `run` holds, and that `prove` finds no violation without faults.
+fn assert_safe(scenario: &Scenario, seeds: u64, context: &str) {
+    search(scenario).ensure_holds().unwrap_or_else(|error| panic!("{context}: {error}"));
+    let proof = scenario.prove(&ProveOptions { faults: 0, seeds, bound: 0.8, ..Default::default() }).expect("a proof");
+    proof.ensure_holds().unwrap_or_else(|error| panic!("{context}: {error}"));
+}
+
+#[test]
+fn advice_that_holds_also_holds_under_run_and_prove() {
+    let mut options = AdviseOptions::default();
+    options.seeds = 4;
+    let mut fixed = 0;
+    for (index, set) in sets(6).filter(|(_, set)| set.class != Class::Sound) {
+        let advice = set.scenario(&[]).advise(&options).expect("advice");
+        if advice.holds() {
+            fixed += usize::from(!advice.changes.is_empty());
+            assert_safe(&parse("advised.toml", &advice.document, &[]), options.seeds, &format!("set {index}"));
+        }
+    }
+    assert!(fixed > 0, "no set needed a fix");
+}
+
+#[test]
+fn a_variant_that_passes_a_comparison_also_holds_under_run_and_prove() {
+    let (mut passed, mut failed) = (0, 0);
+    for (index, set) in sets(6).filter(|(_, set)| set.class != Class::Sound) {
+        let variant = |strategy: &'static str| {
+            let mut set = set.clone();
+            set.strategy = strategy;
+            Variant { name: strategy.to_owned(), plan: set.scenario(&[]) }
+        };
+        let variants = ["gke-surge", "kubeadm"].map(variant);
+        let comparison = variants[0].plan.compare(&variants, 2, 0.95).expect("a comparison");
+        for row in &comparison.rows {
+            if row.holds < comparison.seeds {
+                failed += 1;
+                continue;
+            }
+            passed += 1;
+            let variant = variants.iter().find(|variant| variant.name == row.name).expect("the row has a variant");
+            assert_safe(&variant.plan, 4, &format!("set {index} with {}", row.name));
+        }
+    }
+    assert!(passed > 0 && failed > 0, "{passed} passed and {failed} failed");
+}
+
+#[test]
+fn a_search_that_is_cut_short_never_holds() {
+    let set = ManifestSet::generate(0);
+    let limited = set.scenario(&["limits.horizon=5m"]);
+    assert_eq!(limited.search_runs(4).expect("a search").verdict, Verdict::Undecided);
+    let variants = [Variant { name: "limited".to_owned(), plan: limited.clone() }];
+    assert_eq!(limited.compare(&variants, 2, 0.95).expect("a comparison").verdict(), Verdict::Undecided);
+
+    // The time budget ends at each of its first checks in turn, and then at ever later ones.
+    let (scenario, mut options) = (set.scenario(&[]), AdviseOptions::default());
+    options.seeds = 4;
+    let prove_options = ProveOptions { faults: 0, seeds: 8, bound: 0.8, ..Default::default() };
+    let mut cut = 0;
+    for allowed in [0, 1, 2, 3, 5, 8, 13, 34] {
+        let checks = AtomicU64::new(0);
+        let over = || checks.fetch_add(1, Ordering::Relaxed) >= allowed;
+        let exec = || ExecOptions { over: &over, ..exec_options(1) };
+        let advice = advise(&scenario, &options, &mut exec()).expect("advice");
+        assert!(!(advice.out_of_time && advice.holds()), "advise after {allowed} checks");
+        checks.store(0, Ordering::Relaxed);
+        let proof = prove(&scenario, &prove_options, &mut exec()).expect("a proof");
+        assert!(proof.over_after.is_none() || proof.verdict == Verdict::Undecided, "prove after {allowed} checks");
+        cut += u32::from(advice.out_of_time) + u32::from(proof.over_after.is_some());
+    }
+    assert!(cut >= 8, "only {cut} searches were cut short");
+}
