@@ -12,6 +12,7 @@
 //! machine-config-operator `pkg/controller/drain`, kubespray `roles/upgrade/pre-upgrade`, system-upgrade-controller
 //! `pkg/upgrade/job` with its own example Plan.
 
+pub(super) mod command;
 mod filters;
 mod settings;
 mod task;

@@ -1,13 +1,11 @@
 //! Runs `kubectl drain` on selected nodes without upgrading anything.
-//!
-//! Source: kubernetes/kubectl `pkg/cmd/drain/drain.go` (`RunDrain`). All named nodes are cordoned first, then drained
-//! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
 
 use crate::base::{Collect, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
-use crate::strategy::drain::{Drain, DrainResult, DrainSettings};
+use crate::strategy::drain::DrainSettings;
+use crate::strategy::drain::command::{DrainCommand, Progress, Verb};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
     CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
@@ -16,7 +14,7 @@ use crate::strategy::shell::{
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::{Command, CommandResponse, ReportedState, StepPhase, UpgradeUnit};
+use crate::world::messages::{CommandResponse, ReportedState, StepPhase, UpgradeUnit};
 
 /// The `kubectl-drain` strategy.
 pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
@@ -34,8 +32,9 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     about: "kubectl drain: cordons the selected nodes and evicts their pods. Upgrades nothing.",
     details: "The kubectl-drain strategy cordons all nodes listed in `nodes`, then drains them one at a time. All \
               pods of a node are evicted in parallel, and rejected evictions (HTTP 429) are retried every 5 s. \
-              kubectl checks every second whether the pods have been deleted, and exits when all are. The nodes stay \
-              cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
+              kubectl checks every second whether the pods have been deleted, and exits when all are. If a node \
+              cannot be drained, kubectl goes on to the next and fails at the end; in a cluster older than 1.23 it \
+              stops at once. The nodes stay cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
     settings: &[
         START,
         SHELL_COMMAND_STARTUP_TIME_SETTING,
@@ -81,24 +80,16 @@ struct KubectlDrainActor {
     nodes: Vec<String>,
     drain_settings: DrainSettings,
     command_ids: CommandIds,
-    state: DrainCommandState,
+    state: State,
+    /// The error of the first node that could not be drained.
+    failure: Option<String>,
 }
 
 #[derive(Clone, Debug)]
-enum DrainCommandState {
+enum State {
     /// The command has not sent its first request yet.
     Starting(CommandStartupDelay),
-    /// `kubectl drain` is cordoning the first node in `remaining`; the others follow.
-    Cordoning {
-        command_id: u32,
-        cordoned: Vec<NodeId>,
-        remaining: Vec<NodeId>,
-    },
-    /// Draining the last node in `nodes`, which is in reverse order.
-    Draining {
-        drain: Drain,
-        nodes: Vec<NodeId>,
-    },
+    Running(Box<DrainCommand>),
     Finished,
 }
 
@@ -106,14 +97,13 @@ impl Actor for KubectlDrainActor {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut command_ids = self.command_ids;
         let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
-        if let DrainCommandState::Starting(startup) = &mut self.state
+        if let State::Starting(startup) = &mut self.state
             && !waits_for_start(self.start_delay, &mut turn)
             && startup.has_elapsed(self.command_startup_delay, &mut turn)
         {
             self.resolve_nodes_and_start(&mut turn);
         }
-        while self.advance_one_step(&mut turn) {}
-        self.register_wakeups(&mut turn);
+        self.advance(&mut turn);
         turn.finish(&mut self.command_ids)
     }
 
@@ -132,7 +122,8 @@ impl KubectlDrainActor {
             nodes: labels.map(str::to_owned).collect_vec(),
             drain_settings: DrainSettings { ignore_daemonsets, ..manual_drain_settings(values) },
             command_ids: CommandIds::default(),
-            state: DrainCommandState::Starting(CommandStartupDelay::default()),
+            state: State::Starting(CommandStartupDelay::default()),
+            failure: None,
         }
     }
 
@@ -148,95 +139,50 @@ impl KubectlDrainActor {
                 None => return self.finish(Err(format!("nodes \"{label}\" not found")), turn),
             }
         }
-        self.cordon_next_node(Vec::new(), nodes, turn);
+        let command = DrainCommand::new(Verb::Drain(self.drain_settings), nodes).always_patching();
+        self.state = State::Running(Box::new(command));
     }
 
-    fn cordon_next_node(&mut self, mut cordoned: Vec<NodeId>, remaining: Vec<NodeId>, turn: &mut ActorTurn<'_, '_>) {
-        match remaining.first() {
-            Some(node) => {
-                turn.begin(UpgradeUnit::Node(*node), StepPhase::Cordoned);
-                let command_id = turn.give(Command::Cordon(*node));
-                self.state = DrainCommandState::Cordoning { command_id, cordoned, remaining };
-            }
-            None => {
-                cordoned.reverse();
-                self.drain_next_node(cordoned, turn);
-            }
+    /// Runs the command until it has to wait, and records its progress in the timeline.
+    fn advance(&mut self, turn: &mut ActorTurn<'_, '_>) {
+        if let State::Starting(startup) = self.state {
+            startup.register_wakeup(turn);
         }
-    }
-
-    /// Starts draining the last of `nodes`, or ends the `kubectl drain` command if none is left.
-    fn drain_next_node(&mut self, nodes: Vec<NodeId>, turn: &mut ActorTurn<'_, '_>) {
-        match nodes.last() {
-            Some(node) => {
-                turn.end(UpgradeUnit::Node(*node), StepPhase::Cordoned);
-                turn.begin(UpgradeUnit::Node(*node), StepPhase::Draining);
-                self.state =
-                    DrainCommandState::Draining { drain: Drain::of_cordoned(*node, self.drain_settings), nodes };
-            }
-            None => self.finish(Ok(()), turn),
-        }
-    }
-
-    /// Advances the `kubectl drain` command by one state. Returns whether it made progress.
-    fn advance_one_step(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
-        match &mut self.state {
-            DrainCommandState::Starting(_) | DrainCommandState::Finished => false,
-            DrainCommandState::Cordoning { command_id, cordoned, remaining } => {
-                let Some(result) = turn.answer(*command_id) else { return false };
-                let (mut cordoned, mut remaining) = (std::mem::take(cordoned), std::mem::take(remaining));
-                let node = remaining.remove(0);
-                cordoned.push(node);
-                match result {
-                    Ok(()) => self.cordon_next_node(cordoned, remaining, turn),
-                    Err(error) => {
-                        let label = &turn.seen.instance(node).label;
-                        self.finish(Err(format!("unable to cordon node \"{label}\": {}", error.name())), turn);
+        while let State::Running(command) = &mut self.state {
+            match command.step(turn) {
+                Progress::Patching(node) => turn.begin(UpgradeUnit::Node(node), StepPhase::Cordoned),
+                Progress::Unchanged(_) | Progress::Patched(_, Ok(())) => {}
+                Progress::Patched(node, Err(error)) => {
+                    let label = &turn.seen.instance(node).label;
+                    self.finish(Err(format!("unable to cordon node \"{label}\": {}", error.name())), turn);
+                }
+                Progress::Draining(node) => {
+                    turn.end(UpgradeUnit::Node(node), StepPhase::Cordoned);
+                    turn.begin(UpgradeUnit::Node(node), StepPhase::Draining);
+                }
+                Progress::Drained(node, drained) => {
+                    turn.end(UpgradeUnit::Node(node), StepPhase::Draining);
+                    let label = &turn.seen.instance(node).label;
+                    turn.remark(drained.told(label));
+                    self.failure = self.failure.take().or_else(|| drained.failure(label, turn.seen));
+                }
+                Progress::Waiting => {
+                    if command.drain().is_none() && turn.seen.api.is_err() {
+                        turn.blocked(WaitReason::ApiSilent);
                     }
+                    return;
                 }
-                true
-            }
-            DrainCommandState::Draining { drain, nodes } => {
-                let Some(drained) = drain.step(turn) else { return false };
-                let mut nodes = std::mem::take(nodes);
-                if let Some(node) = nodes.pop() {
-                    self.on_drained(node, &drained, nodes, turn);
+                Progress::Exited => {
+                    let result = self.failure.take().map_or(Ok(()), Err);
+                    self.finish(result, turn);
                 }
-                true
             }
-        }
-    }
-
-    fn on_drained(
-        &mut self,
-        node: NodeId,
-        drained: &DrainResult,
-        remaining: Vec<NodeId>,
-        turn: &mut ActorTurn<'_, '_>,
-    ) {
-        turn.end(UpgradeUnit::Node(node), StepPhase::Draining);
-        let label = turn.seen.instance(node).label.clone();
-        turn.remark(drained.told(&label));
-        match drained.failure(&label, turn.seen) {
-            None => self.drain_next_node(remaining, turn),
-            Some(why) => self.finish(Err(why), turn),
         }
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut ActorTurn<'_, '_>) {
-        self.state = DrainCommandState::Finished;
+        self.state = State::Finished;
         turn.orders.ended = Some(result);
-    }
-
-    fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
-        match &self.state {
-            DrainCommandState::Draining { drain, .. } => drain.arm(turn),
-            DrainCommandState::Cordoning { .. } if turn.seen.api.is_err() => turn.blocked(WaitReason::ApiSilent),
-            DrainCommandState::Starting(startup) => {
-                startup.register_wakeup(turn);
-            }
-            DrainCommandState::Cordoning { .. } | DrainCommandState::Finished => {}
-        }
     }
 }
 

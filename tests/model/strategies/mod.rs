@@ -7,6 +7,7 @@
 mod back;
 mod clock;
 mod drains;
+mod kubectl;
 mod shipped;
 mod steps;
 mod table;

@@ -1,12 +1,10 @@
-//! `kubectl cordon`, `uncordon` and `drain`.
+//! `kubectl cordon`, `uncordon` and `drain`: their flags and their output.
 //!
-//! Source: kubectl `pkg/cmd/drain/drain.go`. All nodes are cordoned first, and then drained one after another. A
-//! failed cordon is printed but does not change the exit code, and a failed drain does not stop the next node's.
-
-use std::collections::VecDeque;
+//! Source: kubectl `pkg/cmd/drain/drain.go`. A failed cordon is printed but does not change the exit code.
 
 use super::selection::find_nodes;
 use crate::base::{Collect, Span};
+use crate::strategy::drain::command::{DrainCommand, Progress, Verb, drain_continues};
 use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
@@ -14,7 +12,7 @@ use crate::strategy::runbook::context::{
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::{Command, StepPhase, UpgradeUnit};
+use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::ApiError;
 
@@ -30,16 +28,18 @@ const KUBECTL_DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
 #[derive(Debug)]
 pub(crate) struct CordonOrDrainCommand {
     pub(crate) nodes: Vec<String>,
-    /// The value to give `spec.unschedulable`.
-    unschedulable: bool,
-    pub(super) drain: Option<DrainSettings>,
+    verb: Verb,
 }
 
 pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Result<CordonOrDrainCommand, UsageError> {
-    let drain = (verb == "drain").then(|| parse_drain_flags(arguments)).transpose()?;
+    let verb = match verb {
+        "drain" => Verb::Drain(parse_drain_flags(arguments)?),
+        "uncordon" => Verb::Uncordon,
+        _ => Verb::Cordon,
+    };
     let operands = arguments.take_operands(1.., "the names of nodes")?;
     let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect_vec();
-    Ok(CordonOrDrainCommand { nodes, unschedulable: verb != "uncordon", drain })
+    Ok(CordonOrDrainCommand { nodes, verb })
 }
 
 /// Converts a kubectl flag's value in seconds to a duration. `None` if the flag is absent or negative.
@@ -63,121 +63,97 @@ fn parse_drain_flags(arguments: &mut CommandArguments) -> Result<DrainSettings, 
 }
 
 impl CordonOrDrainCommand {
+    pub(super) fn drains(&self) -> bool {
+        matches!(self.verb, Verb::Drain(_))
+    }
+
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-        let nodes = VecDeque::from(find_nodes(&self.nodes, context)?);
-        running_command_as_start_result(RunningCordonOrDrain {
-            unschedulable: self.unschedulable,
-            settings: self.drain,
-            to_patch: nodes.clone(),
-            request_id: None,
-            to_drain: nodes,
-            current: None,
-            failure: None,
-        })
+        let command = DrainCommand::new(self.verb, find_nodes(&self.nodes, context)?);
+        running_command_as_start_result(Running { verb: self.verb, command, output: None, failure: None })
     }
 }
 
 #[derive(Clone, Debug)]
-struct RunningCordonOrDrain {
-    unschedulable: bool,
-    settings: Option<DrainSettings>,
-    to_patch: VecDeque<NodeId>,
-    /// The ID of the cordon or uncordon request for the first node in `to_patch`, once it is sent.
-    request_id: Option<u32>,
-    to_drain: VecDeque<NodeId>,
-    current: Option<NodeDrain>,
+struct Running {
+    verb: Verb,
+    command: DrainCommand,
+    output: Option<DrainOutput>,
+    /// The error of the first node that could not be drained.
     failure: Option<CommandError>,
 }
 
-impl RunningCommand for RunningCordonOrDrain {
+impl RunningCommand for Running {
     fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        while let Some(&node) = self.to_patch.front() {
-            self.cordon_or_uncordon_node(node, context)?;
-            self.to_patch.pop_front();
-        }
-        while let (Some(&node), Some(settings)) = (self.to_drain.front(), self.settings) {
-            let current =
-                self.current.get_or_insert_with(|| NodeDrain::begin_draining_cordoned_node(node, settings, context));
-            if let Err(failure) = current.step(context)? {
-                self.failure.get_or_insert(failure);
+        let cordons = !matches!(self.verb, Verb::Uncordon);
+        let verb = if cordons { "cordon" } else { "uncordon" };
+        loop {
+            match self.command.step(context.turn) {
+                Progress::Unchanged(node) => {
+                    context.print(format!("node/{} already {verb}ed", context.node_name(node)));
+                }
+                Progress::Patching(node) if cordons => {
+                    context.enter_phase(UpgradeUnit::Node(node), StepPhase::Cordoned);
+                    // Record the cordon now, because the API server may apply it even if the request times out.
+                    context.state.cordon_log_index_by_node.insert(node, context.log_index);
+                }
+                Progress::Patching(_) => {}
+                Progress::Patched(node, Ok(())) => context.print(format!("node/{} {verb}ed", context.node_name(node))),
+                Progress::Patched(node, Err(error)) => {
+                    let name = context.node_name(node);
+                    context.print(format!("error: unable to {verb} node \"{name}\": {}", error.name()));
+                }
+                Progress::Draining(node) => {
+                    context.enter_phase(UpgradeUnit::Node(node), StepPhase::Draining);
+                    if let Verb::Drain(settings) = self.verb {
+                        self.output = Some(DrainOutput { node, settings, pods: None, blocked: Vec::new() });
+                    }
+                }
+                Progress::Drained(_, drained) => {
+                    let failure = self.output.take().and_then(|output| output.finish(&drained, context).err());
+                    self.failure = self.failure.take().or(failure);
+                }
+                Progress::Waiting => {
+                    if let Some((output, drain)) = self.output.as_mut().zip(self.command.drain()) {
+                        output.print_start(context);
+                        output.print_blocked(drain, context);
+                        output.print_gone(context);
+                    }
+                    return None;
+                }
+                Progress::Exited => return Some(self.failure.take().map_or(Ok(()), Err)),
             }
-            self.current = None;
-            self.to_drain.pop_front();
         }
-        Some(self.failure.take().map_or(Ok(()), Err))
     }
 }
 
-impl RunningCordonOrDrain {
-    /// Cordons or uncordons a node. Returns `None` until the API server has responded.
-    fn cordon_or_uncordon_node(&mut self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> Option<()> {
-        let (name, verb) = (context.node_name(node), if self.unschedulable { "cordon" } else { "uncordon" });
-        let Some(order) = self.request_id else {
-            if context.turn.seen.node(node).is_some_and(|object| object.unschedulable == self.unschedulable) {
-                context.print(format!("node/{name} already {verb}ed"));
-                return Some(());
-            }
-            if self.unschedulable {
-                context.enter_phase(UpgradeUnit::Node(node), StepPhase::Cordoned);
-                // Record the cordon when it is requested, because the API server may apply it even if the request times
-                // out.
-                context.state.cordon_log_index_by_node.insert(node, context.log_index);
-            }
-            let command = if self.unschedulable { Command::Cordon(node) } else { Command::Uncordon(node) };
-            self.request_id = Some(context.turn.give(command));
-            return None;
-        };
-        match context.turn.answer(order)? {
-            Ok(()) => context.print(format!("node/{name} {verb}ed")),
-            Err(error) => context.print(format!("error: unable to {verb} node \"{name}\": {}", error.name())),
-        }
-        self.request_id = None;
-        Some(())
-    }
-}
-
-/// The drain of one node, and what has been printed about it.
+/// What has been printed about the drain of one node.
 #[derive(Clone, Debug)]
-struct NodeDrain {
+struct DrainOutput {
     node: NodeId,
     settings: DrainSettings,
-    drain: Drain,
     /// The pods to evict that are not known to be gone. `None` until the drain has listed them.
     pods: Option<Vec<PodId>>,
     /// Pods whose blocked eviction has already been printed. The real kubectl repeats the message at every retry.
     blocked: Vec<PodId>,
 }
 
-impl NodeDrain {
-    fn begin_draining_cordoned_node(
-        node: NodeId,
-        settings: DrainSettings,
-        context: &mut CommandContext<'_, '_, '_>,
-    ) -> NodeDrain {
-        context.enter_phase(UpgradeUnit::Node(node), StepPhase::Draining);
-        NodeDrain { node, settings, drain: Drain::of_cordoned(node, settings), pods: None, blocked: Vec::new() }
-    }
-
-    fn step(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let drained = self.drain.step(context.turn);
-        let has_failed = drained.as_ref().is_some_and(|drained| !drained.errors.is_empty());
-        if self.pods.is_none() && !has_failed {
-            self.pods = Some(self.print_pods_to_evict(context));
+impl DrainOutput {
+    fn finish(mut self, drained: &DrainResult, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
+        if !drained.errors.is_empty() {
+            self.print_gone(context);
+            return Err(self.report_failure(drained, context));
         }
-        self.print_progress(context);
-        let Some(drained) = drained else {
-            self.drain.arm(context.turn);
-            return None;
-        };
-        if has_failed {
-            return Some(Err(self.report_failure(&drained, context)));
-        }
+        self.print_start(context);
+        self.print_gone(context);
         context.print(format!("node/{} drained", context.node_name(self.node)));
-        Some(Ok(()))
+        Ok(())
     }
 
-    /// Prints `kubectl drain`'s warnings and the pods that it will evict, and returns those pods.
-    fn print_pods_to_evict(&self, context: &mut CommandContext<'_, '_, '_>) -> Vec<PodId> {
+    /// Prints `kubectl drain`'s warnings and the pods that it will evict, once.
+    fn print_start(&mut self, context: &mut CommandContext<'_, '_, '_>) {
+        if self.pods.is_some() {
+            return;
+        }
         let seen = context.turn.seen;
         let on_node = seen.pods_on(self.node).iter().copied();
         for (applies, warning) in KUBECTL_DRAIN_WARNINGS {
@@ -191,11 +167,11 @@ impl NodeDrain {
         for pod in pods.iter().filter(|_| !self.settings.past_budgets) {
             context.print(format!("evicting pod {}", context.qualified_pod_name(*pod)));
         }
-        pods
+        self.pods = Some(pods);
     }
 
-    fn print_progress(&mut self, context: &mut CommandContext<'_, '_, '_>) {
-        for pod in self.drain.pods_blocked_by_pdb() {
+    fn print_blocked(&mut self, drain: &Drain, context: &mut CommandContext<'_, '_, '_>) {
+        for pod in drain.pods_blocked_by_pdb() {
             if !self.blocked.contains(&pod) {
                 self.blocked.push(pod);
                 let why = "Cannot evict pod as it would violate the pod's disruption budget.";
@@ -203,6 +179,9 @@ impl NodeDrain {
                 context.print(format!("{prefix} (will retry after {}): {why}", self.settings.retry));
             }
         }
+    }
+
+    fn print_gone(&mut self, context: &mut CommandContext<'_, '_, '_>) {
         let verb = if self.settings.past_budgets { "deleted" } else { "evicted" };
         let Some(pods) = &mut self.pods else { return };
         for pod in pods.extract_if(.., |pod| context.turn.seen.pod(*pod).is_none()).collect_vec() {
@@ -215,10 +194,11 @@ impl NodeDrain {
         let filter = |error: &DrainError| error.kubectl_cannot_delete_reason_and_pod().map(|(text, _)| text);
         let groups = drained.errors.chunk_by(|one, next| filter(one).is_some() && filter(one) == filter(next));
         let errors = groups.map(|errors| self.kubectl_error_message(errors, context)).collect_vec();
-        context.print(format!(
-            "error: unable to drain node \"{name}\" due to error: {}, continuing command...",
-            errors.join(", ")
-        ));
+        context.print(if drain_continues(context.turn.seen) {
+            format!("error: unable to drain node \"{name}\" due to error: {}, continuing command...", errors.join(", "))
+        } else {
+            format!("error: unable to drain node \"{name}\", aborting command...")
+        });
         CommandError {
             summary: Some(drained.error_message(context.turn.seen)),
             fix: drained.errors.first().and_then(suggested_fix).map(str::to_owned),

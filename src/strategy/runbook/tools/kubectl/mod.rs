@@ -54,7 +54,7 @@ impl KubectlCommand {
     pub(super) fn is_disruptive(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) | KubectlCommand::Wait(_) => false,
-            KubectlCommand::CordonOrDrain(command) => command.drain.is_some(),
+            KubectlCommand::CordonOrDrain(command) => command.drains(),
             KubectlCommand::Delete(_) => true,
             KubectlCommand::Rollout(command) => command.is_restart,
         }
@@ -64,7 +64,7 @@ impl KubectlCommand {
     pub(super) fn has_timeout_flag(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) => false,
-            KubectlCommand::CordonOrDrain(command) => command.drain.is_some(),
+            KubectlCommand::CordonOrDrain(command) => command.drains(),
             KubectlCommand::Delete(_) | KubectlCommand::Wait(_) => true,
             KubectlCommand::Rollout(command) => !command.is_restart,
         }
