@@ -1,6 +1,7 @@
 //! Determines which cloud hosts the cluster, and that cloud's default instances, node groups and load balancers.
 
 use crate::config::Table;
+use crate::strategy::descriptor::Platform;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, RUNBOOK_STRATEGY};
 
@@ -32,20 +33,20 @@ fn strategy_string_setting<'t>(root: &'t Table, key: &str) -> Option<&'t str> {
     root.child_table("strategy")?.get(key)?.as_str()
 }
 
-/// Whether kOps created the cluster: `strategy.name` starts with `kops`, or a runbook's settings name a kOps release.
+/// Whether kOps created the cluster: the strategy is a kOps release, or a runbook's settings name one.
 pub(crate) fn uses_kops_strategy(root: &Table) -> bool {
     let is_runbook = strategy_name(root) == Some(RUNBOOK_STRATEGY.entry.name);
     let release = strategy_string_setting(root, KOPS_RELEASE_SETTING_KEY).filter(|_| is_runbook);
-    release.or(strategy_name(root)).is_some_and(|name| name.starts_with("kops"))
+    release.or(strategy_name(root)).is_some_and(|name| Platform::of(name) == Platform::Kops)
 }
 
 impl ManagedKubernetesCloud {
     /// Returns the cloud that the upgrade strategy belongs to, or else the one that `cluster.control_plane.managed`
     /// names.
     pub(crate) fn from_scenario_toml(root: &Table) -> Option<ManagedKubernetesCloud> {
-        let name = strategy_name(root)?;
-        match ManagedProvider::of_strategy(name).or_else(|| read_managed_control_plane_provider(root))? {
-            ManagedProvider::Eks if name.starts_with("eks-auto") => Some(ManagedKubernetesCloud::AutoMode),
+        let platform = Platform::of(strategy_name(root)?);
+        match platform.provider().or_else(|| read_managed_control_plane_provider(root))? {
+            ManagedProvider::Eks if platform == Platform::EksAuto => Some(ManagedKubernetesCloud::AutoMode),
             ManagedProvider::Eks => Some(ManagedKubernetesCloud::Amazon),
             ManagedProvider::Gke => Some(ManagedKubernetesCloud::Google),
             ManagedProvider::Aks => Some(ManagedKubernetesCloud::Azure),

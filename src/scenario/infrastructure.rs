@@ -10,6 +10,7 @@ use super::{Extensions, Scenario, assumed, cloud};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, InputLocation, Key, Override, Table, Value, ValueKind};
+use crate::strategy::descriptor::Platform;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
@@ -22,30 +23,14 @@ const DEFAULT_IMPORTED_STRATEGY_NAME: &str = "eks-managed";
 
 const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", cloud::MANAGED_CONTROL_PLANE_KEY];
 
-/// The upgrade strategies that work on any cluster. Each of the others is specific to a cloud provider, or to a tool
-/// that sets up its own control plane.
-const PROVIDER_INDEPENDENT_STRATEGIES: [&str; 11] = [
-    "karpenter-drift",
-    "karpenter-expiration",
-    "blue-green-manual",
-    "canary-pool",
-    "plan",
-    "kubectl-drain",
-    "kured",
-    "none",
-    "in-place-no-drain",
-    "big-bang",
-    "delete-drain",
-];
-
 /// Puts compared scenario variants on the same cloud provider, by setting `cluster.control_plane.managed` where it is
 /// unset and the strategy works on any cluster. Returns a note for the user about each strategy that this affects.
 pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
-    let is_portable = |root: &Table| PROVIDER_INDEPENDENT_STRATEGIES.contains(&name(root).as_str());
+    let is_portable = |root: &Table| Platform::of(&name(root)) == Platform::Any;
     let provider = |root: &Table| {
         let is_managed = base.own.find_strategy(&name(root)).is_ok_and(|strategy| strategy.hides_etcd);
-        ManagedProvider::of_strategy(&name(root)).or(is_managed.then_some(ManagedProvider::Other))
+        Platform::of(&name(root)).provider().or(is_managed.then_some(ManagedProvider::Other))
     };
     let base_provider = provider(&base.table);
     let providers = variants.iter().filter_map(|root| provider(root));
@@ -76,7 +61,7 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
 /// Sets `cluster.control_plane.managed`, if it is unset, to the cloud provider that `strategy_name` belongs to, or to
 /// `true` if that is not EKS, GKE or AKS.
 fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
-    let provider = ManagedProvider::of_strategy(strategy_name);
+    let provider = Platform::of(strategy_name).provider();
     let named = cloud::MANAGED_PROVIDERS_BY_NAME.iter().find(|(_, known)| Some(*known) == provider);
     let kind = named.map_or(ValueKind::Bool(true), |(name, _)| ValueKind::String((*name).to_owned()));
     if !sets_managed_control_plane_key(root) {
@@ -134,19 +119,4 @@ fn common_cloud_provider(
 fn sets_managed_control_plane_key(root: &Table) -> bool {
     let [cluster, plane, key] = MANAGED_CONTROL_PLANE_KEY_PATH;
     root.child_table(cluster).and_then(|cluster| cluster.child_table(plane)?.get(key)).is_some()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn provider_independent_strategies_exist_and_name_no_cloud_provider() {
-        for name in PROVIDER_INDEPENDENT_STRATEGIES {
-            assert!(
-                crate::strategy::catalog::find(name).is_ok() && ManagedProvider::of_strategy(name).is_none(),
-                "{name}"
-            );
-        }
-    }
 }

@@ -20,6 +20,7 @@ use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
 use crate::strategy::delivery::Rollout;
 use crate::strategy::managed::WorkerOnlyUpgradeWrapper;
+use crate::strategy::per_pool::PoolStrategy;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::strategy::{Actor, TargetVersionUse};
@@ -122,11 +123,16 @@ impl Scenario {
         self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
     }
 
+    /// The strategies of the node pools that have their own `strategy` table.
+    pub(crate) fn pool_strategies(&self) -> &[PoolStrategy] {
+        self.pool_strategies.as_ref().map_or(&[], |pools| pools.under(&self.strategy))
+    }
+
     /// Builds the simulation of the tool that upgrades the cluster, such as kOps. It honours each node pool's own
     /// `strategy` table.
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
-        let per_pool =
-            self.pool_strategies.as_ref().and_then(|pools| pools.build_per_pool_upgrade_tool(&self.strategy));
+        let pools = Some(self.pool_strategies()).filter(|pools| !pools.is_empty());
+        let per_pool = pools.and_then(|pools| self.strategy.descriptor().build(&self.strategy.values, pools));
         let tool = per_pool
             .or_else(|| self.build_runbook_executor())
             .unwrap_or_else(|| self.strategy.build_tool_for_one_version_upgrade());

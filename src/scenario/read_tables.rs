@@ -205,7 +205,7 @@ impl<'a> ReadContext<'a> {
     ) -> ControlPlaneHosting {
         let plane = ControlPlaneHosting::resolve(cluster.control_plane_options.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();
-        let skew = SkewPolicy::for_strategy(strategy.name(), plane.provider());
+        let skew = strategy.descriptor().skew.under(plane.provider());
         self.resolve_intermediate_versions(cluster, strategy, skew);
         plane
     }

@@ -1,5 +1,7 @@
 //! The catalog of built-in upgrade strategies.
 
+use super::checks::setting_checks::ToolSettingProblem;
+use super::descriptor::{Descriptor, Platform, Role};
 pub use super::entry::{StrategyEntry, TargetVersionUse, TargetVersionUse as Target};
 use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_pool};
 use super::providers::{
@@ -11,79 +13,159 @@ use super::self_hosted::{
     cluster_api, k0s_autopilot, kops, kubeadm, kubeone, kubespray, kured, microk8s, openshift_mco, rancher,
     system_upgrade_controller, talos,
 };
-use crate::config::nearest;
+use crate::base::{Collect, DynSort};
+use crate::config::{SettingValues, nearest};
 
 /// All built-in upgrade strategies, in the order in which the documentation lists them.
-pub static CATALOG: &[&StrategyEntry] = &[
-    &kops::KOPS,
-    &kops::KOPS_1_30,
-    &kops::KOPS_1_15,
-    &kops::KOPS_2018,
-    &by_hand::BY_HAND,
-    &kubectl_drain::KUBECTL_DRAIN,
-    &none::NONE,
-    &kubeadm::KUBEADM,
-    &kubespray::KUBESPRAY,
-    &cluster_api::CLUSTER_API,
-    &gke_surge::GKE_SURGE,
-    &gke_blue_green::GKE_BLUE_GREEN,
-    &gke_autopilot::GKE_AUTOPILOT,
-    &eks_managed::EKS_MANAGED,
-    &eks_managed::EKS_MANAGED_MINIMAL,
-    &eks_auto::EKS_AUTO,
-    &eksctl::EKSCTL,
-    &aks::AKS_ROLLING,
-    &aks::AKS_BLUE_GREEN,
-    &aks_auto_upgrade::AKS_AUTO_UPGRADE,
-    &karpenter_drift::KARPENTER_DRIFT,
-    &karpenter_expiration::KARPENTER_EXPIRATION,
-    &kured::KURED,
-    &system_upgrade_controller::SYSTEM_UPGRADE_CONTROLLER,
-    &rancher::RANCHER,
-    &k0s_autopilot::K0S_AUTOPILOT,
-    &microk8s::MICROK8S,
-    &kubeone::KUBEONE,
-    &talos::TALOS_K8S,
-    &talos::TALOS_OS,
-    &talos::TALOS_OS_1_12,
-    &openshift_mco::OPENSHIFT_MCO,
-    &gardener_mcm::GARDENER_MCM,
-    &second_pool::BLUE_GREEN_MANUAL,
-    &second_pool::CANARY_POOL,
-    &own_plan::PLAN,
-    &runbook::RUNBOOK_STRATEGY,
-    &baselines::IN_PLACE_NO_DRAIN,
-    &baselines::BIG_BANG,
-    &baselines::MASTERS_PARALLEL,
-    &baselines::DELETE_DRAIN,
+pub static CATALOG: &[&StrategyEntry] = &{
+    let mut all = [&none::NONE; DESCRIPTORS.len()];
+    let mut index = 0;
+    while index < all.len() {
+        all[index] = DESCRIPTORS[index].strategy;
+        index += 1;
+    }
+    all
+};
+
+const DESCRIPTORS: &[&Descriptor] = &[
+    &kops::DESCRIPTOR,
+    &kops::V1_30,
+    &kops::V1_15,
+    &kops::V2018,
+    &by_hand::DESCRIPTOR,
+    &kubectl_drain::DESCRIPTOR,
+    &none::DESCRIPTOR,
+    &kubeadm::DESCRIPTOR,
+    &kubespray::DESCRIPTOR,
+    &cluster_api::DESCRIPTOR,
+    &gke_surge::DESCRIPTOR,
+    &gke_blue_green::DESCRIPTOR,
+    &gke_autopilot::DESCRIPTOR,
+    &eks_managed::DESCRIPTOR,
+    &eks_managed::MINIMAL,
+    &eks_auto::DESCRIPTOR,
+    &eksctl::DESCRIPTOR,
+    &aks::ROLLING,
+    &aks::BLUE_GREEN,
+    &aks_auto_upgrade::DESCRIPTOR,
+    &karpenter_drift::DESCRIPTOR,
+    &karpenter_expiration::DESCRIPTOR,
+    &kured::DESCRIPTOR,
+    &system_upgrade_controller::DESCRIPTOR,
+    &rancher::DESCRIPTOR,
+    &k0s_autopilot::DESCRIPTOR,
+    &microk8s::DESCRIPTOR,
+    &kubeone::DESCRIPTOR,
+    &talos::K8S,
+    &talos::OS,
+    &talos::OS_1_12,
+    &openshift_mco::DESCRIPTOR,
+    &gardener_mcm::DESCRIPTOR,
+    &second_pool::BLUE_GREEN,
+    &second_pool::CANARY,
+    &own_plan::DESCRIPTOR,
+    &runbook::DESCRIPTOR,
+    &baselines::NO_DRAIN,
+    &baselines::ALL_AT_ONCE,
+    &baselines::PARALLEL,
+    &baselines::DELETING,
 ];
 
-/// The strategies that upgrade nodes in place and preserve their disks.
-static IN_PLACE_STRATEGIES: &[&StrategyEntry] = &[
-    &by_hand::BY_HAND,
-    &kubectl_drain::KUBECTL_DRAIN,
-    &none::NONE,
-    &kubeadm::KUBEADM,
-    &kubespray::KUBESPRAY,
-    &kured::KURED,
-    &system_upgrade_controller::SYSTEM_UPGRADE_CONTROLLER,
-    &rancher::RANCHER,
-    &k0s_autopilot::K0S_AUTOPILOT,
-    &microk8s::MICROK8S,
-    &talos::TALOS_K8S,
-    &talos::TALOS_OS,
-    &talos::TALOS_OS_1_12,
-    &openshift_mco::OPENSHIFT_MCO,
-    &baselines::IN_PLACE_NO_DRAIN,
+/// A custom strategy cannot declare roles, so those of its settings follow from their keys.
+const CUSTOM_ROLES: &[(Role, &str)] = &[
+    (Role::Workers, "max_unavailable"),
+    (Role::Workers, "workers_at_once"),
+    (Role::Workers, "serial"),
+    (Role::Workers, "parallel"),
+    (Role::Workers, "concurrency"),
+    (Role::Workers, "agent_concurrency"),
+    (Role::Workers, "worker_concurrency"),
+    (Role::ControlPlane, "masters_at_once"),
+    (Role::ControlPlane, "server_concurrency"),
+    (Role::Surge, "max_surge"),
+    (Role::DrainTimeout, "drain_timeout"),
+    (Role::DrainTimeout, "node_drain_timeout"),
+    (Role::Evicts, "drain"),
+    (Role::Evicts, "drain_nodes"),
+    (Role::Evicts, "respect_pdb"),
+    (Role::SkipsEviction, "cloudonly"),
+    (Role::SkipsEviction, "disable_eviction"),
+    (Role::SkipsEviction, "drain_disable_eviction"),
+    (Role::PostDrainDelay, "post_drain_delay"),
+    (Role::PostDrainDelay, "node_soak_duration"),
+    (Role::EmptyDir, "delete_emptydir_data"),
+    (Role::IgnoreDaemonSets, "ignore_daemonsets"),
+];
+
+/// The platform of a custom strategy follows from the first of these prefixes that its name has.
+const CUSTOM_PLATFORMS: [(&str, Platform); 5] = [
+    ("kops", Platform::Kops),
+    ("eks-auto", Platform::EksAuto),
+    ("eks", Platform::Eks),
+    ("gke-", Platform::Gke),
+    ("aks-", Platform::Aks),
 ];
 
 impl StrategyEntry {
     /// Whether the strategy replaces nodes or wipes their disks. False for custom strategies and plans, whose behavior
     /// is not known in advance.
     pub fn replaces_machines(&self) -> bool {
-        let among = |all: &[&StrategyEntry]| all.iter().any(|other| std::ptr::eq(*other, self));
-        among(CATALOG) && !among(IN_PLACE_STRATEGIES) && !among(&[&own_plan::PLAN, &runbook::RUNBOOK_STRATEGY])
+        DESCRIPTORS.iter().any(|it| std::ptr::eq(it.strategy, self) && it.replaces_nodes)
     }
+}
+
+impl Descriptor {
+    /// Looks up a built-in strategy.
+    pub(crate) fn find(name: &str) -> Option<&'static Descriptor> {
+        DESCRIPTORS.iter().copied().find(|it| it.name() == name)
+    }
+
+    /// Describes a built-in or custom strategy.
+    pub(crate) fn of(strategy: &'static StrategyEntry) -> Descriptor {
+        let name = strategy.entry.name;
+        Descriptor::find(name).copied().unwrap_or_else(|| Descriptor {
+            platform: Platform::of(name),
+            replaces_nodes: false,
+            roles: CUSTOM_ROLES,
+            ..Descriptor::new(strategy)
+        })
+    }
+}
+
+impl Platform {
+    /// The platform of the built-in or custom strategy `name`.
+    pub(crate) fn of(name: &str) -> Platform {
+        let custom = || CUSTOM_PLATFORMS.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, it)| it);
+        Descriptor::find(name).map(|it| it.platform).or_else(custom).unwrap_or(Platform::Own)
+    }
+}
+
+/// Another strategy that a cluster may really use, if the strategy `name` was only a guess.
+pub(crate) fn related(name: &str) -> &'static StrategyEntry {
+    Descriptor::find(name).and_then(|it| it.related).unwrap_or(&kubeadm::KUBEADM)
+}
+
+/// Finds the values that the real tool rejects or ignores. `nodes` is the size of the largest pool that they apply to.
+pub(crate) fn check_settings(values: &SettingValues, nodes: u32) -> Vec<ToolSettingProblem> {
+    let found = Descriptor::find(values.entry().name).into_iter().flat_map(|it| (it.check)(values, nodes));
+    found.flatten().collect_vec()
+}
+
+/// The strategies that a `[[node_pool]]` can configure, grouped by platform. The JSON Schema has this order.
+pub(crate) fn pool_tools() -> Vec<&'static Descriptor> {
+    let mut tools = DESCRIPTORS.iter().copied().filter(|it| it.pool_tool.is_some()).collect_vec();
+    tools.dyn_sort_by_key(|it| match it.platform {
+        Platform::Kops => (0, ""),
+        Platform::Eks | Platform::EksAuto => (1, ""),
+        Platform::Gke | Platform::Aks | Platform::Any => (2, ""),
+        Platform::Own => (3, it.name()),
+    });
+    tools
+}
+
+/// Whether the strategy `pool` can upgrade a node pool of a cluster whose strategy is `cluster`.
+pub(crate) fn can_mix(cluster: &str, pool: &str) -> bool {
+    Descriptor::find(cluster).zip(Descriptor::find(pool)).is_some_and(|(cluster, pool)| cluster.accepts(pool))
 }
 
 /// The error returned when no strategy has the requested name.
@@ -101,8 +183,7 @@ pub struct UnknownStrategy {
 /// # Errors
 /// Fails if no strategy has this name. The error suggests a similar name if there is one.
 pub fn find(name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
-    let known = CATALOG.iter().find(|strategy| strategy.entry.name == name);
-    known.copied().ok_or_else(|| UnknownStrategy {
+    Descriptor::find(name).map(|it| it.strategy).ok_or_else(|| UnknownStrategy {
         name: name.to_owned(),
         nearest: nearest(name, CATALOG.iter().map(|strategy| strategy.entry.name)),
     })
@@ -111,6 +192,62 @@ pub fn find(name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::SettingKind;
+
+    #[test]
+    fn every_role_names_a_setting_of_the_right_kind() {
+        for tool in DESCRIPTORS {
+            for (index, &(role, key)) in tool.roles.iter().enumerate() {
+                let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
+                let setting = setting.unwrap_or_else(|| panic!("{} has no setting {key}", tool.name()));
+                let fits = match role {
+                    Role::Workers | Role::AllWorkers | Role::ControlPlane | Role::Surge => {
+                        matches!(setting.kind, SettingKind::IntOrPercent | SettingKind::Count { .. })
+                    }
+                    Role::DrainTimeout | Role::DrainDeadline | Role::PostDrainDelay => {
+                        matches!(setting.kind, SettingKind::Duration { .. })
+                    }
+                    Role::DrainRetries(_) => matches!(setting.kind, SettingKind::Count { .. }),
+                    Role::Evicts => matches!(setting.kind, SettingKind::Bool | SettingKind::IntOrPercent),
+                    Role::SkipsEviction | Role::EmptyDir | Role::IgnoreDaemonSets => {
+                        matches!(setting.kind, SettingKind::Bool)
+                    }
+                };
+                assert!(fits && !tool.roles[..index].contains(&(role, key)), "{}: {role:?} {key}", tool.name());
+                assert!(!setting.about.contains("Not configurable"), "{}: {key}", tool.name());
+            }
+        }
+    }
+
+    #[test]
+    fn per_pool_keys_are_real_settings_and_no_override_builds_the_plain_strategy() {
+        for tool in DESCRIPTORS {
+            let entry = tool.strategy.entry;
+            assert_eq!(tool.pool_keys.is_empty(), tool.pool_tool.is_none(), "{}", entry.name);
+            for key in tool.pool_keys {
+                assert!(entry.settings.iter().any(|setting| setting.key == *key), "{}: {key}", entry.name);
+            }
+            let values = entry.defaults();
+            if let Some(actor) = tool.build(&values, &[]) {
+                assert_eq!(format!("{actor:?}"), format!("{:?}", (tool.strategy.build)(&values)));
+            }
+        }
+    }
+
+    #[test]
+    fn upgrade_tools_can_share_a_cluster_within_a_provider_and_with_karpenter() {
+        assert!(can_mix("eks-managed", "eksctl") && can_mix("aks-rolling", "karpenter-drift"));
+        assert!(can_mix("kops", "kops") && can_mix("cluster-api", "karpenter-drift"));
+        assert!(!can_mix("eks-managed", "gke-surge") && !can_mix("kops", "karpenter-drift"));
+        assert!(!can_mix("kubeadm", "cluster-api") && !can_mix("kured", "kured") && !can_mix("kubeadm", "kured"));
+        assert!(!can_mix("aks-auto-upgrade", "aks-rolling") && !can_mix("aks-rolling", "aks-auto-upgrade"));
+    }
+
+    #[test]
+    fn the_name_of_a_custom_strategy_selects_its_platform() {
+        let platforms = ["eks-auto-team", "eks-team", "kops-team", "team"].map(Platform::of);
+        assert_eq!(platforms, [Platform::EksAuto, Platform::Eks, Platform::Kops, Platform::Own]);
+    }
 
     #[test]
     fn every_strategy_is_valid_and_builds_with_default_settings() {

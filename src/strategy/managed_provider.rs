@@ -9,11 +9,3 @@ pub(crate) enum ManagedProvider {
     /// The scenario says that the control plane is managed, but not by which service.
     Other,
 }
-
-impl ManagedProvider {
-    /// Returns the managed Kubernetes service to which a built-in upgrade strategy belongs, if any.
-    pub(crate) fn of_strategy(name: &str) -> Option<ManagedProvider> {
-        let prefixes = [("eks", ManagedProvider::Eks), ("gke-", ManagedProvider::Gke), ("aks-", ManagedProvider::Aks)];
-        prefixes.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, provider)| provider)
-    }
-}

@@ -10,6 +10,7 @@ pub mod beside;
 pub mod catalog;
 pub(crate) mod checks;
 pub mod delivery;
+pub(crate) mod descriptor;
 pub mod drain;
 pub mod entry;
 pub mod hops;

@@ -3,7 +3,8 @@
 use super::{NodePool, are_same_upgrade_tool_family};
 use crate::base::Collect;
 use crate::import::output::tables::{ScenarioTable, TomlLine, UnsupportedField, toml_string};
-use crate::strategy::per_pool::{StrategyWithNodePoolOverrides, is_pool_strategy_allowed_in_cluster};
+use crate::strategy::catalog::can_mix;
+use crate::strategy::descriptor::{Descriptor, Platform};
 
 /// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
 const UPGRADE_KEYS_ALWAYS_SET_PER_NODE_POOL: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
@@ -62,10 +63,10 @@ fn node_pool_upgrade_tool_override(
     cluster_strategy: DetectedAndChosenUpgradeStrategy<'_>,
 ) -> Option<&'static str> {
     let DetectedAndChosenUpgradeStrategy { detected, chosen } = cluster_strategy;
-    let is_other_kops_release = |name: &str| name.starts_with("kops") && are_same_upgrade_tool_family(name, detected);
+    let is_other_kops_release = |name: &str| [name, detected].map(Platform::of) == [Platform::Kops; 2];
     let own =
         pool.upgrade_tool_name().filter(|own| *own != detected && *own != chosen && !is_other_kops_release(own))?;
-    if is_pool_strategy_allowed_in_cluster(chosen, own) {
+    if can_mix(chosen, own) {
         return Some(own);
     }
     let reason = format!(
@@ -84,7 +85,7 @@ fn node_pool_upgrade_tool_override(
 fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
     let tool = pool.upgrade_tool.as_ref().filter(|tool| are_same_upgrade_tool_family(tool.name.value, strategy_name));
     let Some(tool) = tool else { return Vec::new() };
-    let keys = StrategyWithNodePoolOverrides::find(strategy_name).map_or(&[][..], |tool| tool.per_pool_setting_keys);
+    let keys = Descriptor::find(strategy_name).map_or(&[][..], |tool| tool.pool_keys);
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
         tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
     if let Some(location) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {

@@ -6,7 +6,8 @@ use crate::config::quantity::span;
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, toml_string};
 use crate::import::syntax::tree::YamlRef;
 use crate::strategy::catalog;
-use crate::strategy::per_pool::is_pool_strategy_allowed_in_cluster;
+use crate::strategy::catalog::can_mix;
+use crate::strategy::descriptor::Platform;
 
 pub(super) const KARPENTER_STRATEGY_NAME: &str = "karpenter-drift";
 pub(super) const EKS_AUTO_STRATEGY_NAME: &str = "eks-auto";
@@ -52,11 +53,10 @@ pub(super) fn toml_percentage(yaml: YamlRef<'_>) -> Option<String> {
 
 /// Whether two strategies are variants of one tool or belong to one provider.
 pub(crate) fn are_same_upgrade_tool_family(strategy: &str, other_strategy: &str) -> bool {
-    let are_kops = strategy.starts_with("kops") && other_strategy.starts_with("kops");
+    let are_kops = [strategy, other_strategy].map(Platform::of) == [Platform::Kops; 2];
     let are_karpenter =
         [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);
-    let can_be_mixed = is_pool_strategy_allowed_in_cluster(strategy, other_strategy)
-        && is_pool_strategy_allowed_in_cluster(other_strategy, strategy);
+    let can_be_mixed = can_mix(strategy, other_strategy) && can_mix(other_strategy, strategy);
     strategy == other_strategy || are_kops || are_karpenter || can_be_mixed
 }
 

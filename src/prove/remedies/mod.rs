@@ -12,6 +12,7 @@ mod operators;
 mod scenario_index;
 mod subnet;
 mod tolerance;
+mod tool;
 mod workload;
 
 pub(super) use cause::RootCause;

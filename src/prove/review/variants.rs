@@ -46,15 +46,7 @@ pub(super) struct ScenarioWithAlteredAssumptions {
 
 /// Returns another upgrade strategy that the cluster may really use. It is also tested if `strategy` was only a guess.
 pub(super) fn alternative_to_assumed_strategy(strategy: &str) -> &'static str {
-    match strategy {
-        "eks-managed" => "eks-managed-minimal",
-        "eks-auto" | "eksctl" | "karpenter-drift" => "eks-managed",
-        "gke-surge" => "gke-blue-green",
-        "gke-autopilot" => "gke-surge",
-        "aks-rolling" => "aks-blue-green",
-        "kubeadm" => "kubespray",
-        _ => "kubeadm",
-    }
+    crate::strategy::catalog::related(strategy).entry.name
 }
 
 /// A copy of the scenario in which one kind of assumed value, such as the start-up time, is replaced by a plausible

@@ -12,7 +12,8 @@ use super::workload::apis;
 use super::workload::parsed::ParsedWorkload;
 use crate::base::{Collect, IntOrPercent};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
-use crate::strategy::checks::setting_checks::{check_upgrade_settings, is_zero};
+use crate::strategy::catalog::check_settings;
+use crate::strategy::checks::setting_checks::is_zero;
 use crate::strategy::{TargetVersionUse, cluster_api_refuses};
 use crate::world::spec::{ClusterLayout, PdbRule, PodController, Spec, Spread, WorkloadKind};
 
@@ -132,7 +133,7 @@ fn check_strategy_settings(input: &CrossTableCheckInput<'_, '_>, problems: &Diag
     let mut reported = BTreeSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
         // Node pools inherit settings from `[strategy]`, so one bad value can show up in several pools. Report it once.
-        for objection in check_upgrade_settings(&values, nodes) {
+        for objection in check_settings(&values, nodes) {
             let problem = objection.into_diagnostic(&values);
             if reported.insert((problem.place, problem.message.clone())) {
                 problems.report(problem);

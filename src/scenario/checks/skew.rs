@@ -12,7 +12,7 @@ pub(crate) fn check_kubelet_skew(input: &CrossTableCheckInput<'_, '_>, problems:
     if input.strategy.entry.target == TargetVersionUse::Ignored || plane.to.minor <= plane.from.minor {
         return;
     }
-    let policy = SkewPolicy::for_strategy(input.strategy.name(), input.control_plane_hosting.provider());
+    let policy = input.strategy.descriptor().skew.under(input.control_plane_hosting.provider());
     check_skew_of_skipped_pools(input, policy, problems);
     // The control plane is upgraded first, so it runs the next minor version before any worker does.
     let next_minor = Version::new(plane.from.major, plane.from.minor + 1, 0);

@@ -43,7 +43,7 @@ impl ControlPlaneHosting {
         problems: &Diagnostics,
     ) -> ControlPlaneHosting {
         let asked = managed_setting.and_then(|managed_setting| managed_setting.provider);
-        let own = ManagedProvider::of_strategy(strategy.name()).filter(|_| strategy.entry.hides_etcd);
+        let own = strategy.descriptor().platform.provider().filter(|_| strategy.entry.hides_etcd);
         let plane = match (own, asked) {
             (Some(own), _) => Self::UpgradedByStrategy(own),
             (None, None | Some(ManagedProvider::Other)) if strategy.entry.hides_etcd => {

@@ -7,15 +7,15 @@ use crate::base::{Collect, Id};
 use crate::config::{Diagnostic, Diagnostics, Item, SettingValues, Table, Value, ValueKind, code, nearest, resolved};
 use crate::scenario::context::{ReadContext, closed_object_schema, json_schema_properties};
 use crate::scenario::platform::pool::ParsedPool;
-use crate::strategy::Actor;
-use crate::strategy::per_pool::{
-    NodePoolUpgradeConfig, PER_POOL_UPGRADE_TOOLS, StrategyWithNodePoolOverrides, is_pool_strategy_allowed_in_cluster,
-};
+use crate::strategy::StrategyEntry;
+use crate::strategy::catalog::{can_mix, pool_tools};
+use crate::strategy::descriptor::Descriptor;
+use crate::strategy::per_pool::PoolStrategy;
 use crate::world::ids::PoolId;
 
 /// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
 pub(crate) struct ParsedPoolStrategy {
-    tool: &'static StrategyWithNodePoolOverrides,
+    tool: &'static Descriptor,
     values: SettingValues,
 }
 
@@ -23,7 +23,7 @@ impl ParsedPoolStrategy {
     /// The node pool's upgrade settings. If the pool is upgraded by the same tool as the rest of the cluster, it
     /// inherits the values that it does not set from `[strategy]`.
     pub(crate) fn effective_settings(&self, cluster_strategy: &SelectedStrategy) -> SettingValues {
-        if self.tool.strategy_name() == cluster_strategy.name() {
+        if self.tool.name() == cluster_strategy.name() {
             self.values.with_unset_values_from(&cluster_strategy.values)
         } else {
             self.values.clone()
@@ -34,8 +34,8 @@ impl ParsedPoolStrategy {
 /// The upgrade tools and settings of the node pools that override `[strategy]`.
 #[derive(Clone, Debug)]
 pub(crate) struct PoolStrategies {
-    cluster_tool: &'static StrategyWithNodePoolOverrides,
-    pools: Vec<NodePoolUpgradeConfig>,
+    cluster: &'static StrategyEntry,
+    pools: Vec<PoolStrategy>,
 }
 
 /// Reads a pool's `strategy` table, if it has one. `is_upgraded` is the pool's `upgrade` key.
@@ -50,7 +50,7 @@ pub(crate) fn read_pool_strategy(
         reader.abandon();
         return None;
     };
-    let keys = tool.per_pool_setting_keys;
+    let keys = tool.pool_keys;
     let values = SettingValues::read_given_keys_and_default_the_rest(tool.strategy.entry, keys, &mut reader);
     reader.finish();
     if !is_upgraded {
@@ -59,9 +59,9 @@ pub(crate) fn read_pool_strategy(
     }
     ctx.resolved_toml.write_table_header("[node_pool.strategy]");
     if name.is_given() {
-        ctx.resolved_toml.write_string("name", tool.strategy_name());
+        ctx.resolved_toml.write_string("name", tool.name());
     }
-    let inherits = ctx.strategy.as_deref() == Some(tool.strategy_name());
+    let inherits = ctx.strategy.as_deref() == Some(tool.name());
     for (setting, line) in tool.strategy.entry.settings.iter().zip(resolved(&values)) {
         if !keys.contains(&setting.key) {
             continue;
@@ -76,17 +76,13 @@ pub(crate) fn read_pool_strategy(
 
 /// Returns the upgrade tool for a node pool that has its own `strategy` table. Reports an error if that tool cannot be
 /// combined with the cluster-wide `[strategy]`.
-fn select_pool_upgrade_tool(
-    ctx: &ReadContext<'_>,
-    table: &Item<'_>,
-    name: &Item<'_>,
-) -> Option<&'static StrategyWithNodePoolOverrides> {
+fn select_pool_upgrade_tool(ctx: &ReadContext<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static Descriptor> {
     // Return without an error if `strategy.name` is missing or unknown: the reader of `[strategy]` reports that.
     let strategy = ctx.custom_catalog.find_strategy(ctx.strategy.as_deref()?).ok()?;
-    let Some(cluster) = PER_POOL_UPGRADE_TOOLS.iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
+    let Some(cluster) = pool_tools().into_iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
         let message =
             format!("strategy `{}` cannot upgrade one node pool differently from the others", strategy.entry.name);
-        let tools = backticked_upgrade_tool_names(PER_POOL_UPGRADE_TOOLS.iter());
+        let tools = backticked_upgrade_tool_names(pool_tools().into_iter());
         let help = format!("remove `{}`, or use one of these strategies: {tools}", table.path());
         ctx.problems.report(Diagnostic::error(code::VALUE, message, table.place()).help(help));
         return None;
@@ -95,18 +91,18 @@ fn select_pool_upgrade_tool(
         return Some(cluster);
     }
     let given = name.string()?;
-    let accepted = || PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| cluster.can_combine_with(tool));
-    if let Some(tool) = accepted().find(|tool| tool.strategy_name() == given) {
+    let accepted = || pool_tools().into_iter().filter(|tool| cluster.accepts(tool));
+    if let Some(tool) = accepted().find(|tool| tool.name() == given) {
         return Some(tool);
     }
-    let cluster_tool = cluster.strategy_name();
+    let cluster_tool = cluster.name();
     let choices = format!("with `{cluster_tool}`, a node pool can use {}", backticked_upgrade_tool_names(accepted()));
     let problem = if ctx.custom_catalog.find_strategy(given).is_ok() {
         let message =
             format!("a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{cluster_tool}`");
         Diagnostic::error(code::VALUE, message, name.place()).help(choices)
     } else {
-        let meant = nearest(given, accepted().map(StrategyWithNodePoolOverrides::strategy_name));
+        let meant = nearest(given, accepted().map(Descriptor::name));
         let help = meant.map_or(choices, |meant| format!("did you mean `{meant}`?"));
         Diagnostic::error(code::UNKNOWN_CHOICE, format!("unknown strategy `{given}`"), name.place()).help(help)
     };
@@ -114,31 +110,30 @@ fn select_pool_upgrade_tool(
     None
 }
 
-fn backticked_upgrade_tool_names<'t>(tools: impl Iterator<Item = &'t StrategyWithNodePoolOverrides>) -> String {
-    tools.map(|tool| format!("`{}`", tool.strategy_name())).collect_vec().join(", ")
+fn backticked_upgrade_tool_names<'t>(tools: impl Iterator<Item = &'t Descriptor>) -> String {
+    tools.map(|tool| format!("`{}`", tool.name())).collect_vec().join(", ")
 }
 
 impl PoolStrategies {
     /// Collects the node pools' own upgrade strategies. `None` if no pool has a `strategy` table.
     pub(crate) fn from_pools(pools: &[ParsedPool], strategy: &SelectedStrategy) -> Option<PoolStrategies> {
-        let cluster = StrategyWithNodePoolOverrides::find(strategy.name())?;
         let own = |(index, pool): (usize, &ParsedPool)| {
             let own = pool.strategy.as_ref()?;
-            Some(NodePoolUpgradeConfig {
+            let is_own = |key: &&str| own.tool.name() != strategy.name() || own.values.given(key).is_some();
+            Some(PoolStrategy {
                 pool: PoolId::from_index(index),
-                upgrade_tool: own.tool,
-                setting_values: own.effective_settings(strategy),
+                tool: own.tool,
+                values: own.effective_settings(strategy),
+                keys: own.tool.pool_keys.iter().copied().filter(is_own).collect_vec(),
             })
         };
         let pools = pools.iter().enumerate().filter_map(own).collect_vec();
-        (!pools.is_empty()).then_some(PoolStrategies { cluster_tool: cluster, pools })
+        (!pools.is_empty()).then_some(PoolStrategies { cluster: strategy.entry, pools })
     }
 
-    /// Builds the simulated upgrade tool, configured with each node pool's own settings. Returns `None` if `strategy`
-    /// is no longer the upgrade strategy for which those settings were read.
-    pub(crate) fn build_per_pool_upgrade_tool(&self, strategy: &SelectedStrategy) -> Option<Box<dyn Actor>> {
-        std::ptr::eq(self.cluster_tool.strategy, strategy.entry)
-            .then(|| self.cluster_tool.build_actor(&strategy.values, &self.pools))
+    /// The node pools' strategies. Empty if `strategy` is no longer the one for which they were read.
+    pub(crate) fn under(&self, strategy: &SelectedStrategy) -> &[PoolStrategy] {
+        if std::ptr::eq(self.cluster, strategy.entry) { &self.pools } else { &[] }
     }
 }
 
@@ -164,13 +159,13 @@ fn drop_pool_keys_new_strategy_lacks(
     problems: &Diagnostics,
 ) -> bool {
     let own = table.get("name").and_then(Value::as_str).filter(|name| Some(*name) != old_strategy).map(str::to_owned);
-    if own.as_deref().is_some_and(|own| is_pool_strategy_allowed_in_cluster(new_strategy, own)) {
+    if own.as_deref().is_some_and(|own| can_mix(new_strategy, own)) {
         return true;
     }
-    let keys = StrategyWithNodePoolOverrides::find(new_strategy).map_or(&[][..], |tool| tool.per_pool_setting_keys);
+    let keys = Descriptor::find(new_strategy).map_or(&[][..], |tool| tool.pool_keys);
     table.entries.retain(|(key, _)| {
         let name = key.name.as_str();
-        let is_known = PER_POOL_UPGRADE_TOOLS.iter().any(|tool| tool.per_pool_setting_keys.contains(&name));
+        let is_known = pool_tools().into_iter().any(|tool| tool.pool_keys.contains(&name));
         let message = match &own {
             Some(own) if name == "name" => format!(
                 "this node pool is upgraded by `{new_strategy}`, because `{own}` cannot be simulated together with it"
@@ -193,25 +188,25 @@ fn drop_pool_keys_new_strategy_lacks(
 /// one.
 pub(crate) fn pool_strategy_json_schema() -> Json {
     let mut all = Map::new();
-    for tool in PER_POOL_UPGRADE_TOOLS {
+    for tool in pool_tools() {
         for (key, mut schema) in json_schema_properties(tool.strategy.entry) {
-            if !tool.per_pool_setting_keys.contains(&key.as_str()) {
+            if !tool.pool_keys.contains(&key.as_str()) {
                 continue;
             }
-            let tools = PER_POOL_UPGRADE_TOOLS.iter().filter(|tool| tool.per_pool_setting_keys.contains(&key.as_str()));
+            let tools = pool_tools().into_iter().filter(|tool| tool.pool_keys.contains(&key.as_str()));
             let tools = backticked_upgrade_tool_names(tools);
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
                 let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
                 let about = setting.map_or("", |setting| setting.about);
-                let name = tool.strategy_name();
+                let name = tool.name();
                 let about = format!("Per-pool setting, available with {tools}. With strategy `{name}`: {about}");
                 fields.insert("description".to_owned(), json!(about));
             }
             all.entry(key).or_insert(schema);
         }
     }
-    let tools = PER_POOL_UPGRADE_TOOLS.iter().map(StrategyWithNodePoolOverrides::strategy_name).collect_vec();
+    let tools = pool_tools().into_iter().map(Descriptor::name).collect_vec();
     let about = "The tool that upgrades this node pool. Defaults to strategy.name.";
     all.insert("name".to_owned(), json!({ "type": "string", "enum": tools, "description": about }));
     let mut schema = closed_object_schema(Json::Object(all), &[]);

@@ -10,8 +10,8 @@ use crate::scenario::context::{ReadContext, toml_string_literal, unknown_name_he
 use crate::scenario::custom_definitions::Extensions;
 use crate::scenario::infrastructure::keep_provider_implied_by_old_strategy;
 use crate::scenario::platform::pool::ParsedPool;
-use crate::strategy::catalog::{CATALOG, StrategyEntry};
-use crate::strategy::checks::setting_checks::check_upgrade_settings;
+use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
+use crate::strategy::descriptor::Descriptor;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 use crate::strategy::start::START;
@@ -43,6 +43,10 @@ impl SelectedStrategy {
     /// The strategy's name, such as `kubeadm`.
     pub fn name(&self) -> &'static str {
         self.entry.entry.name
+    }
+
+    pub(crate) fn descriptor(&self) -> Descriptor {
+        Descriptor::of(self.entry)
     }
 
     pub(crate) fn is_runbook_strategy(&self) -> bool {
@@ -172,7 +176,7 @@ fn drop_values_invalid_for_new_strategy(
     let mut reader = Reader::new(table, &unreported);
     let values = crate::config::read(new_strategy, &mut reader);
     reader.abandon();
-    let objections = check_upgrade_settings(&values, 0);
+    let objections = check_settings(&values, 0);
     for objection in objections.into_iter().filter(|objection| objection.severity == Severity::Error) {
         if let Some(place) = values.given(objection.key).filter(|place| source(*place) == own_source) {
             let message = format!("`strategy.{}` is ignored: {}", objection.key, objection.message);

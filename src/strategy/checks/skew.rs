@@ -24,15 +24,12 @@ pub(crate) enum SkewPolicy {
 }
 
 impl SkewPolicy {
-    /// Returns the version skew policy of the named upgrade strategy. `provider` runs the control plane, if it is
-    /// managed.
-    pub(crate) fn for_strategy(strategy: &str, provider: Option<ManagedProvider>) -> SkewPolicy {
-        match (provider, strategy) {
-            (Some(ManagedProvider::Gke), _) => SkewPolicy::Gke,
-            (Some(ManagedProvider::Eks | ManagedProvider::Aks | ManagedProvider::Other), _) => SkewPolicy::Kubernetes,
-            (None, "kubeadm") => SkewPolicy::Kubeadm,
-            (None, "openshift-mco") => SkewPolicy::OpenShift,
-            (None, _) => SkewPolicy::Kubernetes,
+    /// The policy in force: the provider's if the control plane is managed, and otherwise this one.
+    pub(crate) fn under(self, provider: Option<ManagedProvider>) -> SkewPolicy {
+        match provider {
+            Some(ManagedProvider::Gke) => SkewPolicy::Gke,
+            Some(ManagedProvider::Eks | ManagedProvider::Aks | ManagedProvider::Other) => SkewPolicy::Kubernetes,
+            None => self,
         }
     }
 

@@ -3,6 +3,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, drain_within, node_ready, replaced_masters, replacement_steps};
@@ -14,19 +15,40 @@ use crate::strategy::start::START;
 pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
     Box::new(PlanExecutor::new(in_place_no_drain_plan(values)))
 });
+
+pub(crate) static NO_DRAIN: Descriptor = Descriptor {
+    platform: Platform::Any,
+    replaces_nodes: false,
+    roles: &[(Role::Workers, "at_once")],
+    ..Descriptor::new(&IN_PLACE_NO_DRAIN)
+};
+
 /// The `big-bang` strategy: terminates all nodes of a group at once.
 pub static BIG_BANG: StrategyEntry = anti_pattern_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
     Box::new(PlanExecutor::new(all_nodes_at_once_plan(values)))
 });
+
+pub(crate) static ALL_AT_ONCE: Descriptor = Descriptor { platform: Platform::Any, ..Descriptor::new(&BIG_BANG) };
+
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
 pub static MASTERS_PARALLEL: StrategyEntry =
     anti_pattern_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
         Box::new(PlanExecutor::new(parallel_control_plane_plan(values)))
     });
+
+pub(crate) static PARALLEL: Descriptor =
+    Descriptor { roles: &[(Role::ControlPlane, "masters_at_once")], ..Descriptor::new(&MASTERS_PARALLEL) };
+
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
 pub static DELETE_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
     Box::new(PlanExecutor::new(drain_by_pod_deletion_plan(values)))
 });
+
+pub(crate) static DELETING: Descriptor = Descriptor {
+    platform: Platform::Any,
+    roles: &[(Role::PostDrainDelay, "post_drain_delay"), (Role::EmptyDir, "delete_emptydir_data")],
+    ..Descriptor::new(&DELETE_DRAIN)
+};
 
 const fn anti_pattern_strategy_entry(
     entry: &'static CatalogEntry,

@@ -4,6 +4,7 @@ use crate::base::{Collect, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -22,6 +23,17 @@ pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
     build: |values| Box::new(KubectlDrainActor::from_settings(values)),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Any,
+    replaces_nodes: false,
+    roles: &[
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::EmptyDir, "delete_emptydir_data"),
+        (Role::IgnoreDaemonSets, "ignore_daemonsets"),
+    ],
+    ..Descriptor::new(&KUBECTL_DRAIN)
 };
 
 /// Keyword in the `kubectl-drain` strategy's `nodes` setting that selects the worker with the most pods.

@@ -3,6 +3,7 @@
 use crate::base::Time;
 use crate::config::{CatalogEntry, Setting};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
+use crate::strategy::descriptor::{Descriptor, Platform};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::start::START;
 use crate::world::messages::{CommandResponse, ReportedState};
@@ -14,6 +15,9 @@ pub static NONE: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
+
+pub(crate) static DESCRIPTOR: Descriptor =
+    Descriptor { platform: Platform::Any, replaces_nodes: false, ..Descriptor::new(&NONE) };
 
 static NO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "none",

@@ -1,6 +1,7 @@
 //! The `plan` strategy: a user-defined upgrade plan, built from the same steps as the built-in strategies.
 
 use crate::config::{CatalogEntry, Setting, SettingKind};
+use crate::strategy::descriptor::{Descriptor, Platform};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::{PERIOD, Plan, PlanExecutor, SPAN, setting};
 use crate::strategy::start::START;
@@ -12,6 +13,9 @@ pub static PLAN: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Welcome,
     hides_etcd: false,
 };
+
+pub(crate) static DESCRIPTOR: Descriptor =
+    Descriptor { platform: Platform::Any, replaces_nodes: false, ..Descriptor::new(&PLAN) };
 
 static CUSTOM_PLAN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "plan",

@@ -2,6 +2,8 @@
 
 use crate::base::IntOrPercent;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::check_nonzero;
+use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
     SCRIPT_POLL, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
@@ -18,12 +20,34 @@ pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
+pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
+    platform: Platform::Any,
+    roles: &[
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::PostDrainDelay, "soak"),
+        (Role::EmptyDir, "delete_emptydir_data"),
+    ],
+    ..Descriptor::new(&BLUE_GREEN_MANUAL)
+};
+
 /// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
 pub static CANARY_POOL: StrategyEntry = StrategyEntry {
     entry: &CANARY_POOL_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(canary_pool_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static CANARY: Descriptor = Descriptor {
+    platform: Platform::Any,
+    roles: &[
+        (Role::Workers, "max_surge"),
+        (Role::Surge, "max_surge"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::EmptyDir, "delete_emptydir_data"),
+    ],
+    check: |values, _| vec![check_nonzero(values, "canary")],
+    ..Descriptor::new(&CANARY_POOL)
 };
 
 static MANUAL_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

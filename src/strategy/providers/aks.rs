@@ -2,6 +2,8 @@
 
 use crate::base::{Collect, IntOrPercent, Span, Version};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::{ToolSettingProblem, check_nonzero, check_progress};
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_within, managed_control_plane, node_ready};
@@ -17,12 +19,51 @@ pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
+pub(crate) static ROLLING: Descriptor = Descriptor {
+    platform: Platform::Aks,
+    related: Some(&AKS_BLUE_GREEN),
+    roles: &[
+        (Role::Workers, "max_unavailable"),
+        (Role::Workers, "max_surge"),
+        (Role::Surge, "max_surge"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::SkipsEviction, "force_upgrade"),
+        (Role::PostDrainDelay, "node_soak_duration"),
+    ],
+    check: |values, _| check_rolling(values),
+    pool_keys: &[
+        "max_surge",
+        "max_unavailable",
+        "drain_timeout",
+        "node_soak_duration",
+        "undrainable_node_behavior",
+        "max_blocked_nodes",
+        "node_timeout",
+    ],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_rolling_upgrade_plan(values)))),
+    ..Descriptor::new(&AKS_ROLLING)
+};
+
 /// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &AKS_BLUE_GREEN_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(aks_blue_green_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
+    platform: Platform::Aks,
+    roles: &[
+        (Role::Workers, "drain_batch_size"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::PostDrainDelay, "final_soak_duration"),
+    ],
+    // AKS rejects a drain batch size of 0. Source: AKS documentation, blue-green-node-pool-upgrade.
+    check: |values, _| vec![check_nonzero(values, "drain_batch_size")],
+    pool_keys: &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_blue_green_plan(values)))),
+    ..Descriptor::new(&AKS_BLUE_GREEN)
 };
 
 static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -241,7 +282,7 @@ fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
     asked.into_iter().chain([managed_control_plane(), node_pool_stage]).collect_vec()
 }
 
-pub(in crate::strategy) fn aks_blue_green_plan(values: &SettingValues) -> Plan {
+fn aks_blue_green_plan(values: &SettingValues) -> Plan {
     let rollback_after = unless_zero(values, "rollback_after");
     let soak = FinalStep::Soak { span: values.span("final_soak_duration"), rollback_after };
     let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).provisions();
@@ -261,4 +302,21 @@ pub(in crate::strategy) fn aks_blue_green_plan(values: &SettingValues) -> Plan {
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, drain)
     };
     Plan::of(values.span("start"), aks_upgrade_stages(true, pools))
+}
+
+/// Finds AKS rolling upgrade settings that are invalid or have no effect. Source: AKS documentation,
+/// upgrade-aks-node-pools-rolling and upgrade-options.
+pub(super) fn check_rolling(values: &SettingValues) -> Vec<Option<ToolSettingProblem>> {
+    let is_set = |key: &str| !is_zero(values.int_or_percent(key));
+    let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {
+        let message = "`max_unavailable` has no effect: AKS's fallback from surge nodes to it is not simulated";
+        let help = "set `max_surge = 0` to upgrade without surge nodes";
+        ToolSettingProblem::warning("max_unavailable", message.to_owned(), help)
+    });
+    let blocked = (is_set("max_blocked_nodes") && values.choice("undrainable_node_behavior") != "Cordon").then(|| {
+        let message = "`max_blocked_nodes` has no effect: the first undrainable node stops the upgrade";
+        let help = "set `undrainable_node_behavior = \"Cordon\"`";
+        ToolSettingProblem::warning("max_blocked_nodes", message.to_owned(), help)
+    });
+    vec![check_progress(values, "AKS"), fallback, blocked]
 }

@@ -1,8 +1,10 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS, aks_rolling_upgrade_plan};
+use super::aks::{AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS, ROLLING, aks_rolling_upgrade_plan, check_rolling};
 use crate::base::{Collect, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::check_window;
+use crate::strategy::descriptor::{Descriptor, PoolTool};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::*;
 
@@ -12,6 +14,15 @@ pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(aks_auto_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    strategy: &AKS_AUTO_UPGRADE,
+    related: None,
+    check: |values, _| [check_rolling(values), vec![check_window(values, "window_lasts")]].concat(),
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_auto_upgrade_plan(values)))),
+    mixes: false,
+    ..ROLLING
 };
 
 static AKS_AUTO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -75,7 +86,7 @@ const fn aks_auto_upgrade_settings() -> [Setting; 12] {
     ]
 }
 
-pub(in crate::strategy) fn aks_auto_upgrade_plan(values: &SettingValues) -> Plan {
+fn aks_auto_upgrade_plan(values: &SettingValues) -> Plan {
     let mut plan = aks_rolling_upgrade_plan(values);
     let one_by_one = |stage: Stage| Stage { together: false, ..stage };
     plan.stages = match values.choice("channel") {

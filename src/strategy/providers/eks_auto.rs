@@ -1,11 +1,12 @@
 //! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
-use super::eks_managed::{EKS_NODE_UPDATE_START_DELAY, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
+use super::eks_managed::{EKS_MANAGED, EKS_NODE_UPDATE_START_DELAY, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
 use super::karpenter_drift::{
     KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, NODE_REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
 };
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::reverting_control_plane;
 use crate::strategy::machinery::*;
@@ -17,6 +18,15 @@ pub static EKS_AUTO: StrategyEntry = StrategyEntry {
     build: |values| Box::new(eks_auto_mode_upgrade_tool(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::EksAuto,
+    related: Some(&EKS_MANAGED),
+    roles: &[(Role::Workers, "budget"), (Role::DrainTimeout, "termination_grace_period")],
+    pool_keys: &["budget", "termination_grace_period", "command_timeout"],
+    pool_tool: Some(PoolTool::Plan(eks_auto_mode_upgrade_tool)),
+    ..Descriptor::new(&EKS_AUTO)
 };
 
 static EKS_AUTO_MODE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -54,7 +64,7 @@ static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
     NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
 ];
 
-pub(in crate::strategy) fn eks_auto_mode_upgrade_tool(values: &SettingValues) -> PlanExecutor {
+fn eks_auto_mode_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     let drift = KarpenterDriftSettings {
         concurrency: Concurrency::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
         termination_grace_period: unless_zero(values, "termination_grace_period"),

@@ -1,7 +1,9 @@
 //! Amazon EKS managed node group updates, which either add nodes first or terminate nodes first.
 
-use crate::base::Span;
+use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::{ToolSettingProblem, check_nonzero};
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, reverting_control_plane};
@@ -17,6 +19,24 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Eks,
+    related: Some(&EKS_MANAGED_MINIMAL),
+    roles: &[(Role::Workers, "max_unavailable")],
+    check: |values, nodes| vec![check_unavailable(values, nodes)],
+    pool_keys: &[
+        "max_unavailable",
+        "force",
+        "eviction_limit",
+        "post_drain_wait",
+        "exclude_from_load_balancers",
+        "scale_in_delay",
+        "node_timeout",
+    ],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(eks_managed_upgrade_plan(values, true)))),
+    ..Descriptor::new(&EKS_MANAGED)
+};
+
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     entry: &EKS_MANAGED_MINIMAL_CATALOG_ENTRY,
@@ -25,6 +45,15 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
+pub(crate) static MINIMAL: Descriptor = Descriptor {
+    strategy: &EKS_MANAGED_MINIMAL,
+    related: None,
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(eks_managed_upgrade_plan(values, false)))),
+    ..DESCRIPTOR
+};
+
+/// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
+const MAX_UNAVAILABLE: u32 = 100;
 /// Delay between the end of the control-plane update and the start of the node update, which must be requested
 /// separately. Estimate.
 pub(in crate::strategy) const EKS_NODE_UPDATE_START_DELAY: Span = Span::mins(1);
@@ -152,7 +181,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 9] = [
     ),
 ];
 
-pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> Plan {
+fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> Plan {
     let most = Amount::up(values.int_or_percent("max_unavailable"));
     let limit = values.span("eviction_limit");
     let how = DrainSettings { timeout: Some(limit), ..DrainSettings::new() };
@@ -192,4 +221,21 @@ pub(in crate::strategy) fn eks_managed_upgrade_plan(values: &SettingValues, adds
     }
     group.on_error.api = ErrorAction::Retry(Span::secs(10));
     Plan::of(values.span("start"), vec![reverting_control_plane(values.span("control_plane_timeout")), group])
+}
+
+fn check_unavailable(values: &SettingValues, pool_size: u32) -> Option<ToolSettingProblem> {
+    let key = "max_unavailable";
+    let amount = values.int_or_percent(key);
+    let count = amount.of_rounding_up(pool_size);
+    match amount {
+        IntOrPercent::Int(_) if count > MAX_UNAVAILABLE => {
+            let message = format!("EKS does not allow `{key}` above {MAX_UNAVAILABLE}");
+            Some(ToolSettingProblem::error(key, message, "set it to at most 100"))
+        }
+        IntOrPercent::Percent(_) if count > MAX_UNAVAILABLE => {
+            let message = format!("`{key}` is simulated as {count} nodes, but EKS updates at most {MAX_UNAVAILABLE}");
+            Some(ToolSettingProblem::warning(key, message, "set it to 100 for this node pool"))
+        }
+        IntOrPercent::Int(_) | IntOrPercent::Percent(_) => check_nonzero(values, key),
+    }
 }

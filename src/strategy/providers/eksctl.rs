@@ -1,8 +1,9 @@
 //! eksctl upgrades: create a new node group for each old one, then drain and delete the old one.
 
-use super::eks_managed::NEW_API_SERVER_HEALTH_TIMEOUT_SETTING;
+use super::eks_managed::{EKS_MANAGED, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, blue_green, reverting_control_plane};
@@ -15,6 +16,19 @@ pub static EKSCTL: StrategyEntry = StrategyEntry {
     build: |values| Box::new(eksctl_upgrade_tool(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Eks,
+    related: Some(&EKS_MANAGED),
+    roles: &[
+        (Role::Workers, "parallel"),
+        (Role::DrainDeadline, "drain_timeout"),
+        (Role::SkipsEviction, "disable_eviction"),
+    ],
+    pool_keys: &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
+    pool_tool: Some(PoolTool::Plan(eksctl_upgrade_tool)),
+    ..Descriptor::new(&EKSCTL)
 };
 
 static EKSCTL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -63,7 +77,7 @@ static EKSCTL_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn eksctl_upgrade_tool(values: &SettingValues) -> PlanExecutor {
+fn eksctl_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     PlanExecutor::new(eksctl_upgrade_plan(values)).with_node_group_drain_timeout()
 }
 

@@ -2,6 +2,8 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::check_progress;
+use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::{DrainSettings, PdbBypass};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -16,6 +18,27 @@ pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(gardener_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    roles: &[
+        (Role::Workers, "max_unavailable"),
+        (Role::Workers, "max_surge"),
+        (Role::Surge, "max_surge"),
+        (Role::DrainDeadline, "machine_drain_timeout"),
+        (Role::DrainRetries(EVICTION_RETRY_INTERVAL), "max_evict_retries"),
+    ],
+    // Source: gardener/gardener pkg/api/core/validation/shoot.go.
+    check: |values, _| vec![check_progress(values, "Gardener")],
+    pool_keys: &[
+        "max_surge",
+        "max_unavailable",
+        "machine_creation_timeout",
+        "machine_drain_timeout",
+        "max_evict_retries",
+    ],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gardener_upgrade_plan(values)))),
+    ..Descriptor::new(&GARDENER_MCM)
 };
 
 /// Interval between retries of a blocked eviction. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
@@ -99,7 +122,7 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
+fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCH_POLL).within(values.span("machine_creation_timeout")).provisions();
     let how = DrainSettings {

@@ -1,11 +1,14 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
 use super::gke_surge::{
-    GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION, gke_error_policy,
+    GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION, GKE_SURGE,
+    gke_error_policy,
 };
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
+use crate::strategy::checks::setting_checks::check_window;
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -20,6 +23,15 @@ pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
     build: |values| Box::new(gke_autopilot_upgrade_tool(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Gke,
+    related: Some(&GKE_SURGE),
+    check: |values, _| vec![check_window(values, "maintenance_window_duration")],
+    pool_keys: &["nodes_at_once", "spot", "drain_limit"],
+    pool_tool: Some(PoolTool::Plan(gke_autopilot_upgrade_tool)),
+    ..Descriptor::new(&GKE_AUTOPILOT)
 };
 
 static GKE_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -64,7 +76,7 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
 ];
 
-pub(in crate::strategy) fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {
+fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
     let ready = node_ready(WATCH_POLL).provisions();
     let how = DrainSettings {

@@ -5,6 +5,8 @@ use super::gke_surge::{
 };
 use crate::base::IntOrPercent;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::check_window;
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_then_force, managed_control_plane};
@@ -17,6 +19,20 @@ pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(gke_blue_green_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Gke,
+    roles: &[
+        (Role::Workers, "batch"),
+        (Role::Evicts, "batch"),
+        (Role::Evicts, "respect_pdb"),
+        (Role::PostDrainDelay, "node_pool_soak_duration"),
+    ],
+    check: |values, _| vec![check_window(values, "maintenance_window_duration")],
+    pool_keys: &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gke_blue_green_plan(values)))),
+    ..Descriptor::new(&GKE_BLUE_GREEN)
 };
 
 static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -101,7 +117,7 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 11] = [
     window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
 ];
 
-pub(in crate::strategy) fn gke_blue_green_plan(values: &SettingValues) -> Plan {
+fn gke_blue_green_plan(values: &SettingValues) -> Plan {
     let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.span("node_timeout")).provisions();
     let soak = values.span("node_pool_soak_duration");
     let finish = FinalStep::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };

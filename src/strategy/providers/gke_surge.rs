@@ -1,7 +1,10 @@
 //! Google Kubernetes Engine: surge upgrades of node pools.
 
+use super::gke_blue_green::GKE_BLUE_GREEN;
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::{check_progress, check_window};
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
     WATCH_POLL, drain_then_force, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
@@ -15,6 +18,17 @@ pub static GKE_SURGE: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(gke_surge_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Gke,
+    related: Some(&GKE_BLUE_GREEN),
+    roles: &[(Role::Workers, "max_unavailable"), (Role::Workers, "max_surge"), (Role::Surge, "max_surge")],
+    // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
+    check: |values, _| vec![check_progress(values, "GKE"), check_window(values, "maintenance_window_duration")],
+    pool_keys: &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gke_surge_upgrade_plan(values)))),
+    ..Descriptor::new(&GKE_SURGE)
 };
 
 static GKE_SURGE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -95,7 +109,7 @@ pub(in crate::strategy) fn gke_error_policy() -> OnError {
     OnError { api: again, drain: again, ..OnError::all(ErrorAction::StopRun) }
 }
 
-pub(in crate::strategy) fn gke_surge_upgrade_plan(values: &SettingValues) -> Plan {
+fn gke_surge_upgrade_plan(values: &SettingValues) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCH_POLL).within(values.span("node_timeout")).provisions();
     let steps = vec![

@@ -1,8 +1,11 @@
 //! Karpenter: nodes that have drifted from their NodePool are replaced within its disruption budget.
 
+use super::eks_managed::EKS_MANAGED;
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
+use crate::strategy::checks::setting_checks::ToolSettingProblem;
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::{DrainSettings, PdbBypass};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
@@ -15,6 +18,16 @@ pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
     build: |values| Box::new(karpenter_drift_tool(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Any,
+    related: Some(&EKS_MANAGED),
+    roles: &[(Role::Workers, "budget"), (Role::DrainTimeout, "termination_grace_period")],
+    check: |values, _| vec![check_schedule(values)],
+    pool_keys: &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
+    pool_tool: Some(PoolTool::Plan(karpenter_drift_tool)),
+    ..Descriptor::new(&KARPENTER_DRIFT)
 };
 
 /// Interval between retries of a blocked eviction. Karpenter's backoff starts lower and is capped at this value.
@@ -169,7 +182,7 @@ pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSetting
     }
 }
 
-pub(in crate::strategy) fn karpenter_drift_tool(values: &SettingValues) -> PlanExecutor {
+fn karpenter_drift_tool(values: &SettingValues) -> PlanExecutor {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
     let drift = KarpenterDriftSettings {
@@ -179,4 +192,12 @@ pub(in crate::strategy) fn karpenter_drift_tool(values: &SettingValues) -> PlanE
     };
     let stages = vec![managed_control_plane(), drift_replacement_stage(&drift)];
     PlanExecutor::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())
+}
+
+fn check_schedule(values: &SettingValues) -> Option<ToolSettingProblem> {
+    let by_time = (!values.span("schedule").is_zero()).then_some("schedule");
+    let by_amount = (!is_zero(values.int_or_percent("scheduled_budget"))).then_some("scheduled_budget");
+    let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;
+    let help = "set `duration` to how long the scheduled budget is active each day";
+    Some(ToolSettingProblem::warning(key, format!("`{key}` has no effect without a `duration`"), help))
 }

@@ -3,6 +3,8 @@
 use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, TERMINATION_GRACE_PERIOD_SETTING, karpenter_drain_step};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
+use crate::strategy::checks::setting_checks::check_nonzero;
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
@@ -14,6 +16,15 @@ pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
     build: |values| Box::new(karpenter_expiration_tool(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Any,
+    roles: &[(Role::DrainTimeout, "termination_grace_period")],
+    check: |values, _| vec![check_nonzero(values, "of_one_age")],
+    pool_keys: &["of_one_age", "termination_grace_period"],
+    pool_tool: Some(PoolTool::Plan(karpenter_expiration_tool)),
+    ..Descriptor::new(&KARPENTER_EXPIRATION)
 };
 
 static KARPENTER_EXPIRATION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -44,7 +55,7 @@ static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
     TERMINATION_GRACE_PERIOD_SETTING,
 ];
 
-pub(in crate::strategy) fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
+fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
     let launched = Gate::of(Vec::new(), WATCH_POLL);
     let steps = vec![
         Step::Cordon,

@@ -18,6 +18,7 @@ pub use run::RunbookRun;
 pub(crate) use syntax::MAX_RUNBOOK_BYTES;
 pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, statement_ranges};
 
+use super::descriptor::{Descriptor, Role};
 use super::entry::{StrategyEntry, TargetVersionUse};
 use super::machinery::setting;
 use super::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
@@ -42,6 +43,16 @@ pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
     },
     target: TargetVersionUse::Welcome,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[
+        (Role::Workers, "kops_max_unavailable"),
+        (Role::Workers, "kops_max_surge"),
+        (Role::Surge, "kops_max_surge"),
+    ],
+    ..Descriptor::new(&RUNBOOK_STRATEGY)
 };
 
 static RUNBOOK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

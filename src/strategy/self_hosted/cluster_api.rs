@@ -2,6 +2,8 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::warn_progress;
+use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::{DrainSettings, SkipWait};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, surge_first, surge_plus_unavailable};
@@ -17,6 +19,21 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(cluster_api_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    roles: &[
+        (Role::Workers, "max_unavailable"),
+        (Role::Workers, "max_surge"),
+        (Role::Surge, "max_surge"),
+        (Role::DrainTimeout, "node_drain_timeout"),
+    ],
+    // Cluster API forbids maxSurge 0 with maxUnavailable 0, but its own defaults can produce that pair, so only warn
+    // about it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
+    check: |values, _| vec![warn_progress(values, "Cluster API")],
+    pool_keys: &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(cluster_api_upgrade_plan(values)))),
+    ..Descriptor::new(&CLUSTER_API)
 };
 
 /// Interval between drain retries. Source: cluster-api core/reconcilers/machine/machine_controller.go,
@@ -107,7 +124,7 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
     ),
 ];
 
-pub(in crate::strategy) fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
+fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
     let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_DELETION_TIMEOUT, unreachable: true });
     let how = DrainSettings {

@@ -2,6 +2,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -17,6 +18,12 @@ pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(k0s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[(Role::AllWorkers, "workers_at_once")],
+    ..Descriptor::new(&K0S_AUTOPILOT)
 };
 
 /// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.

@@ -1,7 +1,10 @@
 //! A node-by-node kubeadm upgrade, run by an operator who follows the Kubernetes documentation.
 
+use super::kubespray::KUBESPRAY;
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::skew::SkewPolicy;
+use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready};
 use crate::strategy::machinery::*;
@@ -15,6 +18,20 @@ pub static KUBEADM: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(kubeadm_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    skew: SkewPolicy::Kubeadm,
+    related: Some(&KUBESPRAY),
+    roles: &[
+        (Role::Workers, "workers_at_once"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::EmptyDir, "delete_emptydir_data"),
+    ],
+    pool_keys: &["workers_at_once", "drain_timeout"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeadm_upgrade_plan(values)))),
+    ..Descriptor::new(&KUBEADM)
 };
 
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
@@ -141,7 +158,7 @@ pub(in crate::strategy) fn control_plane_steps(
     steps
 }
 
-pub(in crate::strategy) fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan {
+fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan {
     let deadline = unless_zero(values, "upgrade_manifests");
     let (pull_images, stop) =
         (values.span(IMAGE_PULL_TIME_SETTING.key), unless_zero(values, "stop_api_server_before_etcd"));

@@ -4,6 +4,8 @@
 use super::kubeadm::static_pod_upgrade_steps;
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::setting_checks::check_progress;
+use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -19,6 +21,20 @@ pub static KUBEONE: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(kubeone_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    roles: &[
+        (Role::Workers, "max_unavailable"),
+        (Role::Workers, "max_surge"),
+        (Role::Surge, "max_surge"),
+        (Role::DrainDeadline, "skip_eviction_after"),
+    ],
+    // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
+    check: |values, _| vec![check_progress(values, "KubeOne's machine-controller")],
+    pool_keys: &["max_surge", "max_unavailable"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeone_upgrade_plan(values)))),
+    ..Descriptor::new(&KUBEONE)
 };
 
 static KUBEONE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -80,7 +96,7 @@ static KUBEONE_SETTINGS: [Setting; 5] = [
     ),
 ];
 
-pub(in crate::strategy) fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
+fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master =
         vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Wait(StepPhase::Premarked, values.span("install"))];
     master.extend(static_pod_upgrade_steps());

@@ -3,6 +3,7 @@
 use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_manifest_upgrade_step};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, NON_ETCD_STATIC_PODS, SCRIPT_POLL, node_ready};
@@ -16,6 +17,12 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(kubespray_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[(Role::AllWorkers, "serial"), (Role::DrainDeadline, "drain_timeout"), (Role::Evicts, "drain_nodes")],
+    ..Descriptor::new(&KUBESPRAY)
 };
 
 static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

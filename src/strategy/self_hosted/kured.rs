@@ -2,6 +2,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::drain::{DrainSettings, SkipWait};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, node_ready};
@@ -15,6 +16,18 @@ pub static KURED: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(kured_reboot_plan(values))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Any,
+    replaces_nodes: false,
+    roles: &[
+        (Role::Workers, "concurrency"),
+        (Role::ControlPlane, "concurrency"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::PostDrainDelay, "reboot_delay"),
+    ],
+    ..Descriptor::new(&KURED)
 };
 
 /// Minimum and maximum delay before a restarted kured checks whether it holds the reboot lock: about a minute. Source:

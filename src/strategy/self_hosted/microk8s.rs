@@ -1,6 +1,7 @@
 //! MicroK8s: refreshes the snap on each node, which restarts all Kubernetes components on that node.
 
 use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready, single_binary_swap};
 use crate::strategy::machinery::*;
@@ -14,6 +15,12 @@ pub static MICROK8S: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(microk8s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[(Role::DrainTimeout, "drain_timeout"), (Role::EmptyDir, "delete_emptydir_data")],
+    ..Descriptor::new(&MICROK8S)
 };
 
 static MICROK8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

@@ -3,6 +3,8 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::checks::skew::SkewPolicy;
+use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::WATCH_POLL;
@@ -16,6 +18,15 @@ pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(openshift_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    skew: SkewPolicy::OpenShift,
+    roles: &[(Role::Workers, "max_unavailable")],
+    pool_keys: &["max_unavailable"],
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(openshift_upgrade_plan(values)))),
+    ..Descriptor::new(&OPENSHIFT_MCO)
 };
 
 /// When OpenShift's Machine Config Operator retries a node drain. Source: machine-config-operator
@@ -80,7 +91,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
 
 const MACHINE_CONFIG_CITATION: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
-pub(in crate::strategy) fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
+fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
     let rolled = |process: ControlPlaneProcess| {
         let swap = StaticPodSwap::of_component(process, WATCH_POLL);
         let whole = Gate::of(vec![Condition::ControlPlane], WATCH_POLL);

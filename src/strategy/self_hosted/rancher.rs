@@ -2,6 +2,7 @@
 
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, controllers_attempts, single_binary_swap};
@@ -15,6 +16,17 @@ pub static RANCHER: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(rancher_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    // `drain_timeout` has no role, because a drain that times out is retried indefinitely.
+    roles: &[
+        (Role::AllWorkers, "worker_concurrency"),
+        (Role::Evicts, "drain"),
+        (Role::EmptyDir, "delete_emptydir_data"),
+    ],
+    ..Descriptor::new(&RANCHER)
 };
 
 static RANCHER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

@@ -3,6 +3,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::{DrainAttempts, DrainSettings, SkipWait};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, single_binary_swap};
@@ -16,6 +17,19 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
     build: |values| Box::new(PlanExecutor::new(k3s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[
+        (Role::AllWorkers, "agent_concurrency"),
+        (Role::ControlPlane, "server_concurrency"),
+        (Role::DrainTimeout, "job_active_deadline"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::Evicts, "drain"),
+        (Role::SkipsEviction, "drain_disable_eviction"),
+    ],
+    ..Descriptor::new(&SYSTEM_UPGRADE_CONTROLLER)
 };
 
 /// When a Job retries a failed pod. Kubernetes doubles the delay from 10 s up to 6 min. Estimate: 10 s for the first 5

@@ -3,6 +3,7 @@
 
 use crate::base::Span;
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{NON_ETCD_STATIC_PODS, WATCH_POLL, node_ready};
@@ -18,12 +19,25 @@ pub static TALOS_K8S: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
+pub(crate) static K8S: Descriptor = Descriptor { replaces_nodes: false, ..Descriptor::new(&TALOS_K8S) };
+
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
     entry: &TALOS_OS_CATALOG_ENTRY,
     build: |values| Box::new(PlanExecutor::new(talos_os_upgrade_plan(values))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
+};
+
+pub(crate) static OS: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[
+        (Role::Workers, "nodes_at_once"),
+        (Role::ControlPlane, "nodes_at_once"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::Evicts, "drain"),
+    ],
+    ..Descriptor::new(&TALOS_OS)
 };
 
 /// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
@@ -33,6 +47,8 @@ pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
 };
+
+pub(crate) static OS_1_12: Descriptor = Descriptor { strategy: &TALOS_OS_1_12, ..OS };
 
 static TALOS_K8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "talos-k8s",

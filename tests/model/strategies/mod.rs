@@ -4,6 +4,7 @@
 //! also tests kOps in isolation (blocked drains in each kind of group, validation, older releases), and `tests/model`
 //! covers rollouts that never become Ready.
 
+mod advice;
 mod back;
 mod clock;
 mod drains;

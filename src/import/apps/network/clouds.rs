@@ -5,6 +5,7 @@ use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE,
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::{Origin, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
+use crate::strategy::descriptor::Platform;
 
 /// A cloud provider for whose load balancers the simulator has built-in models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,10 +25,6 @@ const CLOUD_BY_NODE_LABEL_PREFIX: [(&str, Cloud); 3] = [
     ("cloud.google.com/gke-", Cloud::Google),
     ("kubernetes.azure.com/", Cloud::Azure),
 ];
-/// Maps prefixes of upgrade strategy names to the cloud that provides the load balancers. For EKS, only Auto Mode is
-/// listed: other EKS clusters may or may not run the AWS Load Balancer Controller.
-const CLOUD_BY_STRATEGY_PREFIX: [(&str, Cloud); 3] =
-    [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
 /// Maps Terraform resource types to the cloud that provides the cluster's load balancers.
 const CLOUD_BY_TERRAFORM_RESOURCE_TYPE: [(&str, Cloud); 3] =
     [(EKS_NODE_GROUP_TF_TYPE, Cloud::Aws), (GKE_CLUSTER_TF_TYPE, Cloud::Google), (AKS_CLUSTER_TF_TYPE, Cloud::Azure)];
@@ -45,7 +42,13 @@ pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> 
         lookup.all_of_kind(kind).next().map(|it| ValueWithOrigin::from_input(cloud, it.yaml.location()))
     };
     let of_strategy = || {
-        let value = find_cloud_by_matching_prefix(&CLOUD_BY_STRATEGY_PREFIX, strategy?)?;
+        let value = match Platform::of(strategy?) {
+            Platform::EksAuto => Cloud::AwsAutoMode,
+            Platform::Gke => Cloud::Google,
+            Platform::Aks => Cloud::Azure,
+            // Other EKS clusters may or may not run the AWS Load Balancer Controller.
+            Platform::Eks | Platform::Kops | Platform::Any | Platform::Own => return None,
+        };
         Some(ValueWithOrigin { value, origin: Origin::Asked("--strategy") })
     };
     let nodes = lookup.all_of_kind("Node").filter_map(cloud_of_node);

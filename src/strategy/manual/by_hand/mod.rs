@@ -14,6 +14,7 @@ use crate::base::{Collect, DynSort, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, Wakeups};
+use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
@@ -32,6 +33,12 @@ pub static BY_HAND: StrategyEntry = StrategyEntry {
     build: |values| Box::new(RestartScript::from_settings(values)),
     target: TargetVersionUse::Welcome,
     hides_etcd: false,
+};
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    replaces_nodes: false,
+    roles: &[(Role::DrainTimeout, "drain_timeout"), (Role::Evicts, "drain"), (Role::EmptyDir, "delete_emptydir_data")],
+    ..Descriptor::new(&BY_HAND)
 };
 
 static MANUAL_RESTART_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

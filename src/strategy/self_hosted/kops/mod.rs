@@ -19,8 +19,9 @@ mod validation_loop;
 use crate::base::Collect;
 use crate::config::{CatalogEntry, Setting, SettingValues};
 use crate::strategy::actor::Actor;
+use crate::strategy::checks::setting_checks::warn_progress;
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, PoolValues, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
-use crate::world::ids::PoolId;
 pub(in crate::strategy) use release::{KopsReleaseRange, RollingUpdateOptions};
 pub(in crate::strategy) use rolling_update::{KOPS_API_WAIT_POLL_INTERVAL, RollingUpdate};
 pub(in crate::strategy) use settings::{InstanceGroupRoles, KopsReleaseBehavior};
@@ -33,6 +34,27 @@ pub static KOPS: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
+
+pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    platform: Platform::Kops,
+    roles: &[
+        (Role::Workers, "max_unavailable"),
+        (Role::Workers, "max_surge"),
+        (Role::Surge, "max_surge"),
+        (Role::DrainTimeout, "drain_timeout"),
+        (Role::SkipsEviction, "cloudonly"),
+        (Role::PostDrainDelay, "post_drain_delay"),
+    ],
+    // Only a warning: a saved scenario lists the default `max_unavailable` of 0, which kOps raises to 1 if there is no
+    // surge. Source: kops pkg/apis/kops/validation/validation.go and pkg/instancegroups/settings.go.
+    check: |values, _| vec![values.given("max_unavailable").and(warn_progress(values, "kOps"))],
+    pool_keys: &["max_surge", "max_unavailable", "drain_and_terminate"],
+    pool_tool: Some(PoolTool::Actor(|values, pools| {
+        build_with_pools(values, pools, KopsReleaseBehavior::SINCE_KOPS_1_32)
+    })),
+    ..Descriptor::new(&KOPS)
+};
+
 /// The `kops-1.30` strategy: kOps 1.24 to 1.30.
 pub static KOPS_1_30: StrategyEntry = StrategyEntry {
     entry: &KOPS_1_30_CATALOG_ENTRY,
@@ -40,6 +62,15 @@ pub static KOPS_1_30: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
+
+pub(crate) static V1_30: Descriptor = Descriptor {
+    strategy: &KOPS_1_30,
+    pool_tool: Some(PoolTool::Actor(|values, pools| {
+        build_with_pools(values, pools, KopsReleaseBehavior::KOPS_1_24_TO_1_30)
+    })),
+    ..DESCRIPTOR
+};
+
 /// The `kops-1.15` strategy: kOps 1.15, which validates the cluster between nodes instead of waiting for minutes.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
     entry: &KOPS_1_15_CATALOG_ENTRY,
@@ -47,6 +78,16 @@ pub static KOPS_1_15: StrategyEntry = StrategyEntry {
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
+
+pub(crate) static V1_15: Descriptor = Descriptor {
+    strategy: &KOPS_1_15,
+    check: |_, _| Vec::new(),
+    pool_tool: Some(PoolTool::Actor(|values, pools| {
+        build_with_pools(values, pools, KopsReleaseBehavior::KOPS_1_15_RELEASE)
+    })),
+    ..DESCRIPTOR
+};
+
 /// The `kops-2018` strategy: kOps 1.9 to 1.12.
 pub static KOPS_2018: StrategyEntry = StrategyEntry {
     entry: &KOPS_2018_CATALOG_ENTRY,
@@ -55,18 +96,22 @@ pub static KOPS_2018: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
+pub(crate) static V2018: Descriptor = Descriptor {
+    strategy: &KOPS_2018,
+    pool_tool: Some(PoolTool::Actor(|values, pools| {
+        build_with_pools(values, pools, KopsReleaseBehavior::KOPS_1_9_TO_1_12)
+    })),
+    ..V1_15
+};
+
 fn build_kops_actor(values: &SettingValues, release: KopsReleaseBehavior) -> Box<dyn Actor> {
     Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)))
 }
 
 /// Builds the kOps upgrade tool for a cluster in which some instance groups have their own `rollingUpdate`.
-pub(in crate::strategy) fn build_kops_with_pool_overrides<'v>(
-    cluster_settings: &SettingValues,
-    release: KopsReleaseBehavior,
-    pool_settings: impl Iterator<Item = (PoolId, &'v SettingValues)>,
-) -> Box<dyn Actor> {
-    let pool_settings = pool_settings.map(|(pool, own)| (pool, KopsSettings::from_values(own, release))).collect_map();
-    Box::new(RollingUpdate::new(KopsSettings::from_values(cluster_settings, release)).with_pool_settings(pool_settings))
+fn build_with_pools(values: &SettingValues, pools: &PoolValues<'_>, release: KopsReleaseBehavior) -> Box<dyn Actor> {
+    let pools = pools.iter().map(|(pool, own)| (*pool, KopsSettings::from_values(own, release))).collect_map();
+    Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)).with_pool_settings(pools))
 }
 
 static KOPS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {

@@ -1,0 +1,143 @@
+//! Suggested changes to the upgrade tool's settings, found by the roles that each strategy declares.
+
+use super::ScenarioIndex;
+use super::change::{SettingChange, TunableSetting};
+use crate::base::{Collect, IntOrPercent, Span};
+use crate::config::{SettingKind, SettingValues};
+use crate::strategy::descriptor::Role;
+use crate::world::ids::PoolId;
+
+/// The drain timeout to suggest, in minutes. An estimate.
+const DRAIN_MINS: u64 = 60;
+/// The delay after a drain to suggest, in minutes. An estimate: longer than any load balancer preset takes to
+/// deregister a node.
+const DELAY_MINS: u64 = 3;
+
+/// What a suggested change to the upgrade tool's settings should achieve, such as upgrading one node at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ToolAdjustment {
+    OneWorkerAtATime,
+    OneControlPlaneNodeAtATime,
+    /// Add a node before draining one.
+    Surge,
+    LongerDrainTimeout,
+    /// Drain nodes through the Eviction API, so that PodDisruptionBudgets are respected.
+    UseEvictionApi,
+    /// Wait between draining a node and stopping it.
+    PostDrainDelay,
+    EmptyDir,
+    IgnoreDaemonSets,
+}
+
+impl ToolAdjustment {
+    fn of(role: Role) -> ToolAdjustment {
+        match role {
+            Role::Workers | Role::AllWorkers => ToolAdjustment::OneWorkerAtATime,
+            Role::ControlPlane => ToolAdjustment::OneControlPlaneNodeAtATime,
+            Role::Surge => ToolAdjustment::Surge,
+            Role::DrainTimeout | Role::DrainDeadline | Role::DrainRetries(_) => ToolAdjustment::LongerDrainTimeout,
+            Role::Evicts | Role::SkipsEviction => ToolAdjustment::UseEvictionApi,
+            Role::PostDrainDelay => ToolAdjustment::PostDrainDelay,
+            Role::EmptyDir => ToolAdjustment::EmptyDir,
+            Role::IgnoreDaemonSets => ToolAdjustment::IgnoreDaemonSets,
+        }
+    }
+
+    fn change(self, table: &str, key: &'static str, value: String) -> SettingChange {
+        let slower = "the upgrade takes longer";
+        let (effect, cost) = match self {
+            ToolAdjustment::OneWorkerAtATime => ("upgrades one node at a time", slower),
+            ToolAdjustment::OneControlPlaneNodeAtATime => ("upgrades one control-plane node at a time", slower),
+            ToolAdjustment::Surge => ("adds a node before each drain", "one more node during the upgrade"),
+            ToolAdjustment::LongerDrainTimeout => ("gives drains more time to wait for PodDisruptionBudgets", slower),
+            ToolAdjustment::UseEvictionApi => {
+                ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
+            }
+            ToolAdjustment::PostDrainDelay => {
+                ("gives load balancers time to deregister a drained node before it stops", slower)
+            }
+            ToolAdjustment::EmptyDir => (
+                "lets `kubectl drain` evict pods with emptyDir volumes (--delete-emptydir-data)",
+                "the data in those volumes is lost",
+            ),
+            ToolAdjustment::IgnoreDaemonSets => (
+                "lets `kubectl drain` skip DaemonSet pods (--ignore-daemonsets)",
+                "those pods run until the node stops",
+            ),
+        };
+        let summary = format!("{table}.{key} = {value}");
+        TunableSetting { key, effect, cost, manifest_field: "" }.change_to(table, value, summary)
+    }
+}
+
+impl ScenarioIndex<'_> {
+    /// Returns changes to the upgrade tools' settings that achieve `adjustment`, such as `max_unavailable = 1`: first
+    /// in `[strategy]`, then in each node pool that overrides the setting or has its own tool.
+    pub(super) fn tool_setting_changes_for(&self, adjustment: ToolAdjustment) -> Vec<SettingChange> {
+        let achieves = |(role, _): &&(Role, &str)| ToolAdjustment::of(*role) == adjustment;
+        let mut changes = Vec::new();
+        for &(role, key) in self.scenario.strategy.descriptor().roles.iter().filter(achieves) {
+            changes.extend(self.shared_value(role, key).map(|value| adjustment.change("strategy", key, value)));
+        }
+        for (id, pool) in self.scenario.spec.pools.entries().filter(|(_, pool)| pool.upgrade) {
+            let Some(own) = self.scenario.pool_strategies().iter().find(|own| own.pool == id) else { continue };
+            let table = format!("node_pool.{}.strategy", pool.name);
+            for &(role, key) in own.tool.roles.iter().filter(achieves) {
+                let value = suggest(&own.values, role, key, pool.count).filter(|_| own.keys.contains(&key));
+                changes.extend(value.map(|value| adjustment.change(&table, key, value)));
+            }
+        }
+        changes
+    }
+
+    /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
+    pub(super) fn is_upgrade_tool_setting_above_one_node(&self, key: &str) -> bool {
+        self.shared_value(Role::Workers, key).is_some()
+    }
+
+    /// The value to suggest for `key` in `[strategy]`. `None` if it needs no change or applies to no node.
+    fn shared_value(&self, role: Role, key: &str) -> Option<String> {
+        let (spec, strategy, own) = (&self.scenario.spec, &self.scenario.strategy, self.scenario.pool_strategies());
+        let overrides = |pool: PoolId| {
+            own.iter().any(|own| own.pool == pool && (own.tool.name() != strategy.name() || own.keys.contains(&key)))
+        };
+        let pools = spec.pools.entries().filter(|(id, _)| !overrides(*id)).map(|(_, pool)| pool).collect_vec();
+        let drains_control_plane = !spec.control_plane.managed && !matches!(role, Role::Workers | Role::Surge);
+        if !own.is_empty() && !drains_control_plane && !pools.iter().any(|pool| pool.upgrade) {
+            return None;
+        }
+        let nodes = match role == Role::AllWorkers {
+            true => pools.iter().filter(|pool| pool.upgrade).map(|pool| pool.count).sum(),
+            false => pools.iter().map(|pool| pool.count).max().unwrap_or_default(),
+        };
+        suggest(&strategy.values, role, key, nodes)
+    }
+}
+
+/// The value to suggest for `key`, as TOML. A percentage is one of `nodes`. `None` if the setting needs no change, or
+/// if a custom strategy has no such setting of a suitable kind.
+fn suggest(values: &SettingValues, role: Role, key: &str, nodes: u32) -> Option<String> {
+    let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
+    let flag = matches!(kind, SettingKind::Bool).then(|| values.flag(key));
+    let span = matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
+    let amount = matches!(kind, SettingKind::IntOrPercent).then(|| values.int_or_percent(key));
+    let count = matches!(kind, SettingKind::Count { .. }).then(|| u32::try_from(values.count(key)).unwrap_or(u32::MAX));
+    let count = amount.or(count.map(IntOrPercent::Int)).map(|amount| amount.of_rounding_up(nodes));
+    let raise = |mins: u64| (span? < Span::mins(mins)).then(|| format!("\"{mins}m\""));
+    let one = || "1".to_owned();
+    match role {
+        Role::Workers | Role::ControlPlane => (count? > 1).then(one),
+        Role::AllWorkers => (count? != 1 && nodes > 1).then(one),
+        Role::Surge => (count? == 0).then(one),
+        Role::DrainTimeout if span?.is_zero() => None,
+        Role::DrainTimeout | Role::DrainDeadline => raise(DRAIN_MINS),
+        Role::DrainRetries(interval) => {
+            let retries = Span::mins(DRAIN_MINS).as_nanos() / interval.as_nanos();
+            (u64::from(count?) < retries).then(|| retries.to_string())
+        }
+        Role::PostDrainDelay => raise(DELAY_MINS),
+        Role::Evicts if amount.is_some() => (count? == 0).then(one),
+        Role::Evicts | Role::EmptyDir | Role::IgnoreDaemonSets => (!flag?).then(|| "true".to_owned()),
+        Role::SkipsEviction => flag?.then(|| "false".to_owned()),
+    }
+}

@@ -1,0 +1,121 @@
+//! What the rest of the crate knows about a strategy, beyond its released [`StrategyEntry`].
+
+use super::actor::Actor;
+use super::checks::setting_checks::ToolSettingProblem;
+use super::checks::skew::SkewPolicy;
+use super::entry::{ManagedProvider, StrategyEntry};
+use super::machinery::PlanExecutor;
+use crate::base::Span;
+use crate::config::SettingValues;
+use crate::world::ids::PoolId;
+
+/// Describes a strategy. Each built-in strategy declares one beside its [`StrategyEntry`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Descriptor {
+    pub(crate) strategy: &'static StrategyEntry,
+    pub(crate) platform: Platform,
+    /// Whether the strategy is known to replace nodes or wipe their disks.
+    pub(crate) replaces_nodes: bool,
+    /// The policy for a self-hosted control plane.
+    pub(crate) skew: SkewPolicy,
+    /// The strategy to test as well if this one was only a guess. `None` means kubeadm.
+    pub(crate) related: Option<&'static StrategyEntry>,
+    /// The settings that advice may change, in the order in which to try them. A setting that a provider controls has
+    /// no role. Nor has one that only chooses between stopping and forcing after a drain has failed.
+    pub(crate) roles: &'static [(Role, &'static str)],
+    /// Finds values that the real tool rejects or ignores, given the size of the largest node pool that they apply to.
+    pub(crate) check: fn(&SettingValues, u32) -> Vec<Option<ToolSettingProblem>>,
+    /// The settings that a node pool may override. Empty if `pool_tool` is `None`.
+    pub(crate) pool_keys: &'static [&'static str],
+    pub(crate) pool_tool: Option<PoolTool>,
+    /// Whether the strategy can share a cluster with the other strategies of its managed service.
+    pub(crate) mixes: bool,
+}
+
+impl Descriptor {
+    /// The defaults: a tool with its own control plane that replaces nodes, and treats all node pools alike.
+    pub(super) const fn new(strategy: &'static StrategyEntry) -> Descriptor {
+        Descriptor {
+            strategy,
+            platform: Platform::Own,
+            replaces_nodes: true,
+            skew: SkewPolicy::Kubernetes,
+            related: None,
+            roles: &[],
+            check: |_, _| Vec::new(),
+            pool_keys: &[],
+            pool_tool: None,
+            mixes: true,
+        }
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        self.strategy.entry.name
+    }
+}
+
+/// The kind of cluster that a strategy upgrades.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Platform {
+    Kops,
+    Eks,
+    /// EKS Auto Mode, in which AWS also manages the nodes and load balancers.
+    EksAuto,
+    Gke,
+    Aks,
+    /// The strategy works on any cluster.
+    Any,
+    /// The tool sets up its own control plane.
+    Own,
+}
+
+impl Platform {
+    pub(crate) const fn provider(self) -> Option<ManagedProvider> {
+        match self {
+            Platform::Eks | Platform::EksAuto => Some(ManagedProvider::Eks),
+            Platform::Gke => Some(ManagedProvider::Gke),
+            Platform::Aks => Some(ManagedProvider::Aks),
+            Platform::Kops | Platform::Any | Platform::Own => None,
+        }
+    }
+}
+
+/// What a setting controls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// How many nodes of one node pool are upgraded at a time.
+    Workers,
+    /// How many workers of all node pools together are upgraded at a time. 0 means all.
+    AllWorkers,
+    /// How many control-plane nodes are upgraded at a time.
+    ControlPlane,
+    /// How many nodes are added before old ones are drained.
+    Surge,
+    /// The time limit of a drain. 0 means none.
+    DrainTimeout,
+    /// The time limit of a drain, which cannot be turned off.
+    DrainDeadline,
+    /// How often a blocked eviction is retried, at this interval.
+    DrainRetries(Span),
+    /// Nodes are drained through the Eviction API only if this is true, or above 0.
+    Evicts,
+    /// Nodes are drained through the Eviction API only if this is false.
+    SkipsEviction,
+    /// The time between draining a node and stopping it.
+    PostDrainDelay,
+    /// Whether a drain may evict pods with emptyDir volumes.
+    EmptyDir,
+    IgnoreDaemonSets,
+}
+
+/// The settings of the node pools that have their own.
+pub(crate) type PoolValues<'v> = [(PoolId, &'v SettingValues)];
+
+/// How to build a tool for a cluster in which node pools differ.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum PoolTool {
+    /// A plan whose last stage upgrades the workers. For one node pool, the last stage of another plan can replace it.
+    Plan(fn(&SettingValues) -> PlanExecutor),
+    /// A tool that reads the node pools' settings itself, and so cannot share a cluster with another.
+    Actor(fn(&SettingValues, &PoolValues<'_>) -> Box<dyn Actor>),
+}
