@@ -4,9 +4,11 @@
 //! also tests kOps in isolation (blocked drains in each kind of group, validation, older releases), and `tests/model`
 //! covers rollouts that never become Ready.
 
+mod advice;
 mod back;
 mod clock;
 mod drains;
+mod kubectl;
 mod shipped;
 mod steps;
 mod table;
