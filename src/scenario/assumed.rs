@@ -3,12 +3,16 @@
 //! Each entry repeats the guessed values and names the workloads, client groups or node pools that have them. An entry
 //! stops applying to one of these once the user edits or overrides its value.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value as Json, json};
 
 use super::context::{ReadContext, closed_object_schema};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
+use crate::world::ids::GroupId;
+use crate::world::spec::Spec;
 
 pub(crate) const ASSUMED_VALUES_TOML_KEY: &str = "assumed";
 /// The key of an `[assumed]` entry that lists the workloads, client groups or node pools that the entry applies to.
@@ -198,6 +202,32 @@ pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<Sou
     assumed.entries.retain_mut(|(_, entries)| entries.as_array_mut().is_none_or(|entries| !entries.is_empty()));
     if let Some(table) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) {
         *table = assumed;
+    }
+}
+
+/// The client groups whose request rate is assumed.
+pub(super) fn assumed_rates(assumed: &[GuessedSettingValues], spec: &Spec) -> BTreeSet<GroupId> {
+    let entries = assumed.iter().filter(|entry| entry.topic == AssumedValueKind::RequestRate);
+    let names = entries.flat_map(|entry| &entry.applies_to).filter_map(|name| name.split_once('/')).collect_set();
+    let groups = spec.groups.entries();
+    let listed = groups.filter(|(_, group)| names.contains(&(spec.apps[group.app].name.as_str(), group.name.as_str())));
+    listed.map(|(id, _)| id).collect_set()
+}
+
+/// Copies the client groups' request rates into their `[assumed]` entries. Call this after replacing an assumed rate
+/// with another guess, which would otherwise count as stated by the user and scale autoscalers.
+pub(crate) fn keep_rates_assumed(root: &mut Table) {
+    let topic = AssumedValueKind::RequestRate;
+    let groups = topic.toml_tables_for_this_setting(root).into_iter();
+    let rates = groups.filter_map(|(name, group)| Some((name, group.get("rps")?.clone()))).collect_map();
+    let Some(assumed) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) else { return };
+    for entry in assumed.tables_in_array_mut(topic.id()) {
+        let first = entry.get(ASSUMPTION_APPLIES_TO_KEY).and_then(|names| names.as_array()?.first()?.as_str());
+        if let Some(rate) = first.and_then(|name| rates.get(name))
+            && let Some(old) = entry.get_mut("rps")
+        {
+            old.clone_from(rate);
+        }
     }
 }
 

@@ -61,8 +61,8 @@ pub(super) struct ParsedScenarioTables {
     pub(super) resolved_toml: String,
 }
 
-/// The scenario keys that affect only whether a run counts as a pass, not the simulation: `gap` (input that cannot be
-/// simulated), `assumed` (guessed values) and `strict` (whether a pass may depend on a guess).
+/// The scenario keys that limit what a pass means: `gap` (input that cannot be simulated), `assumed` (guessed values)
+/// and `strict` (whether a pass may depend on a guess).
 pub(super) struct InputGapsAndAssumptions {
     pub(super) assumptions_prevent_pass: bool,
     pub(super) gaps: Vec<Gap>,
@@ -117,6 +117,7 @@ pub(super) fn read_scenario_tables(
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     layout.network = network::build_network_spec(&apps, addressing, problems);
+    layout.network.assumed_rates = assumed::assumed_rates(&verdict_settings.assumed, &spec);
     operators::resolve_operators_and_data_replication(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);

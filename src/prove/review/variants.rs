@@ -195,6 +195,7 @@ fn scenario_with_guessed_settings_edited(
         }
     }
     changed.first()?;
+    scenario::assumed::keep_rates_assumed(&mut root);
     let varied = scenario::from_table(&scenario.name, root, &scenario.own).map(|mut varied| {
         varied.hash.clone_from(&scenario.hash);
         varied.objective.clone_from(&scenario.objective);

@@ -1,7 +1,7 @@
 //! Cluster networking beyond kube-proxy and cloud load balancers: cluster DNS, clients that resolve pod addresses, and
 //! Service addresses that one node announces.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::Span;
 use crate::engine::Dist;
@@ -20,6 +20,8 @@ pub(crate) struct NetworkSpec {
     pub(crate) lameducks: BTreeMap<AppId, Lameduck>,
     pub(crate) addressing: BTreeMap<GroupId, ClientDnsUsage>,
     pub(crate) announcements: BTreeMap<AppId, L2Announcement>,
+    /// The client groups whose `rps` the import assumed. Autoscalers ignore that rate.
+    pub(crate) assumed_rates: BTreeSet<GroupId>,
 }
 
 impl NetworkSpec {

@@ -126,13 +126,13 @@ impl HpaController {
         }
         let measured_at = Time::ZERO + ctx.now.since(Time::ZERO + METRICS_SERVER_RESOLUTION);
         let spec = ctx.spec;
-        let groups = || spec.groups.iter().filter(|group| group.app == app);
-        if let Some(change) = groups().filter_map(|group| group.next_change(measured_at)).min() {
+        let groups = spec.groups.iter().filter(|group| group.app == app);
+        if let Some(change) = groups.filter_map(|group| group.next_change(measured_at)).min() {
             self.schedule_sync(index, change + METRICS_SERVER_RESOLUTION, manager, ctx);
         }
         let current =
             ctx.store.deployments().at(app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
-        let request_rate_micros = groups().map(|group| group.rate_at(measured_at).micros()).sum();
+        let (request_rate_micros, is_partial) = stated_load(app, measured_at, ctx);
         let mut load = HpaObservedLoad { request_rate_micros, ready_pods: 0, unready_pods: 0 };
         for pod in ctx.store.pods_of(app) {
             if let Some(object) = manager.cached_pod(*pod, ctx).filter(|object| object.is_live()) {
@@ -144,7 +144,10 @@ impl HpaController {
         if current == 0 || load.ready_pods == 0 {
             return;
         }
-        let desired = load.desired_replicas(current, hpa.target.micros());
+        // If part of the load is unknown, the stated part can show that more pods are needed, but not that the initial
+        // ones are too many.
+        let floor = if is_partial { spec.apps[app].replicas.min(current) } else { 0 };
+        let desired = load.desired_replicas(current, hpa.target.micros()).max(floor);
         let limit =
             (current + HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR.0).max(current * HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR.1);
         let (stabilized, held_until) = self.scalers[index].stabilize_recommendation(desired, ctx.now);
@@ -182,6 +185,21 @@ impl HpaState {
         let (index, highest) = entries.max_by_key(|(_, replicas)| *replicas).unwrap_or((0, desired_replicas));
         (highest, expiry_of(index, &self.recommendations).filter(|_| highest > desired_replicas))
     }
+}
+
+/// Returns the request rate to `app` that the user stated, in millionths of a request per second, and whether that
+/// omits clients whose rate is assumed. A group's `steps` are always stated.
+fn stated_load(app: AppId, at: Time, ctx: &Ctx<'_>) -> (u64, bool) {
+    let assumed = &ctx.store.layout().network.assumed_rates;
+    let (mut rate, mut is_partial) = (0, false);
+    for (id, group) in ctx.spec.groups.entries().filter(|(_, group)| group.app == app) {
+        if assumed.contains(&id) && group.steps.iter().all(|step| at < Time::ZERO + step.at) {
+            is_partial = true;
+        } else {
+            rate += group.rate_at(at).micros();
+        }
+    }
+    (rate, is_partial)
 }
 
 /// Returns when metrics are available to the HPA, or `None` if the workload that serves them, such as metrics-server,
