@@ -129,7 +129,7 @@ fn read_workload_table<'a>(
     let volume = read_volume(ctx, &header, kind, &reader.optional("volume"));
     let pdb = read_pdb(ctx, &header, &reader.optional("pdb"));
     let rollout = read_rollout(ctx, &header, kind, read_pod_owner(&fields), &reader.optional("rollout"));
-    let router = read_proxy_settings(ctx, &header, &reader.optional("router"));
+    let router = read_proxy_settings(ctx, &header, &reader.optional("router"), &mut network);
     let flaw = TableValues::read_or_defaults(&BAD_APP_VERSION_TABLE, &reader.optional("flaw"));
     ctx.resolved_toml.write_table(&format!("[{header}.flaw]"), &flaw.to_toml_lines());
     let is_announced = network.read_l2_announcement(ctx, &header);
@@ -450,13 +450,19 @@ fn read_rollout(
     }
 }
 
-fn read_proxy_settings(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<RouterSpec> {
+fn read_proxy_settings(
+    ctx: &mut ReadContext<'_>,
+    header: &str,
+    item: &Item<'_>,
+    network: &mut ParsedLameduckAndL2Announcement<'_>,
+) -> Option<RouterSpec> {
     if !item.is_given() || item.is_keyword(FEATURE_DISABLED_TOML_VALUE) {
         return None;
     }
     let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
     ctx.resolved_toml.write_table(&format!("[{header}.router]"), &chosen.to_toml_lines());
     let values = &chosen.fields.values;
+    network.ready_early = values.flag("ready_early");
     Some(RouterSpec {
         sync_gap: values.span("sync_gap"),
         apply: values.dist("apply"),

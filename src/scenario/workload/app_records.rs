@@ -464,7 +464,9 @@ const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try whe
     idempotent requests, fails mid-request (proxy_next_upstream error timeout).";
 const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
 const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
-static NGINX_SETTINGS: [Setting; 5] = [
+const READY_EARLY_HELP: &str = "Whether a new pod of the ingress controller passes its readiness probe before its \
+    first endpoint sync, as Traefik's does. Requests to it fail until that sync.";
+static NGINX_SETTINGS: [Setting; 6] = [
     duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_CITATION),
     dist_setting(
         "apply",
@@ -475,13 +477,25 @@ static NGINX_SETTINGS: [Setting; 5] = [
     count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_CITATION),
     interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_CITATION),
     bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_CITATION),
+    bool_setting(
+        "ready_early",
+        "false",
+        READY_EARLY_HELP,
+        "ingress-nginx internal/ingress/controller/checker.go: /healthz fails until the backends are configured",
+    ),
 ];
-static ENVOY_SETTINGS: [Setting; 5] = [
+static ENVOY_SETTINGS: [Setting; 6] = [
     duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
     dist_setting("apply", "\"100ms\"", INGRESS_ENDPOINT_UPDATE_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
     count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_CITATION),
     interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
     bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_CITATION),
+    bool_setting(
+        "ready_early",
+        "false",
+        READY_EARLY_HELP,
+        "Envoy docs, Initialization; Istio pilot/cmd/pilot-agent/status/ready/probe.go",
+    ),
 ];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.

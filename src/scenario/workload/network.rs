@@ -43,6 +43,7 @@ impl<'a> ParsedLameduckAndL2Announcement<'a> {
             announcement_item: reader.optional(L2_ANNOUNCEMENT_KEY),
             announcement: None,
             speaker,
+            ready_early: false,
         }
     }
 
@@ -153,6 +154,7 @@ pub(crate) fn build_network_spec(
             _ => {}
         }
         network.lameducks.extend(app.network.lameduck.map(|lameduck| (id, lameduck)));
+        network.ready_early.extend(app.network.ready_early.then_some(id));
         network.announcements.extend(resolve_l2_announcement(app, apps, problems).map(|it| (id, it)));
     }
     network

@@ -48,6 +48,8 @@ pub(crate) struct ParsedLameduckAndL2Announcement<'a> {
     pub(super) announcement_item: Item<'a>,
     pub(super) announcement: Option<L2Announcement>,
     pub(super) speaker: Item<'a>,
+    /// The value of `router.ready_early`.
+    pub(super) ready_early: bool,
 }
 
 impl ParsedLameduckAndL2Announcement<'_> {

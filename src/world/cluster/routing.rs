@@ -39,6 +39,9 @@ impl World {
             }
         }
         self.traffic.routes_changed(pod, to, &mut ctx!(self));
+        if to > Revision(0) && self.serving.set_awaits_sync(pod, false) {
+            self.kubelets.serving_changed(pod, &mut ctx!(self));
+        }
     }
 
     /// Whether any group of simulated clients reaches `app` through this pod's workload, such as an ingress controller.
@@ -52,6 +55,8 @@ impl World {
         let object = self.store.pods().now(pod);
         let Some(node) = object.node.filter(|_| self.spec.apps[object.app].router.is_some()) else { return };
         let version = self.spec.control_plane.from;
+        let is_ready_early = self.store.layout().network.ready_early.contains(&object.app);
+        self.serving.set_awaits_sync(pod, !is_ready_early);
         let client = self.ingress_controllers.client(pod).unwrap_or_else(|| self.add_ingress_controller(pod, node));
         // Reset the watch: a restarted ingress controller has no cached state and must list from scratch.
         self.watches.cursor_mut(client).revision = Revision(0);

@@ -3,6 +3,11 @@
 //!
 //! Source: ingress-nginx `internal/ingress/controller/controller.go` (sync queue, `--sync-rate-limit`),
 //! `rootfs/etc/nginx/lua/balancer.lua` (backends are refreshed once a second); Envoy's EDS for Envoy-based controllers.
+//!
+//! A new pod fails its readiness probe until its first sync has finished, unless `router.ready_early` is set. Source:
+//! ingress-nginx `internal/ingress/controller/checker.go`; Istio `pilot/cmd/pilot-agent/status/ready/probe.go`; Kong
+//! `kong/status/ready.lua`; haproxytech/kubernetes-ingress, `setToReady`. Simplification: ingress-nginx passes its
+//! check once the backends are in shared memory, which is up to a second before all its workers have read them.
 
 use std::collections::BTreeMap;
 

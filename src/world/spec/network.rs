@@ -20,6 +20,8 @@ pub(crate) struct NetworkSpec {
     pub(crate) lameducks: BTreeMap<AppId, Lameduck>,
     pub(crate) addressing: BTreeMap<GroupId, ClientDnsUsage>,
     pub(crate) announcements: BTreeMap<AppId, L2Announcement>,
+    /// The ingress controllers whose readiness probe passes before their first endpoint sync.
+    pub(crate) ready_early: BTreeSet<AppId>,
     /// The client groups whose `rps` the import assumed. Autoscalers ignore that rate.
     pub(crate) assumed_rates: BTreeSet<GroupId>,
 }

@@ -1,5 +1,7 @@
 //! How each pod's IP address actually responds to connections, regardless of the pod's status in the API.
 
+use std::collections::BTreeSet;
+
 use crate::base::IdVec;
 use crate::world::ids::PodId;
 
@@ -22,6 +24,8 @@ pub enum Serving {
 #[derive(Clone, Debug, Default)]
 pub struct ServingTable {
     pods: IdVec<PodId, Serving>,
+    /// The ingress controller pods that fail their readiness probe because they have no endpoints yet.
+    unsynced: BTreeSet<PodId>,
 }
 
 impl ServingTable {
@@ -36,5 +40,13 @@ impl ServingTable {
     /// Whether a kubelet probe of the pod would succeed: it accepts connections and answers.
     pub fn answers(&self, pod: PodId) -> bool {
         matches!(self.of(pod), Serving::Open | Serving::Leaving)
+    }
+    /// Whether the pod is an ingress controller that is not ready until its first endpoint sync.
+    pub(crate) fn awaits_sync(&self, pod: PodId) -> bool {
+        self.unsynced.contains(&pod)
+    }
+    /// Sets whether the pod awaits its first endpoint sync, and returns whether that changed.
+    pub(crate) fn set_awaits_sync(&mut self, pod: PodId, awaits: bool) -> bool {
+        if awaits { self.unsynced.insert(pod) } else { self.unsynced.remove(&pod) }
     }
 }

@@ -6,6 +6,7 @@ use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::selector::Selector;
+use crate::import::output::tables::toml_string;
 use crate::import::profiles::ProductProfiles;
 use crate::import::profiles::network::{GatewayDataPlaneKind, ProxyPreset};
 use crate::import::syntax::tree::YamlRef;
@@ -25,9 +26,13 @@ const ISTIO_PROXY_PRODUCT: KnownProxyProduct =
     KnownProxyProduct { name_keywords: &["istio-ingress", "istio/proxyv2"], class_keyword: "istio", preset: "envoy" };
 const ENVOY_PROXY_PRODUCT: KnownProxyProduct =
     KnownProxyProduct { name_keywords: &["envoy"], class_keyword: "envoy", preset: "envoy" };
+/// Traefik's `/ping` succeeds before it has loaded any route. Source: traefik `pkg/ping/ping.go`; traefik/traefik issue
+/// 10458.
+const TRAEFIK: KnownProxyProduct =
+    KnownProxyProduct { name_keywords: &["traefik"], class_keyword: "traefik", preset: "nginx" };
 static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
     KnownProxyProduct { name_keywords: &["ingress-nginx", "nginx-ingress"], class_keyword: "nginx", preset: "nginx" },
-    KnownProxyProduct { name_keywords: &["traefik"], class_keyword: "traefik", preset: "nginx" },
+    TRAEFIK,
     KnownProxyProduct {
         name_keywords: &["haproxy-ingress", "haproxytech/kubernetes-ingress"],
         class_keyword: "haproxy",
@@ -70,7 +75,12 @@ impl ProxyWorkload {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
         };
-        app.table.add_line_with_assumed_value("router", format!("\"{}\"", self.product.preset), reason);
+        let preset = toml_string(self.product.preset);
+        let value = match self.product.class_keyword == TRAEFIK.class_keyword {
+            true => format!("{{ preset = {preset}, ready_early = true }}"),
+            false => preset,
+        };
+        app.table.add_line_with_assumed_value("router", value, reason);
     }
 }
 

@@ -61,7 +61,7 @@ impl Kubelets {
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
             let from = probe_initial_delay_ends_at(worker, probe, ctx.now);
-            worker.readiness = ProbeState::new_probing_since(from, succeeds);
+            worker.readiness = ProbeState::new_probing_since(from, succeeds && !ctx.serving.awaits_sync(pod));
             // From 1.22, the kubelet runs the readiness probe at once when it syncs a container that is not ready.
             if from == ctx.now && self.nodes[worker.node].version_behaviour().probe_on_sync {
                 worker.readiness.count_extra_probe_attempt();
@@ -106,7 +106,8 @@ impl Kubelets {
             self.count_probe_attempts(pod, ctx.now, ctx);
             let is_stopping = matches!(worker.stage, PodWorkerStage::PreStopHook | PodWorkerStage::Stopping);
             let app = ctx.store.pods().app(pod);
-            let fails_readiness = is_stopping && ctx.spec.apps[app].unready_at_stop
+            let fails_readiness = worker.startup_passed && ctx.serving.awaits_sync(pod)
+                || is_stopping && ctx.spec.apps[app].unready_at_stop
                 || worker.stage == PodWorkerStage::Stopping && ctx.store.layout().network.is_unready_in_lameduck(app);
             if let Some(worker) = self.workers.get_mut(pod) {
                 worker.readiness.set_result(ctx.serving.answers(pod) && !fails_readiness);
