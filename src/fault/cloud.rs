@@ -145,8 +145,9 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
         about: "A whole zone loses power: all of its nodes stop responding at once.",
         details: "A zone outage powers off every node in one zone. Control-plane nodes and node pools are distributed \
              round-robin over their `zones`: the first node is in zone-1, the second in zone-2, and so on. Only \
-             existing instances are affected; an instance launched in the zone during the outage boots normally. The \
-             fault ends when power is restored.",
+             existing instances are affected; an instance launched in the zone during the outage boots normally. A \
+             managed control plane that spans three zones stays available, and only its leaders in the zone fail over. \
+             The fault ends when power is restored.",
         settings: &[],
         sources: &[
             "Kubernetes documentation, \"Running in multiple zones\"",

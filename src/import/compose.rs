@@ -250,6 +250,7 @@ fn build_cluster_table(
                 table.add_sourced_number("control_plane.memory", &size.memory_mib);
             }
         }
+        None if cluster.settings.iter().any(|line| line.key == "control_plane.replicas") => {}
         None => {
             let reason = "managed control plane (no control-plane nodes found in the input)";
             table.add_line_with_assumed_value("control_plane.replicas", 3, reason);

@@ -13,11 +13,11 @@ use super::control::{
     InjectedFault, NoUpgradeBaselineSimulator, NoUpgradeRunSample, NoUpgradeRunSpec, WorstHarmWithoutUpgrade,
 };
 use super::cost::{NoUpgradeHarm, add_tolerance_to_baseline_harm_ns, to_nanos};
+use super::provider::ProviderPlane;
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{HarmAvoidability, HarmMetric, ViolatingRun, Violation};
 use crate::base::{Collect, DynSort, Span};
 use crate::config::{Value, ValueKind};
-use crate::fault::FaultTarget;
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
 use crate::scenario::{Scenario, Severity};
@@ -46,9 +46,7 @@ pub(crate) struct HarmClassifier {
     at_risk_time_limits: BTreeMap<AppId, Span>,
     /// Whether harm from faults that no upgrade plan can avoid also makes the plan fail.
     fails_on_residual_risk: bool,
-    /// Whether a cloud provider manages the control plane, so that the simulator must guess its size and failover
-    /// times.
-    is_control_plane_assumed: bool,
+    provider: Option<ProviderPlane>,
 }
 
 #[derive(Debug, Default)]
@@ -106,8 +104,7 @@ impl HarmClassifier {
             accepted_findings: accepted_outage_and_error_findings(scenario),
             at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
             fails_on_residual_risk: scenario.strict,
-            is_control_plane_assumed: scenario.spec.control_plane.managed
-                && scenario.layout.control_plane.hidden_from_scheduler,
+            provider: ProviderPlane::of(scenario),
         }
     }
 
@@ -119,6 +116,7 @@ impl HarmClassifier {
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
             accepted_findings: accepted_outage_and_error_findings(scenario),
             at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
+            provider: self.provider.clone(),
             ..*self
         }
     }
@@ -147,9 +145,9 @@ impl HarmClassifier {
             let compared = self.compare_with_no_upgrade_runs(run, &sample)?;
             let beyond = self.harm_beyond_no_upgrade_runs(outcome, &compared.without_upgrade);
             let mut flaws = self.harm_beyond_no_upgrade_runs(outcome, &compared.with_replayed_failovers);
-            let is_providers = self.is_managed_control_plane_risk(faults, &flaws);
+            let is_providers = !flaws.is_empty() && self.are_providers(faults);
             if is_providers {
-                flaws.clear();
+                flaws.retain(|flaw| !self.is_compared_with_no_upgrade_runs(&flaw.invariant));
             }
             let (class, excesses) = match (flaws.is_empty(), is_providers) {
                 (false, _) => (HarmAvoidability::Flaw, &flaws),
@@ -209,14 +207,9 @@ impl HarmClassifier {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
-    /// Whether the harm in `flaws` is attributed to the cloud provider rather than the upgrade plan. True if all faults
-    /// hit a provider-managed control plane, and the only harm is time at risk of dropping requests.
-    fn is_managed_control_plane_risk(&self, faults: &[InjectedFault<'_>], flaws: &[HarmBeyondNoUpgradeRuns]) -> bool {
-        self.is_control_plane_assumed
-            && !flaws.is_empty()
-            && faults.iter().all(|(fault, _)| matches!(fault.target, FaultTarget::Master(_)))
-            && flaws.iter().all(|flaw| flaw.invariant == laws::NO_EXPOSURE)
-            && self.is_compared_with_no_upgrade_runs(laws::NO_EXPOSURE)
+    /// Whether all `faults` hit a control plane that a provider runs.
+    fn are_providers(&self, faults: &[InjectedFault<'_>]) -> bool {
+        self.provider.as_ref().is_some_and(|plane| faults.iter().all(|(fault, _)| plane.is_hit_by(fault)))
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.

@@ -6,6 +6,7 @@ pub mod cost;
 pub mod levels;
 pub mod objective;
 pub mod outage;
+mod provider;
 pub mod risk;
 mod unavoidable;
 pub(super) mod violations;

@@ -484,5 +484,5 @@ const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {
     }
 }
 
-const MANAGED_CONTROL_PLANE_EXPLANATION: &str = "The fault delays endpoint updates while a node is drained. The input \
-    does not describe this managed control plane, so its size and failover times are assumptions.";
+const MANAGED_CONTROL_PLANE_EXPLANATION: &str = "The fault delays endpoint updates and the replacement of pods. The \
+    provider runs this control plane, so its size and failover times are assumptions.";

@@ -3,7 +3,7 @@
 use crate::world::cluster::{World, ctx};
 use crate::world::components::kubelet::KubeletFlaw;
 use crate::world::ids::{MasterId, NodeId, PodId, ZoneId};
-use crate::world::messages::{Disturbance, Instance, NodeProcess, Notice};
+use crate::world::messages::{ControlPlaneProcess, Disturbance, Instance, NodeProcess, Notice, Signal};
 use crate::world::store::Change;
 
 impl World {
@@ -19,13 +19,11 @@ impl World {
             Disturbance::Traffic(what) => self.traffic.befalls(what, &mut ctx!(self)),
             Disturbance::PowerOff(node) => self.power_off(node),
             Disturbance::PowerOn(node) => self.cloud.boots(node, &mut ctx!(self)),
-            Disturbance::ZoneOff(zone) => self.for_each_instance_in_zone(zone, true, World::power_off),
+            Disturbance::ZoneOff(zone) => self.fail_zone(zone, World::power_off),
             Disturbance::ZoneOn(zone) => {
                 self.for_each_instance_in_zone(zone, false, |world, node| world.cloud.boots(node, &mut ctx!(world)))
             }
-            Disturbance::ZoneLinked { zone, linked } => {
-                self.for_each_instance_in_zone(zone, true, |world, node| world.set_network_link(node, linked))
-            }
+            Disturbance::ZoneLinked { zone, linked } => self.set_zone_link(zone, linked),
             Disturbance::CutLink(node) => self.set_network_link(node, false),
             Disturbance::MendLink(node) => self.set_network_link(node, true),
             Disturbance::Flap { node, down, up } => self.cloud.flaps(node, (down, up), &mut ctx!(self)),
@@ -137,6 +135,35 @@ impl World {
     fn power_off(&mut self, node: NodeId) {
         self.cloud.power_off(node, &mut ctx!(self));
         self.on_power_off(node);
+    }
+
+    fn set_zone_link(&mut self, zone: ZoneId, linked: bool) {
+        let set = |world: &mut World, node| world.set_network_link(node, linked);
+        if linked { self.for_each_instance_in_zone(zone, true, set) } else { self.fail_zone(zone, set) }
+    }
+
+    /// Calls `fail` on each running instance in `zone`. A provider's regional control plane stays available, so its
+    /// replicas there only lose their leader elections.
+    fn fail_zone(&mut self, zone: ZoneId, fail: impl Fn(&mut World, NodeId)) {
+        let is_regional = self.store.layout().has_regional_plane(&self.spec);
+        self.for_each_instance_in_zone(zone, true, |world, node| {
+            match world.control_plane_replica_on(node).filter(|_| is_regional) {
+                Some(replica) => world.fail_over(replica),
+                None => fail(world, node),
+            }
+        });
+    }
+
+    /// Kills and restarts a replica's controller manager and scheduler. If one was the leader, there is none until its
+    /// lease has expired.
+    fn fail_over(&mut self, replica: MasterId) {
+        for process in [ControlPlaneProcess::ControllerManager, ControlPlaneProcess::Scheduler] {
+            if self.is_process_running(replica, process) {
+                self.stop_control_plane_process(replica, process, Signal::Kill);
+                self.flush_notifications_and_api_requests();
+                self.start_control_plane_process(replica, process);
+            }
+        }
     }
 
     /// Calls `action`, in id order, on each non-terminated instance in `zone` whose power state equals `powered`.

@@ -153,6 +153,9 @@ pub(crate) struct QuotaLimit {
     pub(crate) per_pod: Vec<(AppId, u64)>,
 }
 
+/// The fewest zones in which a control plane keeps its etcd quorum after losing any one of them.
+const REGIONAL_ZONES: usize = 3;
+
 static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingProfile {
     eligibility_class: 0,
     tolerates_cordon: false,
@@ -208,6 +211,16 @@ impl ClusterLayout {
             count => count as u32,
         };
         (0..count).map(move |index| listed.get(index as usize).map_or(ZoneId(index), |(zone, _)| *zone))
+    }
+
+    /// Whether a provider keeps the control plane available when a zone fails, even during an upgrade. A zonal GKE
+    /// cluster has one replica, and no such guarantee.
+    ///
+    /// Source: Amazon EKS user guide, "Understand resilience in Amazon EKS clusters"; GKE documentation, "Regional
+    /// clusters"; AKS documentation, "Use availability zones in Azure Kubernetes Service".
+    pub(crate) fn has_regional_plane(&self, spec: &Spec) -> bool {
+        let plane = &spec.control_plane;
+        plane.managed && self.launch_zones(spec, None).len().min(plane.replicas as usize) >= REGIONAL_ZONES
     }
 
     /// The zone of a new node at this position of a node group. Positions are assigned to the group's zones

@@ -5,7 +5,7 @@ use crate::base::DynSort;
 use crate::import::cluster::subnets::{AddressRange, IpAddressesPerNode, NodeGroupSubnet};
 use crate::import::cluster::upgrade_tools::toml_duration;
 use crate::import::cluster::{Cluster, NodePool};
-use crate::import::output::tables::{ValueWithOrigin, toml_int_or_percent, toml_string};
+use crate::import::output::tables::{Origin, TomlLine, ValueWithOrigin, toml_int_or_percent, toml_string};
 use crate::import::syntax::tree::YamlRef;
 
 /// The number of zones in which a regional GKE cluster has nodes by default.
@@ -17,6 +17,16 @@ const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 pub(super) fn read_terraform_gke_cluster(cluster: &mut Cluster, resource: TerraformClusterOrPool<'_>) {
     let name = if resource.is_true_at("enable_autopilot") { "gke-autopilot" } else { "gke-surge" };
     cluster.strategy.get_or_insert(resource.upgrade_tool(name));
+    // A zonal cluster has a single control-plane replica. Source: GKE documentation, "Regional clusters".
+    if let Some(location) = resource.attribute("location").filter(|at| at.text().is_some_and(is_zone)) {
+        let one = |key| TomlLine::new(key, 1, Origin::Taken(location.location()));
+        cluster.settings.extend(["control_plane.replicas", "control_plane.zones"].map(one));
+    }
+}
+
+/// Whether a location is a zone, such as `us-central1-a`, and not a region.
+fn is_zone(location: &str) -> bool {
+    location.split('-').count() > 2
 }
 
 pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: TerraformClusterOrPool<'_>) -> NodePool {
@@ -74,9 +84,8 @@ fn node_pool_zone_count(
     if let Some(count) = pool.zone_count("node_locations") {
         return pool.with_source_location(count);
     }
-    // A location is a zone, such as `us-central1-a`, if it has more dash-separated parts than a region's two.
     let location = cluster.and_then(|cluster| cluster.text_at("location")).or(pool.text_at("location"));
-    let is_zonal = location.map(|location| location.split('-').count() > 2);
+    let is_zonal = location.map(is_zone);
     match (cluster.and_then(|cluster| cluster.zone_count("node_locations")), is_zonal) {
         // A zonal GKE cluster's `node_locations` omit the cluster's own zone, so add one.
         (Some(count), _) => {

@@ -130,7 +130,9 @@ impl Cloud {
         let machines =
             || self.instances.iter().filter(|machine| machine.running).count() + launches.stopping_instances.len();
         let spent = ctx.spec.quota.is_some_and(|quota| machines() >= quota as usize);
-        if spent || launches.launch_blockers.contains(&LaunchProblem::Quota) {
+        // A provider's control plane runs in the provider's own account.
+        let is_providers = pool.is_none() && ctx.spec.control_plane.managed;
+        if spent || !is_providers && launches.launch_blockers.contains(&LaunchProblem::Quota) {
             return Err(LaunchFailure::Quota);
         }
         let holds_addresses =

@@ -204,9 +204,24 @@ impl NodeLifecycle {
                 }
             }
         }
+        if ctx.spec.control_plane.managed {
+            self.discount_provider(&mut counts, manager);
+        }
         self.update_zone_eviction_rates(&counts, queue, manager, ctx);
         self.schedule_eviction_queue_runs(manager, ctx);
         self.schedule_next_health_check(manager, ctx);
+    }
+
+    /// Removes a managed control plane's instances from the Ready nodes of each partially disrupted zone. They are not
+    /// Nodes of a real cluster, so they must not keep a zone from being fully disrupted, which resumes evictions.
+    fn discount_provider(&self, counts: &mut [(u32, u32)], manager: &ControllerContext<'_>) {
+        for (zone, (ready, unready)) in counts.iter_mut().enumerate() {
+            if zones::compute_zone_state(*ready, *unready) == ZoneState::PartialDisruption {
+                let is_ready = |node| self.nodes.get(node).is_some_and(|health| health.ready == Some(NodeReady::True));
+                let here = manager.instances.entries().filter(|(_, it)| it.pool.is_none() && it.zone.index() == zone);
+                *ready = ready.saturating_sub(here.filter(|(node, _)| is_ready(*node)).count() as u32);
+            }
+        }
     }
 
     /// Starts eviction for the nodes in a zone's queue, as far as the zone's rate limit allows.
