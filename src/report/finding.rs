@@ -81,7 +81,7 @@ fn unavailable_workloads_note(outcome: &Outcome) -> Option<String> {
 /// The summary with the scenario, strategy, versions and duration: `book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min:
 /// no requests lost`.
 pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
-    let versions = version_change_suffix(trace);
+    let versions = version_change_suffix(outcome, trace);
     let time = rough_duration(outcome.upgrade.seconds);
     let time = match outcome.upgrade.result {
         UpgradeResult::Completed => format!("in {time}"),
@@ -105,8 +105,10 @@ pub(super) fn node_versions(trace: &Trace) -> Vec<Version> {
     trace.versions.iter().copied().chain(registered).collect_set().into_iter().collect_vec()
 }
 
-/// Text such as `, 1.14.10 to 1.15.7`. Empty without a trace, or if all nodes ran the same Kubernetes version.
-pub(super) fn version_change_suffix(trace: Option<&Trace>) -> String {
-    let changed = trace.and_then(versions).filter(|(from, to)| from != to);
+/// Text such as `, 1.14.10 to 1.15.7`. It names the upgrade's target even if no node reached it. Empty without a
+/// trace, or if the version was not meant to change.
+pub(super) fn version_change_suffix(outcome: &Outcome, trace: Option<&Trace>) -> String {
+    let planned = trace.and_then(versions).map(|(from, to)| (from, outcome.upgrade.missed_target.unwrap_or(to)));
+    let changed = planned.filter(|(from, to)| from != to);
     changed.map_or(String::new(), |(from, to)| format!(", {from} to {to}"))
 }

@@ -30,6 +30,8 @@ pub(super) fn must_upgrade_to_target_version(scenario: &Scenario) -> bool {
 struct TotalAndOutdatedNodeCounts {
     nodes: u64,
     outdated: u64,
+    /// The outdated nodes that have not even reached an intermediate version.
+    untouched: u64,
 }
 
 /// For each node group that the upgrade left with outdated nodes, counts all its running nodes and the outdated ones.
@@ -43,13 +45,21 @@ fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, TotalAndOutda
         let tally = groups.entry(instance.pool).or_default();
         tally.nodes += 1;
         tally.outdated += u64::from(instance.version < plane.to);
+        tally.untouched += u64::from(instance.version < plane.to && instance.version <= plane.from);
     }
     groups.retain(|_, tally| tally.outdated > 0);
     groups
 }
 
+/// Counts the user's nodes that are below the target version. That excludes a managed control plane, and surge nodes
+/// that were launched at an intermediate version beyond their group's size.
 pub(super) fn outdated_node_count(world: &World) -> u64 {
-    outdated_node_groups(world).values().map(|tally| tally.outdated).sum()
+    let (spec, plane) = (world.spec(), &world.spec().control_plane);
+    let count = |(pool, tally): (Option<PoolId>, TotalAndOutdatedNodeCounts)| {
+        let size = pool.map_or(plane.replicas, |pool| spec.pools[pool].count);
+        tally.outdated.min(size.into()).max(tally.untouched)
+    };
+    outdated_node_groups(world).into_iter().filter(|(pool, _)| pool.is_some() || !plane.managed).map(count).sum()
 }
 
 /// Checks that an upgrade tool which reported success brought all nodes to the target version.
@@ -78,12 +88,17 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({}){remedy}", parts.join(", ")))
 }
 
-/// Counts the running nodes by node group and version. A managed control plane has no nodes that users see.
+/// Counts the running nodes by node group and version. Users have no nodes for a managed control plane or for a pool
+/// that only hosts simulated clients.
 pub(super) fn final_node_counts(world: &World) -> Vec<NodeCount> {
     let spec = world.spec();
     let mut counts: BTreeMap<(Option<PoolId>, Version), NodeCount> = BTreeMap::new();
     for (node, instance) in world.cloud().instances().entries() {
-        if !instance.running || instance.pool.is_none() && spec.control_plane.managed {
+        let is_users = match instance.pool {
+            Some(pool) => world.store().layout().is_visible_to_scheduler(spec, Some(pool)),
+            None => !spec.control_plane.managed,
+        };
+        if !instance.running || !is_users {
             continue;
         }
         let count = counts.entry((instance.pool, instance.version)).or_insert_with(|| NodeCount {

@@ -363,6 +363,7 @@ fn build_upgrade_result_summary(scenario: &Scenario, run: &Simulation, ending: &
         steps: Vec::new(),
         remarks: remarks.collect_vec(),
         commands: runbook.map(command_results).unwrap_or_default(),
+        missed_target: is_behind.then_some(scenario.spec.control_plane.to),
         pdb_block,
         runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),
     }

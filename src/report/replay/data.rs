@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use super::super::figures::{clock, format_count};
-use super::super::finding::{title, versions};
+use super::super::finding::{title, version_change_suffix, versions};
 use super::super::safe::escaped;
 use super::changes::{self, round_to_microseconds, upgrade_phase_index};
 use super::{events, findings};
@@ -182,7 +182,7 @@ pub(super) fn escape_control_chars(text: &str) -> String {
 }
 
 fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHeader {
-    let between = versions(trace).map_or(String::new(), |(from, to)| format!(", {from} to {to}"));
+    let between = version_change_suffix(outcome, Some(trace));
     let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
     let tally = affected_workload_count_text(outcome).map(|tally| format!("{}: {tally}", scenario.name));
     let (hash, events) = (&scenario.hash, format_count(outcome.events));

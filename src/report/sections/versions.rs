@@ -8,6 +8,7 @@ use crate::report::figures::{clock, counted};
 use crate::report::finding::versions;
 use crate::report::layout::page::Page;
 use crate::report::safe::padded;
+use crate::sim::Outcome;
 use crate::world::ids::NodeId;
 use crate::world::messages::Fact;
 
@@ -86,24 +87,33 @@ pub(crate) fn pool_name_from_node_label(label: &str) -> &str {
 }
 
 /// Prints the VERSIONS section, unless all nodes ran the same version throughout.
-pub(crate) fn print_versions_section(page: &mut Page, trace: &Trace) {
+pub(crate) fn print_versions_section(page: &mut Page, outcome: &Outcome, trace: &Trace) {
     let Some((start_version, to)) = versions(trace).filter(|(start_version, to)| start_version != to) else { return };
+    let to = outcome.upgrade.missed_target.unwrap_or(to);
     let (by_group, at_end) = (node_registrations_by_pool_and_version(trace), final_versions(trace, start_version));
     page.heading("VERSIONS", &format!("upgrading from {start_version}"));
     let (control_plane, pools): (Vec<_>, Vec<_>) = by_group.iter().partition(|(name, _)| *name == CONTROL_PLANE_LABEL);
     for (name, arrivals) in control_plane.into_iter().chain(pools).take(MAX_LISTED_NODE_GROUPS) {
+        // Only a managed control plane hides its etcd.
+        let is_managed = name == CONTROL_PLANE_LABEL && outcome.etcd.is_none();
         let describe_version = |(version, arrivals): (&Version, &NodeRegistrations)| {
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();
-            describe_nodes_reaching_version(*version, arrivals, behind)
+            match (is_managed, behind) {
+                (false, _) => describe_nodes_reaching_version(*version, arrivals, behind),
+                (true, 0) => format!("reached {version} at {}", clock(arrivals.last_at_secs)),
+                (true, _) => format!("partly reached {version} at {}", clock(arrivals.last_at_secs)),
+            }
         };
         // Describe only the versions newer than the starting version, because a node that rejoins at the old version
         // was not upgraded.
-        let descriptions =
+        let mut descriptions =
             arrivals.iter().filter(|(version, _)| **version > start_version).map(describe_version).collect_vec();
-        let descriptions =
-            if descriptions.is_empty() { format!("no node reached {to}") } else { descriptions.join("; ") };
-        page.paragraph(&format!("  {}  ", padded(name, 14)), &descriptions);
+        let is_short = outcome.upgrade.missed_target.is_some() && !arrivals.contains_key(&to);
+        if descriptions.is_empty() || is_short {
+            descriptions.push(format!("{} {to}", if is_managed { "did not reach" } else { "no node reached" }));
+        }
+        page.paragraph(&format!("  {}  ", padded(name, 14)), &descriptions.join("; "));
     }
     page.append_omitted_count("  ", by_group.len().saturating_sub(MAX_LISTED_NODE_GROUPS), " node pools");
 }
@@ -116,7 +126,7 @@ mod tests {
     #[test]
     fn reports_when_each_node_group_reached_the_new_version() {
         let mut page = Page::new(false);
-        print_versions_section(&mut page, &fixtures::small_trace());
+        print_versions_section(&mut page, &fixtures::passing_outcome(), &fixtures::small_trace());
         let text = page.finish();
         assert!(
             text.starts_with("\nVERSIONS  upgrading from 1.14.10\n  control plane   3 nodes reached 1.15.7 "),
@@ -136,7 +146,7 @@ mod tests {
             let nodes = 6 + launched.count();
             trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();
             let mut page = Page::new(false);
-            print_versions_section(&mut page, &trace);
+            print_versions_section(&mut page, &fixtures::passing_outcome(), &trace);
             page.finish()
         };
         let text = stopped_at(1560.0);

@@ -75,7 +75,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, desti
     print_upgrade_result_and_timeline(&mut page, outcome);
     end_state::print_capacity_used_and_node_states(&mut page, outcome);
     if let Some(trace) = trace {
-        versions::print_versions_section(&mut page, trace);
+        versions::print_versions_section(&mut page, outcome, trace);
     }
     print_control_plane(&mut page, outcome);
     synthetic_probes::print_synthetic_probes(&mut page, outcome);
@@ -98,7 +98,7 @@ fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) 
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::affected_workload_count_text(outcome);
     page.styled_line(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
-    let (name, versions) = (&outcome.scenario.name, version_change_suffix(trace));
+    let (name, versions) = (&outcome.scenario.name, version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
 }
 

@@ -39,6 +39,7 @@ fn empty_outcome() -> Outcome {
             steps: Vec::new(),
             remarks: Vec::new(),
             commands: Vec::new(),
+            missed_target: None,
             pdb_block: None,
             runbook_stop: None,
         },

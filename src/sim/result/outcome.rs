@@ -101,7 +101,8 @@ pub struct Outcome {
     pub peak_extra_nodes: u64,
     /// Price of the extra node-hours in the node pools that set `price_per_hour`. Null if no node pool does.
     pub extra_cost: Option<f64>,
-    /// The nodes that were running when the run ended, by node group and version. A managed control plane is omitted.
+    /// The nodes that were running when the run ended, by node group and version. A managed control plane and pools
+    /// that only host simulated clients are omitted.
     pub final_nodes: Vec<NodeCount>,
     /// Number of connections between components that violated the version skew policy.
     pub skew_violations: u64,
@@ -243,6 +244,9 @@ pub struct Upgrade {
     /// The commands of the runbook, in the order in which they ran. Empty for any other strategy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commands: Vec<CommandResult>,
+    /// The target version, if the upgrade was meant to reach it and did not complete.
+    #[serde(skip)]
+    pub(crate) missed_target: Option<crate::base::Version>,
     #[serde(skip)]
     pub(crate) pdb_block: Option<HowPdbsBlockedUpgrade>,
     #[serde(skip)]
