@@ -3,16 +3,13 @@
 //! Each entry repeats the guessed values and names the workloads, client groups or node pools that have them. An entry
 //! stops applying to one of these once the user edits or overrides its value.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Map, Value as Json, json};
 
 use super::context::{ReadContext, closed_object_schema};
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
-use crate::world::ids::GroupId;
-use crate::world::spec::Spec;
+use crate::world::spec::{ClusterLayout, Spec};
 
 pub(crate) const ASSUMED_VALUES_TOML_KEY: &str = "assumed";
 /// The key of an `[assumed]` entry that lists the workloads, client groups or node pools that the entry applies to.
@@ -205,15 +202,6 @@ pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<Sou
     }
 }
 
-/// The client groups whose request rate is assumed.
-pub(super) fn assumed_rates(assumed: &[GuessedSettingValues], spec: &Spec) -> BTreeSet<GroupId> {
-    let entries = assumed.iter().filter(|entry| entry.topic == AssumedValueKind::RequestRate);
-    let names = entries.flat_map(|entry| &entry.applies_to).filter_map(|name| name.split_once('/')).collect_set();
-    let groups = spec.groups.entries();
-    let listed = groups.filter(|(_, group)| names.contains(&(spec.apps[group.app].name.as_str(), group.name.as_str())));
-    listed.map(|(id, _)| id).collect_set()
-}
-
 /// Copies the client groups' request rates into their `[assumed]` entries. Call this after replacing an assumed rate
 /// with another guess, which would otherwise count as stated by the user and scale autoscalers.
 pub(crate) fn keep_rates_assumed(root: &mut Table) {
@@ -228,6 +216,16 @@ pub(crate) fn keep_rates_assumed(root: &mut Table) {
         {
             old.clone_from(rate);
         }
+    }
+}
+
+/// Removes `[assumed]` from a copy of the scenario's table, so that a replay tries no other values. The request rates
+/// stay listed if an autoscaler would otherwise follow them.
+pub(crate) fn forget_assumptions(root: &mut Table, spec: &Spec, layout: &ClusterLayout) {
+    if !layout.network.assumed_rates.iter().any(|group| spec.apps[spec.groups[*group].app].hpa.is_some()) {
+        root.entries.retain(|(key, _)| key.name != ASSUMED_VALUES_TOML_KEY);
+    } else if let Some(topics) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) {
+        topics.entries.retain(|(key, _)| key.name == AssumedValueKind::RequestRate.id());
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::accepted::{self, AcceptedFindings};
-use super::assumed::{self, GuessedSettingValues};
+use super::assumed::{self, AssumedValueKind, GuessedSettingValues};
 use super::cloud::{self, ManagedKubernetesCloud};
 use super::context::{ReadContext, SCHEMA};
 use super::gaps::{self, Gap};
@@ -30,7 +30,7 @@ use crate::strategy::hops::target_versions_per_upgrade_step;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
-use crate::world::ids::{AppId, PoolId};
+use crate::world::ids::{AppId, GroupId, PoolId};
 use crate::world::spec::{ClusterLayout, Spec};
 
 /// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
@@ -67,6 +67,17 @@ pub(super) struct InputGapsAndAssumptions {
     pub(super) assumptions_prevent_pass: bool,
     pub(super) gaps: Vec<Gap>,
     pub(super) assumed: Vec<GuessedSettingValues>,
+}
+
+impl InputGapsAndAssumptions {
+    /// The client groups whose request rate is assumed.
+    fn assumed_rates(&self, spec: &Spec) -> BTreeSet<GroupId> {
+        let entries = self.assumed.iter().filter(|entry| entry.topic == AssumedValueKind::RequestRate);
+        let names = entries.flat_map(|entry| &entry.applies_to).filter_map(|name| name.split_once('/')).collect_set();
+        let groups = spec.groups.entries();
+        let listed = groups.filter(|(_, it)| names.contains(&(spec.apps[it.app].name.as_str(), it.name.as_str())));
+        listed.map(|(id, _)| id).collect_set()
+    }
 }
 
 /// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
@@ -116,8 +127,7 @@ pub(super) fn read_scenario_tables(
     let plane = ctx.resolve_control_plane_hosting(&mut cluster, &mut strategy);
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
-    layout.network = network::build_network_spec(&apps, addressing, problems);
-    layout.network.assumed_rates = assumed::assumed_rates(&verdict_settings.assumed, &spec);
+    layout.network = network::build_network_spec(&apps, addressing, verdict_settings.assumed_rates(&spec), problems);
     operators::resolve_operators_and_data_replication(&apps, eviction_hooks, &mut spec, &mut layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);

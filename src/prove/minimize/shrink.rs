@@ -388,8 +388,10 @@ impl<'s> Minimizer<'s> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             self.try_lower_integer_setting(&[app, key_path(&["replicas"])].concat())?;
         }
-        // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on it.
-        if self.original.invariant != laws::ETCD_QUORUM {
+        // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on it,
+        // or if a provider runs them: fewer would add API outages that the real cluster does not have.
+        let is_managed = self.parse_scenario(&self.table).is_ok_and(|scenario| scenario.spec.control_plane.managed);
+        if self.original.invariant != laws::ETCD_QUORUM && !is_managed {
             self.try_lower_integer_setting(&key_path(&["cluster", "control_plane", "replicas"]))?;
         }
         Ok(())
@@ -399,6 +401,10 @@ impl<'s> Minimizer<'s> {
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
             let groups = [app, key_path(&["traffic"])].concat();
             self.try_remove_each_toml_entry(&groups)?;
+            // A lowered rate would count as stated, and autoscalers would follow it.
+            if self.table.get(scenario::assumed::ASSUMED_VALUES_TOML_KEY).is_some() {
+                continue;
+            }
             for group in edit::child_paths(&self.table, &groups) {
                 self.try_lower_integer_setting(&[group, key_path(&["rps"])].concat())?;
             }

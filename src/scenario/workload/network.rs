@@ -1,7 +1,7 @@
 //! Reads a workload's networking keys for serving after SIGTERM (`lameduck`) and MetalLB-style announcements
 //! (`l2_announcement`, `l2_speaker`), and its clients' DNS keys (`dns_queries`, `address_cache`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
@@ -140,9 +140,10 @@ fn read_table_unless_none(
 pub(crate) fn build_network_spec(
     apps: &[ParsedWorkload<'_>],
     addressing: BTreeMap<GroupId, ClientDnsUsage>,
+    assumed_rates: BTreeSet<GroupId>,
     problems: &Diagnostics,
 ) -> NetworkSpec {
-    let mut network = NetworkSpec { addressing, ..NetworkSpec::default() };
+    let mut network = NetworkSpec { addressing, assumed_rates, ..NetworkSpec::default() };
     for (index, app) in apps.iter().enumerate() {
         let id = AppId::from_index(index);
         match app.fields.values.choice("addon") {
