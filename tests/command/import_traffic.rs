@@ -63,3 +63,14 @@ fn a_backend_whose_callers_are_unknown_still_fails_the_upgrade() {
     let front = workload_yaml("web", 3, "LoadBalancer", &format!("{READINESS_PROBE_YAML}{PRESTOP_HOOK_YAML}"));
     assert_exit_code(&(front + &workload_yaml("stock", 1, "ClusterIP", READINESS_PROBE_YAML)), "kubeadm", 1);
 }
+
+#[test]
+fn a_failed_upgrade_names_its_target_and_omits_the_pool_of_the_simulated_clients() {
+    let manifests = workload_yaml("web", 1, "ClusterIP", "").replace("maxUnavailable: 1", "minAvailable: 1");
+    let node = "---\n{apiVersion: v1, kind: Node, metadata: {name: main-1}, status: {allocatable: {cpu: '4', \
+        memory: 16Gi}, conditions: [{type: Ready, status: 'True'}], nodeInfo: {kubeletVersion: v1.33.0}}}\n";
+    let dir = TestDir::with_files(&[("all.yaml", &(manifests + node))]);
+    let output = dir.run("run all.yaml --no-out --seed 1 --to 1.35 --strategy eks-managed").assert_code(1);
+    let output = output.assert_says("1.33.0 to 1.35.0").assert_says("1 node not upgraded");
+    assert!(!output.stdout.contains("\n  clients "), "{}", output.stdout);
+}

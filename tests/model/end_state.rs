@@ -125,6 +125,15 @@ fn extra_cost_is_node_hours_times_the_node_price() {
 }
 
 #[test]
+fn an_upgrade_that_stops_at_an_intermediate_version_counts_only_the_users_nodes() {
+    let blocked = ["cluster.version.from='1.33.2'", "strategy.hops='each-minor'", "app.web.pdb={min_available=3}"];
+    let outcome = outcome("eks-managed", &[&blocked[..], &["cluster.control_plane.replicas=3"]].concat());
+    assert_eq!((outcome.upgrade.result, outcome.upgrade.outdated_nodes), (UpgradeResult::Failed, 6));
+    assert!(worker_counts(&outcome).iter().map(|(_, nodes, _)| nodes).sum::<u64>() > 6, "surge nodes remain");
+    assert!(outcome.final_nodes.iter().all(|nodes| nodes.pool.as_deref() == Some("workers")));
+}
+
+#[test]
 fn a_rollback_is_reported_with_its_duration_once_every_pool_is_back() {
     let second_pool = r#"node_pool=[{ name = "workers", count = 6 }, { name = "small", count = 1 }]"#;
     let outcome = outcome("aks-blue-green", &[second_pool, "strategy.cancel_after=5m"]);

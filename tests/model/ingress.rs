@@ -162,3 +162,20 @@ fn event_count_is_independent_of_the_request_rate_behind_an_ingress() {
     };
     assert_eq!(events("10"), events("100000"));
 }
+
+/// The first sync takes much longer here than the start of the process.
+#[test]
+fn a_new_ingress_pod_is_ready_only_after_its_first_sync() {
+    let lost = |preset: &str, extra: &str| {
+        let base = ingress_scenario(preset, "front", GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, "");
+        let scenario = parse("slow", scenario::resolved(&base), &["app.front.router.apply='8s'", extra]);
+        let outcome = run(&scenario, 1);
+        assert_eq!(outcome.pods.min_ready["front"], 3);
+        outcome.requests.lost
+    };
+    for preset in ["nginx", "envoy"] {
+        assert_eq!(lost(preset, "app.front.router.ready_early=false"), 0, "{preset}");
+        assert!(lost(preset, "app.front.router.ready_early=true") > 0, "{preset}");
+        assert!(lost(preset, "app.front.readiness='none'") > 0, "{preset}");
+    }
+}

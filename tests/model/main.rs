@@ -10,6 +10,7 @@ mod schema_checker;
 
 mod answers;
 mod api;
+mod autoscalers;
 mod balancers;
 mod book;
 mod builtin_scenarios;
@@ -33,6 +34,7 @@ mod ingress;
 mod instances;
 mod library;
 mod live_dumps;
+mod managed_planes;
 mod manifests;
 mod operators;
 mod pins;

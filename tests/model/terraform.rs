@@ -101,6 +101,18 @@ fn gke_counts_nodes_per_zone_and_lists_each_pool_once() {
 }
 
 #[test]
+fn only_a_zonal_gke_cluster_has_a_single_control_plane_replica() {
+    for (location, replicas) in [("europe-west1-b", 1), ("europe-west1", 3)] {
+        let cluster = json!({
+            "name": "shop", "location": location, "master_version": "1.32.4-gke.1",
+            "node_pool": [{ "name": "main", "node_count": 2 }],
+        });
+        let file = state_json(&[terraform_resource_json("google_container_cluster.a", cluster)]);
+        assert_imports(&file, &[&format!("control_plane.replicas = {replicas}")]);
+    }
+}
+
+#[test]
 fn an_aks_pool_takes_addresses_for_all_its_pods_from_its_subnet() {
     let cluster = json!({
         "name": "shop", "current_kubernetes_version": "1.33.5", "network_profile": [{ "network_plugin": "azure" }],

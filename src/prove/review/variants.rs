@@ -235,3 +235,19 @@ fn map_assumed_integer_values(table: &mut Table, topic: AssumedValueKind, transf
     }
     differs
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_higher_guess_of_the_request_rate_is_still_hidden_from_autoscalers() {
+        let text = "schema = 1\ncluster.version = { from = '1.33.4', to = '1.34.2' }\nstrategy.name = 'kubeadm'\n\
+            node_pool = [{ name = 'workers', count = 2 }]\nassumed.request-rate = [{ rps = 10, of = ['web/users'] }]\n\
+            app.web = { service = 'LoadBalancer', traffic.users = { from = 'outside', rps = 10 } }";
+        let scenario = scenario::parse("web.toml", text, &[], None).unwrap();
+        let varied = with_worse_assumed_values(&scenario, AssumedValueKind::RequestRate).unwrap().scenario.unwrap();
+        assert_ne!(varied.spec.groups, scenario.spec.groups);
+        assert_eq!(varied.layout.network.assumed_rates.len(), 1);
+    }
+}

@@ -67,6 +67,19 @@ fn ingress_traffic_passes_through_its_controller_if_that_is_in_the_input() {
 }
 
 #[test]
+fn traefik_is_ready_before_it_has_routes() {
+    let ingress = "spec: {ingressClassName: traefik, defaultBackend: {service: {name: web, port: {number: 80}}}}";
+    let manifests = [
+        deployment_yaml("", ""),
+        flow_style_manifest("v1", "Service", "name: web", "spec: {selector: {app: web}, ports: [{port: 80}]}"),
+        flow_style_manifest("networking.k8s.io/v1", "Ingress", "name: web", ingress),
+        deployment_yaml("", "").replace("name: web}", "name: traefik}").replace("app: web", "app: ingress"),
+    ];
+    let router = scenario_value(&import_yaml_text(&manifests.concat()), "[app.traefik]", "router");
+    assert_eq!(router.as_deref(), Some("{ preset = \"nginx\", ready_early = true }"));
+}
+
+#[test]
 fn env_var_with_a_service_address_adds_a_caller_and_is_never_printed() {
     let shop = |variable: &str| {
         let pod = format!("containers: [{{name: a, env: [{{{variable}}}]}}]");
