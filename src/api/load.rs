@@ -60,8 +60,7 @@ impl Scenario {
         overrides: &[String],
         strategy: Option<&str>,
     ) -> Result<Scenario, ScenarioError> {
-        let scenario = scenario::parse("<imported>", &imported.scenario, overrides, strategy)?;
-        Ok(scenario.with_locations(imported.places.clone()))
+        scenario::parse_imported(&imported.scenario, &imported.places, (overrides, strategy))
     }
 
     /// Reads a scenario file, such as a saved counterexample.

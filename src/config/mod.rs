@@ -50,6 +50,7 @@ pub use settings::{
     CatalogEntry, CatalogEntry as Entry, Setting, SettingKind, SettingKind as Kind, SettingValues,
     SettingValues as Values, read,
 };
+pub(crate) use source::Origin;
 pub use source::{Source, SourceId, Sources, TextSpan};
 pub use table::parse;
 pub use value::{Key, Table, Value, ValueKind};

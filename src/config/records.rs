@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::diagnostic::{Diagnostics, InputLocation};
+use super::diagnostic::Diagnostics;
 use super::source::Sources;
 use crate::base::Collect;
 
@@ -31,20 +31,15 @@ pub struct DiagnosticRecord {
 /// Converts all diagnostics to records, in source order.
 pub fn records(sources: &Sources, problems: &Diagnostics) -> Vec<DiagnosticRecord> {
     let record = |problem: super::Diagnostic| {
-        let (source, span) = match problem.place {
-            InputLocation::At(id, span) => (sources.get(id), Some(span)),
-            InputLocation::Whole(id) => (sources.get(id), None),
-            InputLocation::Nowhere => (None, None),
-        };
-        let at = source.zip(span).map(|(source, span)| source.line_column(span.start));
+        let at = sources.position(problem.place);
         DiagnosticRecord {
             severity: problem.severity.name(),
             code: problem.code,
             message: problem.message,
             help: problem.help,
-            file: source.map(|source| source.name.clone()),
-            line: at.map(|(line, _)| line),
-            column: at.map(|(_, column)| column),
+            file: at.as_ref().map(|at| at.file.to_owned()),
+            line: at.as_ref().and_then(|at| at.line),
+            column: at.and_then(|at| at.column),
         }
     };
     problems.sorted().into_iter().map(record).collect_vec()

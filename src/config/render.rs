@@ -8,6 +8,7 @@ use super::grouping::{DiagnosticGroup, group_similar_problems};
 use super::source::{Source, Sources, TextSpan, floor_char_boundary};
 use crate::base::Collect;
 use crate::base::text_width::{OverlongWordWrapping, wrap_words};
+use crate::base::words::counted;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{MAX_SHOWN as SHOWN, count_distinct_errors as mistakes};
@@ -76,10 +77,8 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Diagnostic, widt
     push_wrapped(text, "", &head, width);
     push_source_excerpt(text, sources, problem.place, '^', "");
     for label in &problem.labels {
-        if !in_same_source_text(problem.place, label.place) {
-            text.push_str("  at ");
-            push_location(text, sources, label.place);
-            text.push('\n');
+        if let Some(at) = sources.position(label.place).filter(|_| !in_same_source_text(problem.place, label.place)) {
+            let _ = writeln!(text, "  at {at}: ");
         }
         push_source_excerpt(text, sources, label.place, '-', &label.text);
     }
@@ -90,12 +89,16 @@ fn push_problem(text: &mut String, sources: &Sources, problem: &Diagnostic, widt
 
 fn push_other_locations(text: &mut String, sources: &Sources, other_places: &[InputLocation]) {
     const MAX_LISTED_LINE_NUMBERS: usize = 8;
-    let line = |place: &InputLocation| match place {
-        InputLocation::At(id, span) => sources.get(*id).map(|source| source.line_column(span.start).0.to_string()),
-        InputLocation::Whole(_) | InputLocation::Nowhere => None,
+    let line = |place: &InputLocation| {
+        let position = sources.position(*place)?;
+        // The origins of a generated text have no column, and can be in different files.
+        Some(if position.column.is_some() { position.line?.to_string() } else { position.to_string() })
     };
     let lines = other_places.iter().filter_map(line).take(MAX_LISTED_LINE_NUMBERS).collect_vec();
-    if other_places.is_empty() {
+    if lines.is_empty() {
+        if !other_places.is_empty() {
+            let _ = writeln!(text, "  also in {}", counted(other_places.len() as u64, "more place"));
+        }
         return;
     }
     let more = match other_places.len() - lines.len() {
@@ -112,19 +115,8 @@ fn in_same_source_text(a: InputLocation, b: InputLocation) -> bool {
 
 /// Appends the known parts of the prefix `name:line:column: `.
 fn push_location(text: &mut String, sources: &Sources, place: InputLocation) {
-    match place {
-        InputLocation::At(id, span) => {
-            if let Some(source) = sources.get(id) {
-                let (line, column) = source.line_column(span.start);
-                let _ = write!(text, "{}:{line}:{column}: ", escaped(&source.name));
-            }
-        }
-        InputLocation::Whole(id) => {
-            if let Some(source) = sources.get(id) {
-                let _ = write!(text, "{}: ", escaped(&source.name));
-            }
-        }
-        InputLocation::Nowhere => {}
+    if let Some(position) = sources.position(place) {
+        let _ = write!(text, "{position}: ");
     }
 }
 
@@ -133,7 +125,7 @@ fn push_source_excerpt(text: &mut String, sources: &Sources, place: InputLocatio
     let InputLocation::At(id, span) = place else { return };
     let Some(source) = sources.get(id).filter(|source| !source.text.is_empty()) else { return };
     let excerpt = SourceLineExcerpt::around_span(source, span);
-    let (line, _) = source.line_column(span.start);
+    let line = if sources.origins(id).is_some() { String::new() } else { source.line_column(span.start).0.to_string() };
     let number = format!("{line:>5}");
     let _ = writeln!(text, "{number} | {}", excerpt.line);
     let underline: String = std::iter::repeat_n(underline_char, excerpt.underline_width).collect();

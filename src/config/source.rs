@@ -1,8 +1,10 @@
 //! Input texts that diagnostics point into: the scenario file and the `--set` arguments.
 
+use std::fmt;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 
 use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, code};
 use super::encoding::{binary_file_error, utf16};
@@ -59,7 +61,30 @@ pub struct SourceId(pub u32);
 /// All input texts of one command, such as the scenario file and `--set` arguments, in the order they were added.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
-    all: Vec<Source>,
+    /// Each text, with the origins of its parts if it was generated from other files.
+    all: Vec<(Source, Option<Arc<[Origin]>>)>,
+}
+
+/// The file and line from which a part of a generated text was derived.
+#[derive(Clone, Debug)]
+pub(crate) struct Origin {
+    pub(crate) span: TextSpan,
+    pub(crate) file: String,
+    pub(crate) line: usize,
+}
+
+/// A location in a file or argument that the user has.
+pub(super) struct Position<'a> {
+    pub(super) file: &'a str,
+    pub(super) line: Option<usize>,
+    pub(super) column: Option<usize>,
+}
+
+impl fmt::Display for Position<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&escaped(self.file))?;
+        self.line.iter().chain(&self.column).try_for_each(|number| write!(f, ":{number}"))
+    }
 }
 
 impl Sources {
@@ -72,13 +97,39 @@ impl Sources {
     pub fn add(&mut self, name: impl Into<String>, text: &str) -> SourceId {
         let id = SourceId(self.all.len() as u32);
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        self.all.push(Source { name: name.into(), text: text.to_owned() });
+        self.all.push((Source { name: name.into(), text: text.to_owned() }, None));
         id
     }
 
     /// Returns the input text with this id, or `None` if the id is unknown.
     pub fn get(&self, id: SourceId) -> Option<&Source> {
-        self.all.get(id.0 as usize)
+        self.all.get(id.0 as usize).map(|(source, _)| source)
+    }
+
+    /// Marks a text that exists in no file. Diagnostics then point at its origins, or have no location.
+    pub(crate) fn mark_generated(&mut self, id: SourceId, origins: Vec<Origin>) {
+        self.all[id.0 as usize].1 = Some(origins.into());
+    }
+
+    /// The origins of a generated text. `None` for any other.
+    pub(super) fn origins(&self, id: SourceId) -> Option<&[Origin]> {
+        self.all.get(id.0 as usize)?.1.as_deref()
+    }
+
+    pub(super) fn position(&self, place: InputLocation) -> Option<Position<'_>> {
+        let (id, at) = match place {
+            InputLocation::At(id, span) => (id, Some(span.start)),
+            InputLocation::Whole(id) => (id, None),
+            InputLocation::Nowhere => return None,
+        };
+        if let Some(origins) = self.origins(id) {
+            let at = at?;
+            let origin = origins.iter().find(|origin| (origin.span.start..origin.span.end).contains(&at))?;
+            return Some(Position { file: &origin.file, line: Some(origin.line), column: None });
+        }
+        let source = self.get(id)?;
+        let (line, column) = at.map(|at| source.line_column(at)).unzip();
+        Some(Position { file: &source.name, line, column })
     }
 
     /// Returns the source's text, or an empty string if the id is unknown.

@@ -13,8 +13,8 @@ use super::upgrade::{fault, strategy};
 use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
 use crate::base::{Collect, IdVec, Ratio, Span};
 use crate::config::{
-    Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Override, Severity, SourceId, Sources, Table, Value,
-    ValueKind, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
+    Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Origin, Override, Severity, SourceId, Sources,
+    Table, Value, ValueKind, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
 };
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
@@ -319,32 +319,67 @@ pub fn parse_with(
     parse_scenario_source(sources, problems, id, &stem, overrides, strategy, own)
 }
 
+/// Parses the text that the import generated. `places` has the `FILE:LINE` of each workload's manifest. Findings,
+/// errors and warnings point there, because the user has no file with this text.
+pub(crate) fn parse_imported(
+    text: &str,
+    places: &[(String, String)],
+    changes: (&[String], Option<&str>),
+) -> Result<Scenario, ScenarioError> {
+    const NAME: &str = "<imported>";
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let file = sources.add(NAME, text);
+    let root = parse_text(&sources, file, &problems);
+    let places = places.iter().cloned().collect_map();
+    let origin = |(key, value): &(Key, Value)| {
+        let (path, line) = places.get(&key.name)?.rsplit_once(':')?;
+        let InputLocation::At(_, span) = key.place.to(last_place(value)) else { return None };
+        Some(Origin { span, file: path.to_owned(), line: line.parse().ok()? })
+    };
+    let workloads = root.child_table("app").into_iter().flat_map(|apps| &apps.entries);
+    sources.mark_generated(file, workloads.filter_map(origin).collect_vec());
+    let sources = ScenarioSources { sources, file, default_name: NAME };
+    Ok(override_and_build(root, sources, problems, changes, &Extensions::default())?.with_locations(places))
+}
+
+/// The location of the last value inside `value`, or of `value` itself.
+fn last_place(value: &Value) -> InputLocation {
+    let entries = value.as_table().into_iter().flat_map(|table| &table.entries);
+    entries.map(|(_, inner)| last_place(inner)).fold(value.place, InputLocation::max)
+}
+
 fn parse_scenario_source(
-    mut sources: Sources,
+    sources: Sources,
     problems: Diagnostics,
-    id: SourceId,
-    file_stem: &str,
+    file: SourceId,
+    default_name: &str,
     overrides: &[String],
     strategy: Option<&str>,
     custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
-    let mut root = parse_text(&sources, id, &problems);
+    let root = parse_text(&sources, file, &problems);
+    let sources = ScenarioSources { sources, file, default_name };
+    override_and_build(root, sources, problems, (overrides, strategy), custom_catalog)
+}
+
+fn override_and_build(
+    mut root: Table,
+    mut texts: ScenarioSources<'_>,
+    problems: Diagnostics,
+    (overrides, strategy): (&[String], Option<&str>),
+    custom_catalog: &Extensions,
+) -> Result<Scenario, ScenarioError> {
     presets::expand_preset_shorthands(&mut root);
     for (index, argument) in overrides.iter().enumerate() {
         let name = format!("--set #{}", index + 1);
-        if let Some(change) = Override::parse(argument, &name, &mut sources, &problems) {
+        if let Some(change) = Override::parse(argument, &name, &mut texts.sources, &problems) {
             presets::apply_override(&change, &mut root, &problems);
         }
     }
     if let Some(name) = strategy {
-        strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut sources, &problems);
+        strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut texts.sources, &problems);
     }
-    validate_and_build_scenario(
-        root,
-        ScenarioSources { sources, file: id, default_name: file_stem },
-        problems,
-        custom_catalog,
-    )
+    validate_and_build_scenario(root, texts, problems, custom_catalog)
 }
 
 /// The TOML texts that a scenario was read from: its file and any overrides.

@@ -35,11 +35,11 @@ pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
 pub use context::SCHEMA;
 pub use custom_definitions::{Extensions, Extensions as Own};
 pub use gaps::Gap;
-pub(crate) use load::table_hash_hex;
 pub use load::{
     Scenario, ScenarioError, ScenarioError as Refused, Warnings, document, from_table, load, parse, parse_bytes,
     parse_with, resolved,
 };
+pub(crate) use load::{parse_imported, table_hash_hex};
 pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::{scaled_load_overrides, scaled_load_overrides as more_load};
 pub use schema::schema;

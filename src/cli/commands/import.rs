@@ -4,7 +4,7 @@ use crate::base::Collect;
 use rollproof::import::{self, EXPORT_COMMAND, Imported, ObjectFilter, Options};
 use rollproof::report::formats::reproduce;
 use rollproof::report::json;
-use rollproof::scenario;
+use rollproof::scenario::Scenario;
 
 use crate::cli::args::{Args, ImportArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure};
@@ -25,8 +25,8 @@ pub(crate) fn run_import_command(args: &Args, flags: &ImportArgs, terminal: &mut
         OutputFormat::Text => terminal.print(&imported.scenario)?,
         OutputFormat::Json => terminal.print(&json::render(&imported.json()))?,
     }
-    // Validate the imported scenario only after printing it, so that the user can see the lines that errors refer to.
-    let parsed = scenario::parse("<imported>", &imported.scenario, &[], None);
+    // Validate the imported scenario only after printing it, so that the user can save and correct an invalid one.
+    let parsed = Scenario::from_import(&imported, &[], None);
     terminal.print_warnings(&parsed.map_err(|error| Failure::Input(format!("{error:#}")))?);
     let uncertain_count = imported.counts.guessed + imported.counts.lost + imported.messages.len();
     if flags.strict && uncertain_count > 0 {
