@@ -6,6 +6,8 @@
 //!
 //! No result depends on the number of threads, because batches have fixed sizes and are summed in order.
 //!
+//! `rules` is the table of the problems that `checks` and `findings` report, and `remedies` builds their fixes.
+//!
 //! Each of these folders uses only those before it: `assess` (the harm in one run), `runs` (batches of runs), `explore`
 //! and `minimize` (choosing and reducing runs), `proof`, and then `stored`, `comparison` and `advise`.
 
@@ -30,6 +32,7 @@ pub mod reference;
 mod remedies;
 pub mod report;
 pub mod review;
+pub(crate) mod rules;
 mod runs;
 mod stored;
 pub(crate) mod worst_case;

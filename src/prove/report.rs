@@ -12,7 +12,7 @@ use super::assess::outage::OutageDelay;
 use super::assess::risk::Risks;
 use super::assess::violations::Violations;
 use super::assess::weighing::FailureProbability;
-use super::checks::StaticFinding;
+use super::checks::{Note, StaticFinding};
 use super::explore::pairs::FaultPairResults;
 use super::explore::sampled::SamplingResult;
 use super::explore::singles::{SingleFaultSearch, SkippedInjections};
@@ -81,6 +81,9 @@ pub struct Proof {
     pub outage_s: f64,
     /// The findings of the scenario's static checks, which do not affect the verdict.
     pub checks: Vec<StaticFinding>,
+    /// `checks`, with the id of each rule.
+    #[serde(skip)]
+    pub(crate) notes: Vec<Note>,
     /// The stages of the search over seeds and faults, such as single faults and pairs of faults, in order.
     pub stages: Vec<ProofStage>,
     /// Whether the search ended after an initial sample of single faults, because that sample already made the upgrade

@@ -277,7 +277,6 @@ fn inconsistent_settings_are_rejected() {
 #[test]
 fn suspicious_settings_produce_warnings() {
     for (more, said) in [
-        ("pre_stop = \"30s\"\n", "the preStop hook of `web` sleeps 30s, but the termination grace period is only 30s"),
         ("max_skew = 2\n", "`max_skew` has no effect"),
         (
             "[cluster.control_plane]\nreplicas = 4\n",

@@ -122,7 +122,7 @@ fn a_node_local_cache_has_no_stale_conntrack_entries() {
 fn a_missing_lameduck_period_is_found_and_patched_in_the_corefile() {
     let cluster = coredns_manifests("", "") + &pdb_yaml("kube-system/coredns");
     assert_eq!(finding_workloads_and_causes(&run_result_json(&cluster, "")), json!([["coredns", "short-lameduck"]]));
-    assert!(run_subcommand_on_manifests("check", &cluster, "").0.contains("(no-lameduck)"));
+    assert!(run_subcommand_on_manifests("check", &cluster, "").0.contains("(short-lameduck)"));
     assert!(advised_patch_file_text(&cluster, "", "configmap-coredns.yaml").contains("lameduck 5s"));
 }
 

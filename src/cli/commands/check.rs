@@ -1,7 +1,7 @@
 //! `rollproof check`: validates a scenario and reports risky settings without simulating the upgrade.
 
 use crate::base::Collect;
-use rollproof::prove::checks;
+use rollproof::prove::checks::{self, Note};
 use rollproof::report::figures::{counted, listed};
 use rollproof::report::findings_text;
 use rollproof::scenario::grid::{self, GridRequest};
@@ -29,14 +29,13 @@ pub(crate) fn run_check_command(
     } else if args.output == OutputFormat::Json {
         let warnings = scenario.warnings.messages().collect_vec();
         let identity = json!({ "name": scenario.name, "hash": scenario.hash });
-        let findings = checks::all(&scenario);
         let summary = json!({
             "schema": 1, "scenario": identity, "warnings": warnings, "problems": scenario.warnings.records(),
-            "findings": findings,
+            "findings": checks::notes(&scenario),
         });
         terminal.print(&format!("{summary:#}\n"))?;
     } else {
-        let findings = checks::all(&scenario);
+        let findings = checks::notes(&scenario).iter().map(Note::shown).collect_vec();
         let summary = warning_count_summary(scenario.warnings.count(), findings_text::group_similar(&findings).len());
         terminal.print_line(&format!("{}: {summary}", scenario.name))?;
         terminal.print(&findings_text::render_within(&findings, terminal.color_and_width().columns))?;

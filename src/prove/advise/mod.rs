@@ -21,8 +21,8 @@ pub use result::{
 
 use super::findings::AffectedObject;
 use super::options::ENUMERATED_SEED;
-use super::remedies::RootCause;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
+use super::rules::RootCause;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
 use super::runs::cases::{Cases, none_if_unhealthy};
 use crate::base::Collect;
@@ -296,7 +296,7 @@ impl FixSearch<'_, '_> {
         };
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());
         let tried = none_if_unhealthy(self.trial_runner.run_seeds(&worse, &self.seeds))?.unwrap_or_default();
-        let is_cut = |cause: &RootCause| matches!(cause, RootCause::CutConnections | RootCause::IgnoresSigterm);
+        let is_cut = |cause: &RootCause| matches!(*cause, RootCause::CutConnections | RootCause::IgnoresSigterm);
         let new = tried.problems.values().filter(|problem| !state.problems.contains_key(&problem.subject));
         let apps = new.filter(|problem| problem.causes.iter().any(is_cut)).filter_map(|it| it.subject.workload());
         Ok(apps.map(|app| worse.workload_object_name(app).clone()).collect_vec())

@@ -57,7 +57,7 @@ pub(super) fn infer_problems_from_similar_workloads(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::prove::remedies::RootCause;
+    use crate::prove::rules::RootCause;
     use crate::scenario;
 
     #[test]

@@ -6,7 +6,8 @@ use super::wording::PDB_INVARIANT;
 use crate::base::{Collect, DynSort, Span};
 use crate::observe::harm::RequestFailureSymptom;
 use crate::observe::laws;
-use crate::prove::remedies::{RootCause, ScenarioIndex};
+use crate::prove::remedies::ScenarioIndex;
+use crate::prove::rules::{self, RootCause};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, Reason, UpgradeResult};
@@ -15,8 +16,6 @@ use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::messages::Fact;
 use crate::world::spec::{OnSigterm, PodController, RolloutKind, Spread};
-
-const VERSION_SKEW_INVARIANT: &str = "version-skew";
 
 /// The workload, or the cluster-wide invariant, that a problem concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,16 +118,9 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
 }
 
 fn cluster_problem(index: &ScenarioIndex<'_>, reason: &Reason) -> DiagnosedProblem {
-    let is_subnet_full = index.scenario.layout.exhausted_subnet_named_in_error(&reason.message).is_some();
-    let (severity, cause) = match reason.law.as_str() {
-        laws::COMPLETION if is_subnet_full => (Severity::Blocks, RootCause::SubnetFull),
-        laws::COMPLETION => (Severity::Blocks, RootCause::UpgradeStopped),
-        laws::ETCD_QUORUM => (Severity::Outage, RootCause::QuorumLost),
-        laws::API_PATH => (Severity::Outage, RootCause::ApiDown),
-        VERSION_SKEW_INVARIANT => (Severity::Violation, RootCause::VersionSkew),
-        _ => (Severity::Violation, RootCause::OtherInvariant),
-    };
-    let problem = DiagnosedProblem::new(AffectedObject::Cluster(reason.law.clone()), severity, vec![cause]);
+    let rule = rules::for_violation(index, reason);
+    let severity = rule.severity.unwrap_or(Severity::Violation);
+    let problem = DiagnosedProblem::new(AffectedObject::Cluster(reason.law.clone()), severity, vec![rule.cause]);
     DiagnosedProblem { cluster_violation: Some(reason.clone()), ..problem }
 }
 
@@ -248,10 +240,9 @@ fn cause_of_symptom(
         return cause;
     }
     let lacks_pods = symptom == NoHealthyTargets && evidence.downtime.is_some();
-    if let Some(cause) = index.dns_or_virtual_ip_failure_cause(app, symptom).filter(|_| !lacks_pods) {
+    if let Some(cause) = rules::for_failure(index, app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
-    let fills_grace = !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace;
     match symptom {
         NoEndpoints => no_endpoints_cause(index, app, evidence),
         NoHealthyTargets if lacks_pods => no_endpoints_cause(index, app, evidence),
@@ -261,7 +252,7 @@ fn cause_of_symptom(
         }
         PodFailed => RootCause::NotEvicted,
         DeletedPodStopped | ConnectionsClosed if spec.sidecar_goes_first => RootCause::SidecarStopsFirst,
-        DeletedPodStopped | ConnectionsClosed if fills_grace => RootCause::PreStopUsesUpGracePeriod,
+        DeletedPodStopped | ConnectionsClosed if index.pre_stop_fills_grace(app) => RootCause::PreStopUsesUpGracePeriod,
         ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => RootCause::IgnoresSigterm,
         DeletedPodStopped | ConnectionsClosed if spec.pre_stop.is_zero() => RootCause::NoPreStop,
         DeletedPodStopped => RootCause::ShortPreStop,

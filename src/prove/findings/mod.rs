@@ -4,7 +4,7 @@
 //! without its blockers, and the findings of both runs are reported together.
 
 mod diagnosis;
-pub(super) mod operators;
+mod operators;
 mod runbook;
 mod wording;
 
@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 pub(super) use diagnosis::{AffectedObject, DiagnosedProblem, diagnose_problems};
 pub(super) use wording::describe_problem;
 
-use super::remedies::{RootCause, ScenarioIndex};
+use super::remedies::ScenarioIndex;
+use super::rules::RootCause;
 use crate::base::{Collect, DynSort};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;

@@ -1,39 +1,16 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
 use super::DiagnosedProblem;
-use crate::base::words::{abbreviated_list, counted, format_duration};
-use crate::base::{Collect, Span};
+use crate::base::words::{counted, format_duration};
 use crate::observe::harm::RequestFailureSymptom;
-use crate::prove::remedies::{RootCause, ScenarioIndex};
+use crate::prove::remedies::ScenarioIndex;
+use crate::prove::rules::RootCause;
+use crate::prove::rules::operators::{drain_block, quorum_risk};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
-use crate::world::spec::{
-    LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp, VolumeReplicaDrainPolicy,
-    max_or_high_quantile_duration,
-};
-
-/// Returns why an operator's PodDisruptionBudgets block a drain even when the application is healthy, if they do.
-pub(in crate::prove) fn permanent_drain_block_cause(
-    index: &ScenarioIndex<'_>,
-    application: &ReplicatedApp,
-) -> Option<RootCause> {
-    use VolumeReplicaDrainPolicy::{Allow, Block, Move, MoveAll};
-    let members: u32 = application.members.iter().map(|app| index.app(*app).replicas).sum();
-    let hands_over = application.leader.as_ref().is_some_and(|leader| leader.switchover == LeaderSwitchover::OnCordon);
-    match application.pdb {
-        OperatorPdbPolicy::None => None,
-        _ if !index.pdbs(application.app).is_empty() => Some(RootCause::PdbOverlap),
-        OperatorPdbPolicy::ByRole => {
-            (members == 1 || members > 1 && !hands_over).then_some(RootCause::OperatorPdbLeader)
-        }
-        OperatorPdbPolicy::PerNode(Block) => {
-            (application.data_copy_count(&index.scenario.spec) == 1).then_some(RootCause::LastVolumeCopy)
-        }
-        OperatorPdbPolicy::PerNode(Move | MoveAll | Allow) | OperatorPdbPolicy::UntilInSync => None,
-    }
-}
+use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService, max_or_high_quantile_duration};
 
 /// How the operator of a workload blocks an upgrade that has stopped, or would block it at a later node.
 pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<RootCause> {
@@ -52,35 +29,8 @@ pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome,
     // that pod's workload is to blame and the storage is not.
     let mut users = application.node_storage.iter().flat_map(|storage| &storage.mounted_by);
     let is_behind_user = users.any(|user| outcome.workloads.get(user).is_some_and(|it| it.at_stop.is_held_by_pdb));
-    let permanent =
-        permanent_drain_block_cause(index, application).filter(|_| at_stop.awaits_drain || at_stop.is_held_by_pdb);
+    let permanent = drain_block(index, application).filter(|_| at_stop.awaits_drain || at_stop.is_held_by_pdb);
     permanent.or_else(|| (at_stop.is_held_by_pdb && !is_behind_user).then(waiting))
-}
-
-/// Why node drains can break a replicated application's quorum, judged from its configuration without simulating.
-/// `None` if they cannot.
-pub(in crate::prove) fn why_drains_can_break_quorum(
-    index: &ScenarioIndex<'_>,
-    application: &ReplicatedApp,
-) -> Option<RootCause> {
-    let spec = &index.scenario.spec;
-    let tolerance = application.tolerated_member_failures(spec)?;
-    let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
-    let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
-    let is_ready_early = |app: &AppId| {
-        index.app(*app).readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period)
-            < max_or_high_quantile_duration(&application.catch_up_time)
-    };
-    match application.pdb {
-        _ if tolerance == 0 => Some(RootCause::QuorumTooSmall),
-        OperatorPdbPolicy::ByRole | OperatorPdbPolicy::PerNode(_) | OperatorPdbPolicy::UntilInSync => None,
-        OperatorPdbPolicy::None if application.delays_shutdown_until_safe => None,
-        OperatorPdbPolicy::None if application.workloads().any(is_unprotected) => Some(RootCause::QuorumUnprotected),
-        OperatorPdbPolicy::None if index.scenario.layout.operators.deletes_pods_on_eviction(application.app) => None,
-        OperatorPdbPolicy::None => {
-            application.members.iter().any(is_ready_early).then_some(RootCause::ReadyBeforeInSync)
-        }
-    }
 }
 
 /// Why the replicated application whose main workload is `app` lost its quorum, if it did.
@@ -91,7 +41,7 @@ pub(super) fn quorum_loss_cause(
 ) -> Option<RootCause> {
     let (application, (state, _)) = (index.replicated_application(app)?, evidence.quorum_loss?);
     let has_one_copy = application.node_storage.is_some() && application.data_copy_count(&index.scenario.spec) == 1;
-    Some(match why_drains_can_break_quorum(index, application) {
+    Some(match quorum_risk(index, application) {
         _ if has_one_copy => RootCause::QuorumTooSmall,
         Some(cause @ (RootCause::QuorumTooSmall | RootCause::QuorumUnprotected)) => cause,
         Some(_) | None if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
@@ -124,7 +74,7 @@ pub(super) fn request_failure_cause(
         }
         ServerError => quorum_loss_cause(index, app, evidence)
             .or(leader_change)
-            .or_else(|| why_drains_can_break_quorum(index, application))
+            .or_else(|| quorum_risk(index, application))
             .or(Some(RootCause::NotEvicted)),
         NoEndpoints | NoHealthyTargets | DeletedPodStopped | ConnectionsClosed => leader_change.filter(|_| {
             application.roles_selected_by_service() == PodsSelectedByService::Leader && evidence.downtime.is_none()
@@ -133,25 +83,9 @@ pub(super) fn request_failure_cause(
     }
 }
 
-/// Returns explanatory details for a problem of a replicated application or an eviction webhook, such as whose
-/// evictions the webhook denies. `None` for other problems.
-pub(super) fn operator_problem_evidence(
-    index: &ScenarioIndex<'_>,
-    app: AppId,
-    problem: &DiagnosedProblem,
-) -> Option<String> {
-    let cause = *problem.causes.first()?;
-    if cause == RootCause::EvictionDenied {
-        let hooks = index.scenario.layout.operators.eviction_hooks.iter();
-        let own =
-            hooks.filter(|hook| index.scenario.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
-        let names = own.map(|app| index.scenario.workload_object_name(*app).qualified()).collect_vec();
-        return Some(format!("It denies evictions of {}.", abbreviated_list(&names, 3, "more workload")));
-    }
-    let application = index.replicated_application(app)?;
-    if cause == RootCause::PdbOverlap && application.pdb != OperatorPdbPolicy::None {
-        return Some("One of them is the operator's own.".to_owned());
-    }
+/// Says how many members a lost quorum had. `None` for other problems.
+pub(super) fn quorum_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Option<String> {
+    let (cause, application) = (*problem.causes.first()?, index.replicated_application(app)?);
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
     let lagging = (cause == RootCause::ReadyBeforeInSync).then(|| {
         let time = format_duration(max_or_high_quantile_duration(&application.catch_up_time).as_secs_f64());

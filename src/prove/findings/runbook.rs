@@ -2,7 +2,7 @@
 
 use super::DiagnosedProblem;
 use super::wording::problem_start_event;
-use crate::prove::remedies::RootCause;
+use crate::prove::rules::RootCause;
 use crate::scenario::Severity;
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::RunbookLine;

@@ -1,16 +1,17 @@
 //! Turns a diagnosed upgrade problem into the text shown to the user: headline, details and chain of causes.
 
 use super::{AffectedObject, DiagnosedProblem};
-use crate::base::words::{counted, format_duration, listed};
+use crate::base::words::format_duration;
 use crate::base::{Collect, Span};
 use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, WorkloadDowntime};
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, laws, tell};
-use crate::prove::remedies::{RootCause, ScenarioIndex};
+use crate::prove::remedies::ScenarioIndex;
+use crate::prove::rules::RootCause;
 use crate::scenario::{ObjectName, Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
-use crate::world::spec::{ClientPlacement, PdbRule};
+use crate::world::spec::ClientPlacement;
 
 /// The name of the invariant that no deletion violates a PodDisruptionBudget.
 pub(super) const PDB_INVARIANT: &str = "budget";
@@ -36,7 +37,7 @@ pub(crate) fn describe_problem(
             (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() }, law.clone())
         }
     };
-    let cause = problem.causes.first().copied().unwrap_or(RootCause::OtherInvariant);
+    let rule = problem.causes.first().unwrap_or(&RootCause::OtherInvariant).rule();
     let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
     let is_about_traffic = matches!(problem.severity, Severity::Outage | Severity::Errors);
     let seconds = evidence
@@ -60,8 +61,8 @@ pub(crate) fn describe_problem(
             (Some(app), _) => problem_headline(index, app, problem),
             (None, reason) => reason.map(|reason| reason.message.clone()).unwrap_or_default(),
         },
-        cause: cause.description().name,
-        explanation: cause.description().explanation,
+        cause: rule.id(),
+        explanation: rule.explanation,
         details: app.map_or_else(|| describe_subnet_usage(index, problem), |app| problem_details(index, app, problem)),
         fix: runbook_line
             .and_then(|runbook_line| runbook_line.fix.clone())
@@ -175,26 +176,15 @@ fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) 
 
 fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Option<String> {
     let pending = problem.evidence.pending_reason.as_ref().map(|why| format!("A pod is Pending or missing: {why}."));
-    if let Some(details) = super::operators::operator_problem_evidence(index, app, problem) {
-        return Some(pending.map_or(details.clone(), |pending| format!("{details} {pending}")));
+    if problem.is_tolerated_dns_delay() {
+        let details = "Resolvers send those queries again, usually after 5 s, so this does not affect the verdict.";
+        return Some(details.to_owned());
     }
-    match problem.causes.first()? {
-        RootCause::PdbAllowsNoEviction => index.pdbs(app).first().map(|budget| {
-            let pods: u32 = budget.apps.iter().map(|app| index.app(*app).replicas).sum();
-            let rule = match budget.rule {
-                PdbRule::MinAvailable(least) => format!("minAvailable: {least}"),
-                PdbRule::MaxUnavailable(most) => format!("maxUnavailable: {most}"),
-            };
-            format!("It sets {rule} and selects {}.", counted(pods.into(), "pod"))
-        }),
-        RootCause::StaleDnsConntrack if problem.is_tolerated_dns_delay() => Some(
-            "Resolvers send those queries again, usually after 5 s, so this does not affect the verdict.".to_owned(),
-        ),
-        RootCause::PdbOverlap => {
-            let names = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect_vec();
-            Some(format!("The overlapping ones are {}.", listed(&names)))
-        }
-        _ => pending.or_else(|| describe_longest_startup_wait(index, app, downtime_if_no_pod_was_serving(problem)?)),
+    let own = (problem.causes.first()?.rule().details)(index, app);
+    match (own.or_else(|| super::operators::quorum_details(index, app, problem)), pending) {
+        (Some(details), Some(pending)) => Some(format!("{details} {pending}")),
+        (Some(details), None) | (None, Some(details)) => Some(details),
+        (None, None) => describe_longest_startup_wait(index, app, downtime_if_no_pod_was_serving(problem)?),
     }
 }
 

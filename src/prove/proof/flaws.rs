@@ -14,8 +14,9 @@ use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::progress;
-use crate::prove::remedies::{self, RootCause, ScenarioIndex, SettingChange};
+use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
+use crate::prove::rules::RootCause;
 use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_fixed_seed_run_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
@@ -102,7 +103,7 @@ fn problem_explaining_flaw(
     };
     // Remove the two causes that only describe the injected fault (a pod that fails, and its restart). Both also occur
     // without an upgrade.
-    problem.causes.retain(|cause| !matches!(cause, RootCause::NotEvicted | RootCause::EarlyReadiness));
+    problem.causes.retain(|cause| !matches!(*cause, RootCause::NotEvicted | RootCause::EarlyReadiness));
     if main.is_some() || problem.causes.is_empty() {
         problem.causes = vec![main.unwrap_or(RootCause::SlowRecovery)];
     }
@@ -127,8 +128,8 @@ pub(crate) fn add_causes_and_fixes(
     });
     for (rank, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
         let Some(problem) = problem else { continue };
-        let Some(cause) = problem.causes.first().map(|cause| cause.description()) else { continue };
-        (flaw.cause, flaw.explanation) = (Some(cause.name), cause.explanation.to_owned());
+        let Some(rule) = problem.causes.first().map(|cause| cause.rule()) else { continue };
+        (flaw.cause, flaw.explanation) = (Some(rule.id()), rule.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
         let fix = match tester.as_mut().filter(|_| rank < MAX_FLAWS_TO_TEST_FIXES_FOR && flaw.faults == 1) {
             Some(tester) => tester.find_fix(flaw, problem)?,

@@ -12,7 +12,7 @@ use crate::prove::assess::outage;
 use crate::prove::assess::risk::{FailureRate, FaultVulnerabilityMeasurements, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
 use crate::prove::assess::weighing::{self, FailureProbability};
-use crate::prove::checks::{self, StaticFinding};
+use crate::prove::checks::{self, Note};
 use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultSearchContext};
 use crate::prove::explore::sampled::{FaultedRunSimulator, RandomFaultSamplingOptions, SeedSampler};
 use crate::prove::explore::screening::{self, FAULT_SCREENING_BATCH_NAME_PREFIX, SampleFaultsBeforeFullSearch};
@@ -112,7 +112,7 @@ pub(in crate::prove) fn search_for_violation(
     mode: FaultSearchConfig,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    let checks = if options.statics { checks::all(scenario) } else { Vec::new() };
+    let notes = if options.statics { checks::notes(scenario) } else { Vec::new() };
     let setup = |faults| {
         let scenario = with_objective_for(scenario, options, faults, &[]);
         ScenarioAndClassifierForFaultCount { classifier: HarmClassifier::new(&scenario, faults), scenario }
@@ -142,7 +142,7 @@ pub(in crate::prove) fn search_for_violation(
     // A shard runs only part of the search, so the counterexample is built later, when the shards are merged.
     let needs_counterexample = mode.options.part.is_none() && mode.depth >= FaultAnalysisDepth::Counterexample;
     let counterexample = if needs_counterexample { search.first_counterexample()? } else { None };
-    let mut proof = search.into_proof(checks, counterexample);
+    let mut proof = search.into_proof(notes, counterexample);
     if proof.verdict == Verdict::Holds && !scenario.faults.is_empty() {
         proof.next = match unfired_fault_hints(scenario, stop) {
             Err(SearchFailure::Stopped) if is_out_of_time() => Vec::new(),
@@ -412,7 +412,7 @@ impl<'a> ProofSearch<'a, '_> {
         self.stages.iter().any(|stage| stage.tally.refuted > 0)
     }
 
-    fn into_proof(self, checks: Vec<StaticFinding>, counterexample: Option<Counterexample>) -> Proof {
+    fn into_proof(self, notes: Vec<Note>, counterexample: Option<Counterexample>) -> Proof {
         let (scenario, options) = (self.scenario, self.options);
         let undecided = self.undecided_reasons();
         let verdict = Evidence { violated: self.is_refuted(), incomplete: !undecided.is_empty() }.simulated();
@@ -453,7 +453,8 @@ impl<'a> ProofSearch<'a, '_> {
             objectives: objectives.collect_vec(),
             outage_s: outage::sum(&outage).as_secs_f64(),
             outage,
-            checks,
+            checks: notes.iter().map(|note| note.finding.clone()).collect_vec(),
+            notes,
             stages: self.stages,
             stopped_after_screening: self.stopped_after_screening,
             was_screened: self.was_screened,

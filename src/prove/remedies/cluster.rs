@@ -2,7 +2,7 @@
 
 use super::change::{self, SettingChange};
 pub(super) use super::tool::ToolAdjustment;
-use super::{Remedy, RootCause, ScenarioIndex};
+use super::{Remedy, ScenarioIndex};
 use crate::world::ids::AppId;
 
 /// Spare capacity to aim for when adding nodes, as a percentage of the pods' requests. An estimate.
@@ -11,31 +11,15 @@ const NODE_CAPACITY_HEADROOM_PERCENT: u64 = 20;
 const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
 impl ScenarioIndex<'_> {
-    pub(super) fn cluster_wide_remedy(&self, cause: RootCause) -> Remedy {
-        let control_plane = |manual: &str| {
-            Remedy::with_only_manual_steps(manual)
-                .with_best_practice_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
-                .with_best_practice_changes(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
-        };
-        match cause {
-            RootCause::QuorumLost => control_plane(
-                "upgrade one control-plane node at a time, and wait until its etcd member has rejoined. Five members \
-                 also tolerate a failure meanwhile. Take an etcd snapshot first",
-            ),
-            RootCause::NoSpareEtcdMember => self.etcd_quorum_loss_remedy(),
-            RootCause::ApiDown => {
-                control_plane("upgrade one control-plane node at a time, and make the API load balancer check /readyz")
-            }
-            RootCause::VersionSkew => Remedy::with_only_manual_steps(
-                "upgrade the control plane before the nodes, one minor version at a time (strategy.hops)",
-            ),
-            RootCause::SubnetFull => self.full_subnet_remedy(),
-            RootCause::UpgradeStopped => {
-                Remedy::with_only_manual_steps("resolve the error above, then run the upgrade again")
-                    .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::IgnoreDaemonSets))
-            }
-            other => Remedy::with_only_manual_steps(super::manual_fix(other)),
-        }
+    pub(crate) fn control_plane_remedy(&self) -> Remedy {
+        Remedy::default()
+            .with_best_practice_changes(self.control_plane_size_change(CONTROL_PLANE_NODES_MIN))
+            .with_best_practice_changes(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
+    }
+
+    pub(crate) fn stopped_upgrade_remedy(&self) -> Remedy {
+        Remedy::with_only_manual_steps("resolve the error above, then run the upgrade again")
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::IgnoreDaemonSets))
     }
 
     /// Raises the control plane to this many nodes. `None` if it has that many already or is managed.

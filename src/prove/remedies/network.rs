@@ -1,12 +1,11 @@
-//! Diagnoses and suggests fixes for request failures that involve cluster DNS, pod IPs cached by clients, or a
+//! Suggested fixes for request failures that involve cluster DNS, pod IPs cached by clients, or a
 //! Service's virtual IP that is announced over layer 2, as by MetalLB.
 
 use super::change::{self, SettingChange};
 use super::cluster::ToolAdjustment;
 use super::workload::{PRE_STOP_SLEEP_MARGIN_S, seconds_rounded_up};
-use super::{Remedy, RootCause, ScenarioIndex};
+use super::{Remedy, ScenarioIndex};
 use crate::base::Span;
-use crate::observe::harm::RequestFailureSymptom;
 use crate::world::ids::AppId;
 use crate::world::spec::{ExternalPolicy, L2Announcement};
 
@@ -38,41 +37,9 @@ impl ScenarioIndex<'_> {
         self.app(app).balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local)
     }
 
-    /// Whether a node without a pod of the workload can announce its virtual IP, and then drops all of its traffic.
-    pub(crate) fn can_node_without_pod_announce_vip(&self, app: AppId) -> bool {
-        let ignores_endpoints =
-            self.vip_announcement(app).is_some_and(|announcement| !announcement.requires_local_endpoint);
-        ignores_endpoints && self.has_local_traffic_policy(app) && !self.app(app).is_daemon()
-    }
-
     /// The longest time for which a client keeps the addresses of the workload's pods.
     pub(crate) fn client_dns_cache_interval(&self, app: AppId) -> Option<Span> {
         self.address_caches.get(&app).copied()
-    }
-
-    /// The root cause of failed requests, if it is specific to cluster DNS or to a Service's announced virtual IP.
-    pub(crate) fn dns_or_virtual_ip_failure_cause(
-        &self,
-        app: AppId,
-        symptom: RequestFailureSymptom,
-    ) -> Option<RootCause> {
-        let is_early_exit =
-            matches!(symptom, RequestFailureSymptom::DeletedPodStopped | RequestFailureSymptom::ConnectionsClosed);
-        let spec = self.app(app);
-        if is_early_exit && self.is_cluster_dns(app) && spec.pre_stop.is_zero() && !spec.is_daemon() {
-            return Some(RootCause::ShortLameduck);
-        }
-        let follows_endpoints =
-            self.vip_announcement(app)?.requires_local_endpoint && self.has_local_traffic_policy(app);
-        let fails_at_node = symptom == RequestFailureSymptom::NodeOrLoadBalancer;
-        [
-            (fails_at_node && self.can_node_without_pod_announce_vip(app), RootCause::L2AnnouncedWithoutPod),
-            (fails_at_node, RootCause::L2Failover),
-            (symptom == RequestFailureSymptom::NoHealthyTargets, RootCause::L2EarlyFailback),
-            (is_early_exit && follows_endpoints && !spec.is_daemon(), RootCause::L2MovesAfterPodExit),
-        ]
-        .into_iter()
-        .find_map(|(applies, cause)| applies.then_some(cause))
     }
 
     /// Returns the changes that set CoreDNS's shutdown delay (`lameduck`) to at least `seconds`, and raise the
@@ -93,7 +60,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for a DNS pod that exits while kube-proxy still routes queries to it.
-    pub(super) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn short_lameduck_remedy(&self, app: AppId) -> Remedy {
         let doubled = seconds_rounded_up(self.scenario.layout.network.lameduck_duration(app)) * 2;
         Remedy::with_only_manual_steps("keep terminating DNS pods answering until kube-proxy stops routing to them")
             .with_best_practice_changes(self.missing_best_practices(app))
@@ -102,21 +69,17 @@ impl ScenarioIndex<'_> {
     }
 
     /// The fix for DNS queries that stale conntrack entries keep sending to a DNS pod after it has exited.
-    pub(super) fn stale_conntrack_remedy(&self, app: AppId) -> Remedy {
-        let remedy = Remedy::with_only_manual_steps(
-            "use a readiness probe that fails within the lameduck period, such as CoreDNS's /ready, or run NodeLocal \
-             DNSCache",
-        );
+    pub(crate) fn stale_conntrack_remedy(&self, app: AppId) -> Remedy {
         let network = &self.scenario.layout.network;
         let can_fail = network.is_unready_in_lameduck(app) || network.lameduck_duration(app).is_zero();
-        let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return remedy };
+        let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return Remedy::default() };
         let seconds = seconds_rounded_up(SUGGESTED_DNS_READINESS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period =
             self.workload_setting_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
         let summary = "failureThreshold: 1 in the readiness probe";
         let threshold = self.workload_setting_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
-        remedy
+        Remedy::default()
             .with_best_practice_changes((probe.period > SUGGESTED_DNS_READINESS_PROBE_PERIOD).then_some(period))
             .with_best_practice_changes((probe.failures > 1).then_some(threshold))
             .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
@@ -124,28 +87,26 @@ impl ScenarioIndex<'_> {
 
     /// The fix for clients that cache pod IPs from DNS and keep using them after all those pods have stopped. It adds a
     /// preStop sleep, so that a pod keeps serving until every cached copy of its IP has expired.
-    pub(super) fn stale_pod_ip_cache_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn stale_pod_ip_cache_remedy(&self, app: AppId) -> Remedy {
         let interval =
             self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_DNS_CACHE_TTL_FOR_PRE_STOP_FIX);
         let sleep =
             interval.map(|interval| (seconds_rounded_up(interval) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5));
-        Remedy::with_only_manual_steps(
-            "make clients look up the pods more often, or call them through a Service with a cluster IP",
-        )
-        .with_best_practice_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
-        .with_best_practice_changes(self.missing_best_practices(app))
+        Remedy::default()
+            .with_best_practice_changes(sleep.into_iter().flat_map(|seconds| self.pre_stop_changes(app, seconds)))
+            .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
     /// serving pod.
-    pub(super) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
-        Remedy::with_only_manual_steps("set externalTrafficPolicy: Cluster, or run the pods as a DaemonSet")
+    pub(crate) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
+        Remedy::default()
             .with_best_practice_changes(self.cluster_traffic_policy_change(app))
             .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
-    pub(super) fn remedy_for_vip_announced_before_cni(&self, app: AppId) -> Remedy {
+    pub(crate) fn remedy_for_vip_announced_before_cni(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
         let waiting_speaker = self.workload_setting_change(app, change::VIP_AWAITS_NODE_NETWORK_SETTING, true, summary);
@@ -154,7 +115,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for the requests that are lost whenever a Service's virtual IP moves to another node.
-    pub(super) fn virtual_ip_failover_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn virtual_ip_failover_remedy(&self, app: AppId) -> Remedy {
         let accept = crate::sim::findings::ACCEPT_OUTAGE_ADVICE;
         let honors_label = self.vip_announcement(app).is_some_and(|announcement| announcement.honors_exclude_label);
         let manual = format!("announce the address from several nodes with BGP or a load balancer, or {accept}");

@@ -4,7 +4,7 @@
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::ToolAdjustment;
 use super::workload::seconds_rounded_up;
-use super::{Remedy, RootCause, ScenarioIndex};
+use super::{Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
@@ -56,47 +56,32 @@ impl<'p> ScenarioIndex<'p> {
         })
     }
 
-    /// The fix for a problem with a replicated application or its operator, such as lost quorum or denied evictions.
-    pub(super) fn operator_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
-        let longer_timeout = || self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout);
-        let Some(application) = self.replicated_application(app).filter(|_| cause != RootCause::EvictionDenied) else {
-            return self.denied_eviction_remedy(app);
-        };
-        if cause == RootCause::OperatorPdbLeader {
-            let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
-            let no_pdb =
-                self.workload_setting_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
-            Remedy::with_only_manual_steps(
-                "run a second member that can take over, or turn off the operator's PodDisruptionBudgets",
-            )
+    pub(crate) fn protected_leader_remedy(&self, app: AppId, application: &ReplicatedApp) -> Remedy {
+        let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
+        let no_pdb = self.workload_setting_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
+        Remedy::default()
             .with_best_practice_changes([self.workload_setting_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
             .with_alternative([no_pdb])
-        } else if cause == RootCause::LastVolumeCopy {
-            self.last_volume_copy_remedy(application).with_each_as_alternative(longer_timeout())
-        } else if cause == RootCause::QuorumTooSmall {
-            self.small_quorum_remedy(application)
-        } else if cause == RootCause::QuorumUnprotected {
-            self.unprotected_quorum_remedy(application)
-        } else if cause == RootCause::ReadyBeforeInSync {
-            let delays = application.members.iter().map(|app| self.readiness_delay_change(*app, application));
-            Remedy::with_only_manual_steps("use a readiness probe that passes only once the member is in sync")
-                .with_best_practice_changes(delays)
-                .with_best_practice_changes(self.unprotected_quorum_remedy(application).best_practices)
-        } else if cause == RootCause::LeaderChange {
-            Remedy::with_only_manual_steps(
-                "make clients retry until a new leader serves, or plan for a short outage and accept it",
-            )
-            .with_alternative(self.longer_client_retry_change(application))
-        } else {
-            Remedy::with_only_manual_steps(
-                "give drains time to wait for the operator, and restore any member that is out of sync",
-            )
-            .with_each_as_alternative(longer_timeout())
-            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
-        }
     }
 
-    fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
+    pub(crate) fn waiting_operator_remedy(&self) -> Remedy {
+        Remedy::default()
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+    }
+
+    pub(crate) fn catch_up_remedy(&self, application: &ReplicatedApp) -> Remedy {
+        let delays = application.members.iter().map(|app| self.readiness_delay_change(*app, application));
+        Remedy::default()
+            .with_best_practice_changes(delays)
+            .with_best_practice_changes(self.unprotected_quorum_remedy(application).best_practices)
+    }
+
+    pub(crate) fn leader_change_remedy(&self, application: &ReplicatedApp) -> Remedy {
+        Remedy::default().with_alternative(self.longer_client_retry_change(application))
+    }
+
+    pub(crate) fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
         let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
         let setting = change::DATA_REPLICATION_FACTOR_SETTING;
@@ -104,13 +89,14 @@ impl<'p> ScenarioIndex<'p> {
         let summary = "moving only the last copy off a node";
         let moves = self.workload_setting_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
         let already_moves = application.pdb == OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move);
-        Remedy::with_only_manual_steps("keep a healthy copy of each volume on a node that is not being drained")
+        Remedy::default()
             .with_best_practice_changes((copies < 2).then_some(more))
             .with_alternative((!already_moves).then_some(moves))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
     }
 
-    fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
+    pub(crate) fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let spec = &self.scenario.spec;
         let copies = (application.min_in_sync + 1).max(MIN_REPLICATED_APP_MEMBERS);
         let lacks_copies =
@@ -128,13 +114,13 @@ impl<'p> ScenarioIndex<'p> {
                 self.workload_setting_change(app, change::REPLICAS_SETTING, members, format!("{members} replicas"))
             })
         };
-        Remedy::with_only_manual_steps("run enough members and copies that one can be down, usually three")
+        Remedy::default()
             .with_best_practice_changes(more_copies)
             .with_best_practice_changes(grow(&application.members, copies).filter(|_| lacks_copies))
             .with_best_practice_changes(grow(&application.voters, MIN_REPLICATED_APP_MEMBERS))
     }
 
-    fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
+    pub(crate) fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let app = application.app;
         let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
@@ -144,7 +130,7 @@ impl<'p> ScenarioIndex<'p> {
             }
             _ => None,
         };
-        Remedy::with_only_manual_steps("select all members with one PodDisruptionBudget that has maxUnavailable: 1")
+        Remedy::default()
             .with_best_practice_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
             .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
@@ -173,7 +159,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// The remedy for the workload `app`, which serves a webhook that denies evictions.
-    fn denied_eviction_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn denied_eviction_remedy(&self, app: AppId) -> Remedy {
         let hooks = self.scenario.layout.operators.eviction_hooks.iter();
         let denying = hooks.filter(|hook| hook.response != EvictionHookResponse::Allow);
         let changes = denying.filter_map(|hook| {
@@ -184,16 +170,13 @@ impl<'p> ScenarioIndex<'p> {
             let table = format!("webhook.{}", webhook.name);
             Some(change::OPERATOR_EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
         });
-        Remedy::with_only_manual_steps(
-            "make the webhook admit evictions, or use an upgrade tool that retries a denied eviction",
-        )
-        .with_alternative(changes)
+        Remedy::default().with_alternative(changes)
     }
 
     /// If an operator manages the workload `app`, drops the suggested changes that the operator would undo or that
     /// would clash with its PodDisruptionBudgets. The remaining changes are reworded to name the custom resource field
     /// to edit.
-    pub(super) fn adapt_remedy_to_operator_workload(&self, app: AppId, remedy: Remedy) -> Remedy {
+    pub(crate) fn adapt_remedy_to_operator_workload(&self, app: AppId, remedy: Remedy) -> Remedy {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;
         }

@@ -27,7 +27,7 @@ const MAX_SURGE_SETTING: TunableSetting = TunableSetting {
 impl ScenarioIndex<'_> {
     /// The remedy for a subnet that runs out of IP addresses. It first tries one surge node at a time, if one more node
     /// fits, and then larger CIDRs for the fullest subnet.
-    pub(super) fn full_subnet_remedy(&self) -> Remedy {
+    pub(crate) fn full_subnet_remedy(&self) -> Remedy {
         let spare_nodes = |subnet: &Subnet| {
             subnet.addresses.saturating_sub(subnet.addresses_used_at_start(&self.scenario.spec))
                 / subnet.max_addresses_per_node().max(1)
@@ -36,11 +36,9 @@ impl ScenarioIndex<'_> {
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
         let smaller_surge = (one_node_fits && self.is_upgrade_tool_setting_above_one_node(MAX_SURGE_SETTING.key))
             .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
-        Remedy::with_only_manual_steps(
-            "enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes",
-        )
-        .with_alternative(smaller_surge)
-        .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
+        Remedy::default()
+            .with_alternative(smaller_surge)
+            .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
     }
 
     /// Returns alternative fixes that each give the subnet a larger CIDR, starting with the smallest CIDR that has

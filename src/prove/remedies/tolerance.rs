@@ -17,7 +17,7 @@ const PRE_STOP_SLEEPS_TO_TRY_S: [u64; 2] = [60, 90];
 
 impl ScenarioIndex<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
-    pub(super) fn etcd_quorum_loss_remedy(&self) -> Remedy {
+    pub(crate) fn etcd_quorum_loss_remedy(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
         Remedy::with_only_manual_steps(manual)
             .with_best_practice_changes(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
@@ -25,9 +25,9 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for a workload whose last pods fail while a drain has removed another pod.
-    pub(super) fn spare_replica_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn spare_replica_remedy(&self, app: AppId) -> Remedy {
         let is_short = self.app(app).replicas < FAULT_TOLERANT_REPLICAS;
-        Remedy::with_only_manual_steps("run three or more replicas on different nodes and in different zones")
+        Remedy::default()
             .with_best_practice_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
             .with_best_practice_changes(self.missing_best_practices(app))
             .with_alternative(self.node_spread_change(app))
@@ -38,7 +38,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for a drained pod that exits while a fault delays endpoint updates.
-    pub(super) fn longer_pre_stop_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn longer_pre_stop_remedy(&self, app: AppId) -> Remedy {
         let next = PRE_STOP_SLEEPS_TO_TRY_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
         Remedy::with_only_manual_steps(
             "make the API load balancer close connections to unhealthy API servers, and retry in clients",
@@ -48,18 +48,16 @@ impl ScenarioIndex<'_> {
     }
 
     /// The fix for an upgrade that delays the detection of an injected fault, or the recovery from it.
-    pub(super) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
-        Remedy::with_only_manual_steps(
-            "keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time",
-        )
-        .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
-        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
-        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
-        .with_alternative(self.one_more_replica_changes(app))
+    pub(crate) fn slow_recovery_remedy(&self, app: AppId) -> Remedy {
+        Remedy::default()
+            .with_alternative(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_alternative(self.one_more_replica_changes(app))
     }
 
     /// The remedy for kubelets that miss their heartbeats because they stay connected to a failed API server.
-    pub(super) fn api_failover_remedy(&self) -> Remedy {
+    pub(crate) fn api_failover_remedy(&self) -> Remedy {
         let plane = &self.scenario.spec.control_plane;
         if plane.managed {
             return Remedy::with_only_manual_steps(
@@ -70,11 +68,9 @@ impl ScenarioIndex<'_> {
         let check = change::API_SERVER_LB_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
         let summary = "closing connections to unhealthy API servers";
         let cut = change::API_LB_SERVER_DOWN_ACTION_SETTING.change_to("cluster", "\"cut\"", summary);
-        Remedy::with_only_manual_steps(
-            "make the API load balancer check /readyz often, and close connections to unhealthy API servers",
-        )
-        .with_best_practice_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
-        .with_best_practice_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
+        Remedy::default()
+            .with_best_practice_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
+            .with_best_practice_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
     }
 
     fn zone_spread_change(&self, app: AppId) -> Option<SettingChange> {

@@ -2,7 +2,7 @@
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::ToolAdjustment;
-use super::{Remedy, RootCause, ScenarioIndex};
+use super::{BARE_POD_FIX, Remedy, ScenarioIndex};
 use crate::base::{Collect, Ratio, Span};
 use crate::config::ValueKind;
 use crate::engine::Dist;
@@ -62,28 +62,29 @@ impl ScenarioIndex<'_> {
         self.workload_setting_change(app, setting, format!("\"{seconds}s\""), summary)
     }
 
-    /// Whether the problem follows from the workload's design, so that no setting can remove it.
-    pub(super) fn is_inherent_in_workload_design(&self, app: AppId, cause: RootCause) -> bool {
-        let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_add_replica(app);
-        match self.scenario.configured_or_inferred_workload_role(app) {
-            WorkloadRole::QuorumMember if cause == RootCause::PdbAllowsNoEviction => {
-                is_irreplaceable(QUORUM_MEMBERS_MIN)
-            }
-            _ if matches!(cause, RootCause::SingleReplica | RootCause::PdbAllowsNoEviction) => is_irreplaceable(2),
-            _ => matches!(
-                cause,
-                RootCause::NotRecreated | RootCause::BarePod | RootCause::LocalVolume | RootCause::NeverReady
-            ),
-        }
+    /// Whether the workload has fewer than `replicas` and cannot be given more.
+    pub(crate) fn is_stuck_below(&self, app: AppId, replicas: u32) -> bool {
+        self.app(app).replicas < replicas && !self.can_add_replica(app)
+    }
+
+    /// Whether the workload needs all of its pods and cannot be given more.
+    pub(crate) fn cannot_spare_a_pod(&self, app: AppId) -> bool {
+        let votes = self.scenario.configured_or_inferred_workload_role(app) == WorkloadRole::QuorumMember;
+        self.is_stuck_below(app, if votes { QUORUM_MEMBERS_MIN } else { 2 })
+    }
+
+    pub(crate) fn pre_stop_fills_grace(&self, app: AppId) -> bool {
+        let spec = self.app(app);
+        !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace
     }
 
     /// Returns advice for a workload that cannot simply get another replica, such as a Job: why not, and what to do
-    /// instead.
-    pub(super) fn cannot_scale_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
+    /// instead. `otherwise` is the last resort.
+    pub(super) fn cannot_scale_remedy(&self, app: AppId, otherwise: &str) -> Remedy {
         let spec = self.app(app);
         let obstacle = match self.scenario.configured_or_inferred_workload_role(app) {
             _ if spec.keeper == PodController::Nobody => {
-                return Remedy::with_only_manual_steps(super::manual_fix(RootCause::BarePod));
+                return Remedy::with_only_manual_steps(BARE_POD_FIX);
             }
             _ if spec.keeper == PodController::Job => {
                 "evicting a Job's pod restarts its work. Let the Job finish first"
@@ -105,10 +106,6 @@ impl ScenarioIndex<'_> {
             WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => {
                 "the pod has a volume that attaches to one node at a time. Give each replica its own volume"
             }
-        };
-        let otherwise = match cause == RootCause::PdbAllowsNoEviction {
-            true => "relax the PodDisruptionBudget for a planned outage",
-            false => crate::sim::findings::ACCEPT_OUTAGE_ADVICE,
         };
         Remedy::with_only_manual_steps(format!("no safe manifest change, because {obstacle}, or {otherwise}"))
     }
@@ -191,14 +188,17 @@ impl ScenarioIndex<'_> {
         limitable.map(limit).collect_vec()
     }
 
-    pub(super) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
+        if self.cannot_spare_a_pod(app) {
+            return self.cannot_scale_remedy(app, "relax the PodDisruptionBudget for a planned outage");
+        }
         if !self.pdbs(app).iter().all(|budget| self.scenario.spec.pdb_has_expected_pod_count(budget)) {
             return Remedy::with_only_manual_steps(
                 "set minAvailable to an integer below the number of pods. maxUnavailable and percentages do not work \
                  for bare pods, Jobs or DaemonSets, which have no scale subresource",
             );
         }
-        Remedy::with_only_manual_steps("add a replica, or set maxUnavailable: 1 in the PodDisruptionBudget")
+        Remedy::default()
             .with_best_practice_changes(self.replicas_and_pdb_changes(app))
             .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
             .with_best_practice_changes(self.missing_best_practices(app))
@@ -287,7 +287,7 @@ impl ScenarioIndex<'_> {
         sidecar.is_some_and(|sidecar| sidecar.get("native").is_none_or(|native| native.kind != ValueKind::Bool(true)))
     }
 
-    pub(super) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
         let safeguards = self.missing_best_practices(app);
@@ -305,7 +305,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
-    pub(super) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
         let grace = seconds_rounded_up(spec.pre_stop + worst_case_duration(&spec.latency))
             + PRE_STOP_END_TO_SIGKILL_RANGE_S.end();
@@ -325,38 +325,35 @@ impl ScenarioIndex<'_> {
             .then(|| self.workload_setting_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
     }
 
-    /// The remedy for requests that are routed through a node which has stopped, or to a DaemonSet pod on that node.
-    pub(super) fn requests_via_stopped_node_remedy(&self, app: AppId, cause: RootCause) -> Remedy {
-        let manual = match self.app(app).balancer {
-            _ if cause == RootCause::DaemonSetPod => {
-                "run the server as a Deployment, or remove each node from its load balancers before it stops"
-            }
-            Some(_) => {
-                "use pod IPs as load balancer targets, or a strategy that deregisters each node and waits before it \
-                 stops the node"
-            }
-            None => "drain each node before it stops. Only client retries can hide a sudden failure",
-        };
-        let needs_pre_stop = self.has_local_traffic_policy(app) && cause != RootCause::DaemonSetPod;
-        let pre_stop = needs_pre_stop.then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
-        Remedy::with_only_manual_steps(manual)
-            .with_best_practice_changes(pre_stop.unwrap_or_default())
+    /// The remedy for requests that are routed through a node which has stopped.
+    pub(crate) fn transit_node_remedy(&self, app: AppId) -> Remedy {
+        let mut remedy = self.stopped_node_remedy(app);
+        if self.app(app).balancer.is_none() {
+            remedy.manual_steps =
+                "drain each node before it stops. Only client retries can hide a sudden failure".into();
+        }
+        let pre_stop =
+            self.has_local_traffic_policy(app).then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
+        remedy.with_best_practice_changes(pre_stop.unwrap_or_default())
+    }
+
+    /// The changes that take a node out of its load balancers before it stops.
+    pub(crate) fn stopped_node_remedy(&self, app: AppId) -> Remedy {
+        Remedy::default()
             .with_alternative(self.connection_draining_change(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
             .with_alternative(self.cluster_traffic_policy_change(app))
     }
 
-    pub(super) fn no_healthy_lb_targets_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn no_healthy_lb_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         let gate = self.workload_setting_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
-        Remedy::with_only_manual_steps(
-            "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
-        )
-        .with_best_practice_changes(self.missing_best_practices(app))
-        .with_best_practice_changes(lacks_gate.then_some(gate))
-        .with_alternative(self.cluster_traffic_policy_change(app))
-        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
-        .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
+        Remedy::default()
+            .with_best_practice_changes(self.missing_best_practices(app))
+            .with_best_practice_changes(lacks_gate.then_some(gate))
+            .with_alternative(self.cluster_traffic_policy_change(app))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
     }
 
     fn connection_draining_change(&self, app: AppId) -> Option<SettingChange> {

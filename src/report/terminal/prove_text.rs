@@ -4,7 +4,7 @@ use super::findings_text;
 use super::text::Style;
 use crate::base::Collect;
 use crate::prove::Proof;
-use crate::prove::checks::NO_CLIENTS;
+use crate::prove::checks::{NO_CLIENTS, Note};
 use crate::prove::counterexample::Counterexample;
 use crate::prove::report::{ProofStage, SearchMethod};
 use crate::prove::shortcuts::ShortcutChecks;
@@ -158,7 +158,7 @@ fn print_static_checks(page: &mut Page, proof: &Proof) {
         return;
     }
     page.heading("CHECKS", "static checks of the scenario; they do not affect the verdict");
-    findings_text::print_findings(page, &proof.checks);
+    findings_text::print_findings(page, &proof.notes.iter().map(Note::shown).collect_vec());
 }
 
 fn print_search_stages(page: &mut Page, proof: &Proof) {

@@ -154,15 +154,6 @@ fn check_control_plane_surge(input: &CrossTableCheckInput<'_, '_>, problems: &Di
 
 fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let (spec, header) = (&app.spec, &app.table_header);
-    if !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace {
-        let message = format!(
-            "the preStop hook of `{}` sleeps {}, but the termination grace period is only {}: the process gets at \
-             most 2 s between SIGTERM and SIGKILL",
-            spec.name, spec.pre_stop, spec.grace
-        );
-        let help = "the grace period includes the preStop hook; set `grace` higher than `pre_stop`";
-        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("pre_stop")).help(help));
-    }
     let uses_max_skew = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
     // Warn about an unused `max_skew` only if it is above 1. `rollproof check --resolved` prints `max_skew = 1` for
     // every workload, and that output must load again without warnings.
@@ -204,17 +195,6 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
             let message = format!("`{header}.{key}` is not allowed: `{}` is {who}, which {what}", spec.name);
             problems.report(Diagnostic::error(code::VALUE, message, app.key_location(key)));
         }
-    }
-    // Bare pods and Jobs have no scale subresource, so their PDB works only with an integer minAvailable. Source:
-    // kubernetes pkg/controller/disruption/disruption.go, getExpectedScale.
-    if app.pdb.as_ref().is_some_and(|pdb| !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
-        let message = format!(
-            "the PodDisruptionBudget of `{}` blocks every eviction: {who} has no scale subresource, so only an \
-             integer min_available works",
-            spec.name
-        );
-        let help = "give the PodDisruptionBudget an integer minimum: `pdb = { min_available = N }`";
-        problems.report(Diagnostic::warning(code::VALUE, message, app.place).help(help));
     }
 }
 

@@ -1,0 +1,201 @@
+//! Rules for a workload that is left without a Ready pod.
+
+use super::rule::Check::{Pool, Scenario, Served, Workload};
+use super::rule::{Fix, Hit, rules};
+use crate::base::Collect;
+use crate::prove::remedies::{BARE_POD_FIX, ScenarioIndex};
+use crate::strategy::kubectl_drain_settings;
+use crate::world::ids::{AppId, PoolId};
+use crate::world::spec::{AppSpec, PdbSpec, PodController, Spread, WorkloadKind};
+
+pub(super) const ADD_CAPACITY: &str = "add node capacity or quota, or relax the pods' scheduling constraints";
+pub(super) const KEEP_A_POD: &str = "keep a pod Ready with two or more replicas and a PodDisruptionBudget";
+
+rules! {
+    SingleReplica "single-replica" Outage {
+        explanation: "There is only one replica.",
+        fix: "run two replicas on different nodes, with a PodDisruptionBudget",
+        source: "kubernetes pkg/controller/replicaset/replica_set.go",
+        checks: &[("single-replica", Served(single_replica))],
+        remedy: Fix::Workload(|index, app| index.single_replica_remedy(app)),
+        inherent: |index, app| index.is_stuck_below(app, 2),
+    }
+    NoPdb "no-pdb" Outage {
+        explanation: "No PodDisruptionBudget keeps drains from evicting all pods at once.",
+        fix: KEEP_A_POD,
+        source: "kubernetes pkg/registry/core/pod/storage/eviction.go",
+        checks: &[("no-budget", Served(no_pdb)), ("budget-allows-all", Scenario(pdb_allows_all))],
+        remedy: Fix::Workload(|index, app| index.missing_pdb_remedy(app)),
+    }
+    PdbBypassed "pdb-bypassed" Violation {
+        explanation: "Pods are deleted in violation of their PodDisruptionBudget.",
+        fix: "drain nodes through the Eviction API, and give replacement pods time and capacity",
+        source: "rollproof guide objective, \"Invariants\"",
+        remedy: Fix::Workload(|index, app| index.bypassed_pdb_remedy(app)),
+    }
+    AllPodsOnOneNode "same-node" Outage {
+        explanation: "Pod affinity keeps all pods on one node.",
+        fix: "remove the pod affinity, and spread the pods across nodes",
+        source: "kubernetes pkg/scheduler/framework/plugins/interpodaffinity",
+        checks: &[("all-on-one-node", Served(same_node))],
+        remedy: Fix::Workload(|index, app| index.colocated_pods_remedy(app)),
+    }
+    NotEvicted "not-evicted" Outage {
+        explanation: "Pods stop without being evicted, because they or their nodes fail or are not drained.",
+        fix: "use a strategy that drains each node before it stops. Only client retries can hide a sudden failure",
+        source: "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
+        remedy: Fix::Cluster(|index| index.undrained_node_remedy()),
+    }
+    Recreate "recreate" Outage {
+        explanation: "The Recreate strategy deletes all old pods before it creates new ones.",
+        fix: "use the RollingUpdate strategy, if two versions can run at the same time",
+        source: "kubernetes pkg/controller/deployment/recreate.go",
+    }
+    NotRecreated "not-recreated" Outage {
+        explanation: "No controller recreates the pods after eviction.",
+        fix: BARE_POD_FIX,
+        source: "kubectl pkg/drain/filters.go",
+        checks: &[("no-controller", Workload(no_controller))],
+        inherent: |_, _| true,
+    }
+    LocalVolume "local-volume" Outage {
+        explanation: "A local volume ties each pod to one node.",
+        fix: "run replicas that each have their own volume and upgrade nodes in place, or move the data to a volume \
+              that other nodes can attach",
+        source: "kubernetes pkg/scheduler/framework/plugins/volumebinding",
+        checks: &[("volume-on-one-node", Workload(local_volume))],
+        inherent: |_, _| true,
+    }
+    Unschedulable "unschedulable" Outage {
+        explanation: "Replacement pods cannot be created or scheduled.",
+        fix: ADD_CAPACITY,
+        source: "kubernetes pkg/scheduler/schedule_one.go",
+        checks: &[("one-node-less", Pool(|index, pool| full_pool(index, pool, false)))],
+        remedy: Fix::Workload(|index, app| index.unschedulable_pods_remedy(app)),
+    }
+    NeverReady "never-ready" Outage {
+        explanation: "Replacement pods do not become Ready.",
+        fix: "check the pods' image, probes and API versions; a new pod must become Ready on a new node",
+        source: "kubernetes pkg/kubelet/prober/worker.go",
+        inherent: |_, _| true,
+    }
+    NoSpareReplica "no-spare-replica" Outage {
+        explanation: "Drains leave so few pods, or so few nodes with pods, that one fault stops all.",
+        fix: "run three or more replicas on different nodes and in different zones",
+        source: "rollproof guide proofs, \"Flaws and their fixes\"",
+        remedy: Fix::Workload(|index, app| index.spare_replica_remedy(app)),
+    }
+    SlowRecovery "slow-recovery" Errors {
+        explanation: "The upgrade delays the detection of a fault, or the recovery from it.",
+        fix: "keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time",
+        source: "rollproof guide proofs, \"Faults are compared with a control run\"",
+        remedy: Fix::Workload(|index, app| index.slow_recovery_remedy(app)),
+    }
+}
+
+fn single_replica(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, replicas, kind, .. } = index.app(app);
+    (*replicas == 1).then(|| match kind {
+        WorkloadKind::DaemonSet { .. } => {
+            format!("DaemonSet `{name}` runs on only one node, so it is unavailable while that node is upgraded")
+        }
+        WorkloadKind::Deployment | WorkloadKind::StatefulSet { .. } => {
+            format!("workload `{name}` has only one replica, so it is unavailable while that pod is rescheduled")
+        }
+    })
+}
+
+fn has_pdb(index: &ScenarioIndex<'_>, app: AppId) -> bool {
+    !index.pdbs(app).is_empty() || index.has_operator_pdb(app)
+}
+
+fn no_pdb(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let spec @ AppSpec { name, .. } = index.app(app);
+    // Exclude DaemonSets, because `kubectl drain` does not evict their pods.
+    (spec.replicas > 1 && !spec.is_daemon() && !has_pdb(index, app)).then(|| {
+        format!("workload `{name}` has no PodDisruptionBudget, so node drains can evict all of its pods at once")
+    })
+}
+
+fn pdb_allows_all(index: &ScenarioIndex<'_>) -> Vec<Hit> {
+    budgets(index, |allowed, pods| allowed >= pods && pods > 1, "allows all of its pods to be evicted at once")
+}
+
+/// Reports each PodDisruptionBudget that can affect a drain and for which `applies(allowed_evictions, pods)` is true.
+pub(super) fn budgets(index: &ScenarioIndex<'_>, applies: fn(u32, u32) -> bool, problem: &str) -> Vec<Hit> {
+    let spec = &index.scenario.spec;
+    let found = |budget: &PdbSpec| {
+        let is_evicted = |app: &&AppId| {
+            !spec.apps[**app].is_daemon() && !index.scenario.layout.operators.deletes_pods_on_eviction(**app)
+        };
+        let evicted = *budget.apps.iter().find(is_evicted)?;
+        let pods = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
+        let message = format!("PodDisruptionBudget `{}` {problem}", budget.name);
+        applies(spec.evictions_allowed(budget), pods).then(|| Hit::workload(evicted, message))
+    };
+    spec.budgets.iter().filter_map(found).collect_vec()
+}
+
+fn same_node(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, replicas, spread, .. } = index.app(app);
+    (*spread == Spread::Together && *replicas > 1).then(|| {
+        format!("all {replicas} pods of workload `{name}` run on the same node, so one drain affects them all")
+    })
+}
+
+fn no_controller(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, keeper, .. } = index.app(app);
+    // Without `--force`, the drain refuses bare pods, and `bare-pod` reports them instead.
+    let is_evicted = || kubectl_drain_settings(&index.scenario.strategy.values).is_none_or(|drain| drain.force);
+    (*keeper == PodController::Nobody && is_evicted())
+        .then(|| format!("the pods of `{name}` have no controller, so they are not recreated after eviction"))
+}
+
+fn local_volume(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let (spec @ AppSpec { name, .. }, strategy) = (index.app(app), &index.scenario.strategy);
+    spec.volume.filter(|volume| volume.on_node)?;
+    match (strategy.entry.replaces_machines(), spec.is_stateful() && spec.replicas > 1) {
+        (true, _) => Some(format!(
+            "workload `{name}` uses a local volume and strategy `{}` replaces nodes, so the pod stays Pending once its \
+             node is deleted",
+            strategy.name()
+        )),
+        (false, false) => Some(format!(
+            "workload `{name}` is bound to one node by its local volume, so it is unavailable while that node is \
+             drained"
+        )),
+        (false, true) => None,
+    }
+}
+
+/// Reports a pool whose pods do not fit while one node is drained. `with_pdb` selects the pools in which a
+/// PodDisruptionBudget would then wait, or else the others.
+pub(super) fn full_pool(index: &ScenarioIndex<'_>, id: PoolId, with_pdb: bool) -> Option<Hit> {
+    let spec = &index.scenario.spec;
+    let pool = Some(&spec.pools[id]).filter(|pool| pool.runs_apps && pool.upgrade && pool.count > 1)?;
+    let only_here = |app: &AppSpec| match app.pool {
+        Some(own) => own == id && app.more_pools.is_empty(),
+        None => spec.pools.len() == 1,
+    };
+    let here = || spec.apps.entries().filter(|(_, app)| only_here(app));
+    let left = u64::from(pool.count - 1);
+    // A DaemonSet's pod on the drained node is not rescheduled, so it needs no capacity on the remaining nodes.
+    let pods = |app: &AppSpec| match app.is_daemon() {
+        true => u64::from(app.replicas).min(left),
+        false => u64::from(app.replicas),
+    };
+    let (cpu, memory) = here().fold((0, 0), |(cpu, memory), (_, app)| {
+        (cpu + u64::from(app.cpu) * pods(app), memory + u64::from(app.memory) * pods(app))
+    });
+    let full = cpu > left * u64::from(pool.cpu) || memory > left * u64::from(pool.memory);
+    let waits = here().any(|(id, app)| !app.is_daemon() && has_pdb(index, id));
+    let name = &pool.name;
+    (full && waits == with_pdb).then(|| {
+        Hit::new(
+            format!(
+                "node pool `{name}` lacks the capacity for its pods while one node is drained (nodes left: {left})"
+            ),
+            "add a node to the pool, or use a strategy that adds a surge node before each drain",
+        )
+    })
+}

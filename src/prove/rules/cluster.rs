@@ -1,0 +1,117 @@
+//! Rules for the control plane, the nodes and the upgrade as a whole.
+
+use super::rule::Check::Scenario;
+use super::rule::Signal::Violation;
+use super::rule::{Fix, Hit, rules};
+use crate::base::Collect;
+use crate::observe::laws;
+use crate::prove::remedies::ScenarioIndex;
+use crate::world::behaviour::host::{HostRequirement, host_requirements};
+use crate::world::spec::HealthCheck;
+
+const ETCD_FAQ: &str = "etcd documentation, FAQ: \"What is failure tolerance?\"";
+
+rules! {
+    QuorumLost "quorum-lost" Outage {
+        explanation: "Without quorum, etcd commits no writes: no pod is scheduled and no endpoint changes.",
+        fix: "upgrade one control-plane node at a time, and wait until its etcd member has rejoined. Five members also \
+              tolerate a failure meanwhile. Take an etcd snapshot first",
+        source: ETCD_FAQ,
+        signal: Violation(|_, reason| reason.law == laws::ETCD_QUORUM),
+        remedy: Fix::Cluster(|index| index.control_plane_remedy()),
+    }
+    NoSpareEtcdMember "no-spare-member" Outage {
+        explanation: "While a control-plane node is upgraded, etcd cannot tolerate another failure.",
+        fix: "run five control-plane nodes, and upgrade one at a time",
+        source: ETCD_FAQ,
+        checks: &[("no-spare-voter", Scenario(no_spare_member))],
+        remedy: Fix::Cluster(|index| index.etcd_quorum_loss_remedy()),
+    }
+    ApiDown "api-down" Outage {
+        explanation: "Controllers and kubelets cannot act while the Kubernetes API is unavailable.",
+        fix: "upgrade one control-plane node at a time, and make the API load balancer check /readyz",
+        source: "kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go",
+        checks: &[("tcp-check-and-shutdown-delay", Scenario(tcp_check))],
+        signal: Violation(|_, reason| reason.law == laws::API_PATH),
+        remedy: Fix::Cluster(|index| index.control_plane_remedy()),
+    }
+    KubeletsOnFailedApiServer "stranded-kubelets" Outage {
+        explanation: "Kubelets stay connected to a failed API server, so their pods become unready.",
+        fix: "make the API load balancer check /readyz often, and close connections to unhealthy API servers",
+        source: "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
+        remedy: Fix::Cluster(|index| index.api_failover_remedy()),
+    }
+    VersionSkew "version-skew" Violation {
+        explanation: "Components with incompatible versions connect to each other.",
+        fix: "upgrade the control plane before the nodes, one minor version at a time (strategy.hops)",
+        source: "Kubernetes documentation, \"Version Skew Policy\"",
+        signal: Violation(|_, reason| reason.law == "version-skew"),
+    }
+    NodeRequirements "node-requirements" Blocks {
+        explanation: "The upgrade reaches a Kubernetes version that has new requirements for nodes.",
+        fix: "update the nodes' operating system, container runtime and kubelet flags before the upgrade",
+        source: "Kubernetes changelogs; kubernetes pkg/kubelet/apis/config/v1beta1/defaults.go",
+        checks: &[("host-of-another-age", Scenario(node_requirements))],
+    }
+    SubnetFull "subnet-full" Blocks {
+        explanation: "The upgrade adds nodes before it removes any, and they get no IP addresses.",
+        fix: "enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes",
+        source: "rollproof guide import, \"Subnets\"",
+        signal: Violation(|index, reason| {
+            let subnet = index.scenario.layout.exhausted_subnet_named_in_error(&reason.message);
+            reason.law == laws::COMPLETION && subnet.is_some()
+        }),
+        remedy: Fix::Cluster(|index| index.full_subnet_remedy()),
+    }
+    UpgradeStopped "upgrade-stopped" Blocks {
+        explanation: "The upgrade tool cannot continue.",
+        fix: "resolve the error that the finding quotes, then run the upgrade again",
+        source: "rollproof guide objective, \"Completion\"",
+        signal: Violation(|_, reason| reason.law == laws::COMPLETION),
+        remedy: Fix::Cluster(|index| index.stopped_upgrade_remedy()),
+    }
+    OtherInvariant "invariant" Violation {
+        explanation: "The scenario's objective requires this invariant.",
+        fix: "change the upgrade plan, or allow this in [objective]",
+        source: "rollproof guide objective, \"Invariants\"",
+    }
+}
+
+fn no_spare_member(index: &ScenarioIndex<'_>) -> Vec<Hit> {
+    let plane = &index.scenario.spec.control_plane;
+    let message = match plane.replicas {
+        _ if plane.managed => return Vec::new(),
+        1 => "etcd has only 1 voting member, so it loses quorum whenever one member is down".to_owned(),
+        2 => "etcd has only 2 voting members, so it loses quorum whenever one member is down".to_owned(),
+        voters @ (3 | 4) => format!(
+            "etcd has {voters} voting members, so one more failure while a control-plane node is being replaced \
+             breaks quorum"
+        ),
+        0 | 5.. => return Vec::new(),
+    };
+    vec![Hit::new(message, "use five control-plane nodes, so that etcd tolerates one failure during the upgrade")]
+}
+
+fn tcp_check(index: &ScenarioIndex<'_>) -> Vec<Hit> {
+    let plane = &index.scenario.spec.control_plane;
+    let delay = plane.api_server.shutdown_delay;
+    if plane.load_balancer.check != HealthCheck::Tcp || delay.is_zero() {
+        return Vec::new();
+    }
+    let message = format!(
+        "the API server load balancer uses a TCP health check, so it keeps routing to an API server during its \
+         shutdown delay ({delay})"
+    );
+    vec![Hit::new(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }")]
+}
+
+/// Skipped for a managed control plane, whose provider also supplies the node images.
+fn node_requirements(index: &ScenarioIndex<'_>) -> Vec<Hit> {
+    let plane = &index.scenario.spec.control_plane;
+    let crossed =
+        host_requirements().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
+    let found = |need: &HostRequirement| {
+        Hit::new(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
+    };
+    crossed.filter(|_| !plane.managed).map(found).collect_vec()
+}

@@ -1,0 +1,141 @@
+//! The table of rules: every problem that `check`, `run` and `prove` report, with its explanation and its remedy.
+//!
+//! `rule` defines the columns, and each other module holds the rows of one subject with their predicates.
+
+mod availability;
+mod cluster;
+mod drains;
+mod network;
+pub(super) mod operators;
+mod rule;
+mod traffic;
+
+pub(crate) use rule::{RootCause, Rule};
+
+use super::remedies::{Remedy, ScenarioIndex};
+use crate::base::Collect;
+use crate::observe::harm::RequestFailureSymptom;
+use crate::sim::outcome::Reason;
+use crate::world::ids::AppId;
+use crate::world::spec::ReplicatedApp;
+use rule::{Check, Fix, Help, Hit, Signal};
+
+pub(super) static TABLE: &[&[Rule]] =
+    &[drains::RULES, availability::RULES, traffic::RULES, network::RULES, operators::RULES, cluster::RULES];
+
+pub(crate) fn all() -> impl Iterator<Item = &'static Rule> {
+    TABLE.iter().copied().flatten()
+}
+
+/// The rule that explains a workload's failed requests, if one has a signal for them.
+pub(super) fn for_failure(index: &ScenarioIndex<'_>, app: AppId, symptom: RequestFailureSymptom) -> Option<RootCause> {
+    all().find(|rule| matches!(rule.signal, Signal::Failure(test) if test(index, app, symptom))).map(|rule| rule.cause)
+}
+
+/// The rule for a violation that no workload explains.
+pub(super) fn for_violation(index: &ScenarioIndex<'_>, reason: &Reason) -> &'static Rule {
+    let found = all().find(|rule| matches!(rule.signal, Signal::Violation(test) if test(index, reason)));
+    found.unwrap_or_else(|| RootCause::OtherInvariant.rule())
+}
+
+impl RootCause {
+    pub(crate) fn rule(self) -> &'static Rule {
+        all().find(|rule| rule.cause == self).expect("each constant has a row, and `TABLE` lists every subject")
+    }
+}
+
+/// A problem that one of a rule's checks found in a scenario.
+pub(super) struct Match {
+    /// The position of its workload, application or pool, which orders the matches of rules that share a check.
+    pub(super) position: usize,
+    pub(super) message: String,
+    pub(super) help: String,
+}
+
+impl Rule {
+    /// Runs one of this rule's checks.
+    pub(super) fn run(&self, check: Check, index: &ScenarioIndex<'_>) -> Vec<Match> {
+        let (spec, operators) = (&index.scenario.spec, &index.scenario.layout.operators);
+        let workload = |app, message: Option<String>| Some(Hit::workload(app, message?));
+        let hits = match check {
+            Check::Workload(test) => spec.apps.ids().map(|app| workload(app, test(index, app))).collect_vec(),
+            Check::Served(test) => {
+                let served = spec.apps.ids().filter(|app| index.has_clients(*app));
+                served.map(|app| workload(app, test(index, app))).collect_vec()
+            }
+            Check::Application(choose, problem) => {
+                let hit = |it: &ReplicatedApp| {
+                    let (initial, rest) = self.explanation.trim_end_matches('.').split_at(1);
+                    let (name, initial) = (&index.app(it.app).name, initial.to_lowercase());
+                    let applies = choose(index, it) == Some(self.cause);
+                    workload(it.app, applies.then(|| format!("workload `{name}` {problem}: {initial}{rest}")))
+                };
+                operators.applications.iter().map(hit).collect_vec()
+            }
+            Check::Pool(test) => spec.pools.ids().map(|pool| test(index, pool)).collect_vec(),
+            Check::Scenario(test) => test(index).into_iter().map(Some).collect_vec(),
+        };
+        let describe = |(position, hit): (usize, Option<Hit>)| {
+            let Hit { message, help } = hit?;
+            let help = match help {
+                Help::Remedy(app) => format!("fix: {}", self.remedy(index, Some(app)).summary()),
+                Help::Text(text) => text,
+            };
+            Some(Match { position, message, help })
+        };
+        hits.into_iter().enumerate().filter_map(describe).collect_vec()
+    }
+
+    fn remedy(&self, index: &ScenarioIndex<'_>, app: Option<AppId>) -> Remedy {
+        let remedy = match self.remedy {
+            Fix::Manual => None,
+            Fix::Workload(build) => app.map(|app| build(index, app)),
+            Fix::Application(build) => app.and_then(|app| Some(build(index, app, index.replicated_application(app)?))),
+            Fix::Cluster(build) => Some(build(index)),
+        };
+        let mut remedy = remedy.unwrap_or_default();
+        if remedy.manual_steps.is_empty() {
+            self.fix.clone_into(&mut remedy.manual_steps);
+        }
+        app.into_iter().fold(remedy, |remedy, app| index.adapt_remedy_to_operator_workload(app, remedy))
+    }
+}
+
+impl ScenarioIndex<'_> {
+    /// The remedy for all causes of one problem, given with the main cause first. `app` is `None` for the cluster.
+    pub(super) fn remedy_for_causes(&self, app: Option<AppId>, causes: &[RootCause]) -> Remedy {
+        let mut remedies = causes.iter().map(|cause| cause.rule().remedy(self, app));
+        let main = remedies.next().unwrap_or_default();
+        if app.zip(causes.first()).is_some_and(|(app, cause)| (cause.rule().inherent)(self, app)) {
+            return main;
+        }
+        remedies.fold(main, |all, more| {
+            let all = all.with_best_practice_changes(more.best_practices);
+            more.alternatives.into_iter().fold(all, Remedy::with_alternative)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_are_unique_and_no_alias_is_another_rules_id() {
+        for rule in all() {
+            assert_eq!(all().filter(|other| other.id() == rule.id()).count(), 1, "{}", rule.id());
+            assert_eq!(rule.checks.iter().map(|(name, _)| name).collect_set().len(), rule.checks.len());
+            for (name, _) in rule.checks {
+                assert!(all().all(|other| other.id() != *name || other.cause == rule.cause), "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_explanation_is_a_sentence_and_a_fix_is_a_phrase() {
+        for rule in all() {
+            assert!(rule.explanation.ends_with('.') && !rule.source.is_empty(), "{}", rule.id());
+            assert!(rule.fix.starts_with(char::is_lowercase) && !rule.fix.ends_with('.'), "{}", rule.id());
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! Rules for requests that fail while pods start and stop.
+
+use super::rule::Check::{Scenario, Served, Workload};
+use super::rule::{Fix, Hit, rules};
+use crate::prove::remedies::ScenarioIndex;
+use crate::world::ids::AppId;
+use crate::world::spec::{AppSpec, OnSigterm};
+
+const TERMINATION: &str = "Kubernetes documentation, \"Termination of Pods\"";
+const KILL: &str = "kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go";
+const PROBER: &str = "kubernetes pkg/kubelet/prober/worker.go";
+const HEALTH: &str = "kubernetes pkg/proxy/healthcheck/service_health.go";
+
+const KEEP_SERVING: Fix = Fix::Workload(|index, app| index.pod_exits_while_serving_remedy(app));
+const CLOSE_GRACEFULLY: Fix = Fix::Workload(|index, app| index.cut_connections_remedy(app));
+
+rules! {
+    NoPreStop "no-pre-stop" Errors {
+        explanation: "Terminating pods exit before kube-proxy and load balancers stop routing to them.",
+        fix: "add a preStop sleep that lasts until kube-proxy and load balancers stop routing to the pod",
+        source: TERMINATION,
+        checks: &[("no-pre-stop", Served(no_pre_stop))],
+        remedy: KEEP_SERVING,
+    }
+    ShortPreStop "short-pre-stop" Errors {
+        explanation: "The preStop hook ends while traffic is still routed to the terminating pod.",
+        fix: "lengthen the preStop sleep until it outlasts the load balancer's deregistration",
+        source: TERMINATION,
+        remedy: KEEP_SERVING,
+    }
+    PreStopUsesUpGracePeriod "pre-stop-fills-grace" Errors {
+        explanation: "The preStop hook uses up the termination grace period, so pods are killed.",
+        fix: "raise terminationGracePeriodSeconds to cover both the preStop hook and the shutdown",
+        source: KILL,
+        checks: &[("pre-stop-fills-grace", Workload(fills_grace))],
+        remedy: KEEP_SERVING,
+    }
+    SidecarStopsFirst "sidecar-first" Errors {
+        explanation: "The sidecar proxy stops before the application container.",
+        fix: "run the proxy as a native sidecar, or give it a preStop sleep",
+        source: "KEP-753",
+        remedy: KEEP_SERVING,
+    }
+    CutConnections "cut-connections" Errors {
+        explanation: "Terminating pods close connections that clients are still using.",
+        fix: "on SIGTERM, finish requests in flight and send Connection: close or GOAWAY before closing a connection",
+        source: "RFC 9293 3.10.7: TCP answers data for a closed connection with a reset",
+        remedy: CLOSE_GRACEFULLY,
+    }
+    IgnoresSigterm "ignores-sigterm" Errors {
+        explanation: "The process ignores SIGTERM, so SIGKILL cuts its open connections.",
+        fix: "make the process shut down gracefully on SIGTERM",
+        source: KILL,
+        checks: &[("ignores-sigterm", Served(ignores_sigterm))],
+        remedy: CLOSE_GRACEFULLY,
+    }
+    NoReadinessProbe "no-readiness" Errors {
+        explanation: "Without a readiness probe, new pods get traffic before they listen.",
+        fix: "add a readiness probe",
+        source: PROBER,
+        checks: &[("ready-before-warm", Served(no_readiness))],
+        remedy: Fix::Workload(|index, app| index.readiness_remedy(app)),
+    }
+    EarlyReadiness "early-readiness" Errors {
+        explanation: "Pods get traffic while they are starting or restarting.",
+        fix: "use a readiness probe that passes only once the application can serve",
+        source: PROBER,
+        checks: &[("ready-before-warm", Served(early_readiness))],
+    }
+    DaemonSetPod "daemon-set" Errors {
+        explanation: "Drains skip DaemonSet pods, so each pod still gets traffic when its node stops.",
+        fix: "run the server as a Deployment, or remove each node from its load balancers before it stops",
+        source: "kubectl pkg/drain/filters.go",
+        remedy: Fix::Workload(|index, app| index.stopped_node_remedy(app)),
+    }
+    TransitNodeDown "node-in-path" Errors {
+        explanation: "Traffic is still routed through a node that has stopped or cannot forward it.",
+        fix: "use pod IPs as load balancer targets, or a strategy that deregisters each node and waits before it stops \
+              the node",
+        source: HEALTH,
+        remedy: Fix::Workload(|index, app| index.transit_node_remedy(app)),
+    }
+    NoLoadBalancerTargets "no-targets" Outage {
+        explanation: "The load balancer loses its old targets before the new ones are healthy.",
+        fix: "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
+        source: HEALTH,
+        remedy: Fix::Workload(|index, app| index.no_healthy_lb_targets_remedy(app)),
+    }
+    Overload "overload" Errors {
+        explanation: "The remaining pods cannot handle the load while others are replaced.",
+        fix: "run more replicas, or drain fewer nodes at a time",
+        source: "rollproof guide model, \"How requests are counted\"",
+        remedy: Fix::Workload(|index, app| index.overload_remedy(app)),
+    }
+    BadVersion "bad-version" Errors {
+        explanation: "Pods of the new version return errors.",
+        fix: "release the new version as a canary, and abort if its analysis fails",
+        source: "RFC 9110 15.6: a server that fails to fulfil a request answers 5xx",
+    }
+    SlowEndpointUpdate "slow-endpoint-update" Errors {
+        explanation: "A fault delays endpoint updates beyond a drained pod's preStop hook.",
+        fix: "lengthen the preStop sleep until it outlasts a control-plane failover",
+        source: "rollproof guide proofs, \"Flaws and their fixes\"",
+        remedy: Fix::Workload(|index, app| index.longer_pre_stop_remedy(app)),
+    }
+    NoClients "no-clients" {
+        explanation: "The scenario has workloads but no client traffic, so request loss is not tested.",
+        fix: "give each workload that serves requests a `traffic` table",
+        source: "rollproof guide import, \"Workloads without clients\"",
+        checks: &[("no-clients", Scenario(no_clients))],
+    }
+}
+
+fn no_pre_stop(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, on_sigterm, .. } = index.app(app);
+    let exits_at_once = index.shutdown_delay(app).is_zero() && *on_sigterm != OnSigterm::Ignore;
+    (exits_at_once && !index.is_cluster_dns(app) && !index.is_pod_shutdown_irrelevant_to_clients(app)).then(|| {
+        format!(
+            "workload `{name}` has no preStop hook, so a terminating pod stops listening while kube-proxy still routes \
+             requests to it"
+        )
+    })
+}
+
+fn fills_grace(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, pre_stop, grace, .. } = index.app(app);
+    index.pre_stop_fills_grace(app).then(|| {
+        format!(
+            "workload `{name}` has a preStop hook ({pre_stop}) that uses up its termination grace period ({grace}), so \
+             its pods are killed before they finish in-flight requests"
+        )
+    })
+}
+
+fn ignores_sigterm(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, on_sigterm, grace, .. } = index.app(app);
+    (*on_sigterm == OnSigterm::Ignore)
+        .then(|| format!("workload `{name}` ignores SIGTERM, so its pods are killed with SIGKILL after {grace}"))
+}
+
+fn no_readiness(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, readiness, .. } = index.app(app);
+    readiness.is_none().then(|| {
+        format!("workload `{name}` has no readiness probe, so new pods receive traffic before they are listening")
+    })
+}
+
+fn early_readiness(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let AppSpec { name, readiness, warm_up, .. } = index.app(app);
+    (*warm_up > readiness.as_ref()?.initial_delay)
+        .then(|| format!("pods of workload `{name}` become Ready before their {warm_up} warm-up has finished"))
+}
+
+fn no_clients(index: &ScenarioIndex<'_>) -> Vec<Hit> {
+    let spec = &index.scenario.spec;
+    let served = spec.apps.iter().find(|app| app.replicas > 0).filter(|_| spec.groups.is_empty());
+    Vec::from_iter(served.map(|AppSpec { name, .. }| {
+        Hit::new(
+            "the scenario defines no client traffic, so request loss is not tested",
+            format!("add an [app.{name}.traffic.users] table with the keys `from` and `rps`"),
+        )
+    }))
+}
