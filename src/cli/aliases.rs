@@ -22,6 +22,7 @@ const CLI_NAME_ALIASES: &[(SubcommandAcceptingAliases, &str, &[&str])] = &[
     (List, "rollouts", &["rollout"]),
     (List, "faults", &["fault", "failures", "chaos"]),
     (List, "actors", &["actor", "autoscalers"]),
+    (List, "rules", &["rule", "checks", "causes"]),
     (List, "formats", &["format", "reports"]),
     (Show, "budget", &["pdb", "pdbs", "PodDisruptionBudget", "PodDisruptionBudgets"]),
     (Show, "etcd-quorum", &["etcd", "quorum"]),
@@ -73,7 +74,7 @@ pub(super) fn resolve_name_or_alias<'n>(
     exact(term).or_else(|| names.iter().copied().find(matches)).or_else(|| exact(aliased()?.1))
 }
 
-fn normalize_cli_name(term: &str) -> String {
+pub(super) fn normalize_cli_name(term: &str) -> String {
     term.replace(['-', '_', ' '], "").to_lowercase()
 }
 

@@ -35,6 +35,7 @@ mod prove_command;
 mod rare;
 mod released;
 mod reports;
+mod rules;
 mod runbooks;
 mod scope;
 mod shards;

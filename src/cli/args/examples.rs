@@ -212,7 +212,10 @@ Examples:
   rollproof show eks-managed
 
   # Describe the PodDisruptionBudget invariant
-  rollproof show pdb";
+  rollproof show pdb
+
+  # Explain the rule behind a finding
+  rollproof show no-pdb";
 
 pub(super) const GUIDE_HELP_EXAMPLES: &str = "\
 Examples:

@@ -105,7 +105,7 @@ pub(crate) enum Command {
     /// List the built-in upgrade strategies, scenarios, faults, invariants and more
     #[command(after_help = examples::LIST_HELP_EXAMPLES)]
     List(ListArgs),
-    /// Describe an upgrade strategy, scenario, fault or invariant and its settings
+    /// Describe an upgrade strategy, scenario, fault, invariant or rule
     #[command(after_help = examples::SHOW_HELP_EXAMPLES)]
     Show(ShowArgs),
     /// Print a page of the user guide, or list its pages
@@ -203,7 +203,7 @@ pub(crate) struct ListArgs {
 /// Command-line arguments of `rollproof show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShowArgs {
-    /// A name from `rollproof list`, or a Kubernetes term such as pdb, hpa or preStop
+    /// A name from `rollproof list` or from a finding, or a Kubernetes term such as pdb, hpa or preStop
     pub(crate) name: String,
 }
 
@@ -257,6 +257,9 @@ pub(crate) enum ListCategory {
     /// Properties an upgrade must preserve (alias: laws)
     #[value(name = "invariants", aliases = aliases::list_category_aliases("invariants"))]
     Laws,
+    /// Problems that check, run and prove report
+    #[value(aliases = aliases::list_category_aliases("rules"))]
+    Rules,
     /// Report formats for --write
     #[value(aliases = aliases::list_category_aliases("formats"))]
     Formats,

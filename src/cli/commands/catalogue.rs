@@ -3,6 +3,7 @@
 use crate::base::Collect;
 use rollproof::config::{CatalogEntry, manual_within, nearest};
 use rollproof::observe::laws;
+use rollproof::prove::rules::{Rule, all as all_rules};
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
 use rollproof::report::look::DEFAULT_COLUMNS;
@@ -14,7 +15,7 @@ use serde_json::json;
 
 use crate::cli::aliases::{self, SubcommandAcceptingAliases};
 use crate::cli::args::{Args, ListArgs, ListCategory, OutputFormat, SchemaKind, ShowArgs};
-use crate::cli::commands::scenarios;
+use crate::cli::commands::{rules, scenarios};
 use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
 
@@ -38,6 +39,11 @@ impl ListEntry {
     fn from_catalog_entry(entry: &'static CatalogEntry, columns: usize) -> ListEntry {
         let manual_text = manual_within(entry, columns);
         ListEntry { name: entry.name.to_owned(), summary: entry.about.to_owned(), manual_text }
+    }
+
+    fn from_rule(rule: &Rule, columns: usize) -> ListEntry {
+        let manual_text = rules::manual(rule, columns);
+        ListEntry { name: rule.id().to_owned(), summary: rule.explanation.to_owned(), manual_text }
     }
 }
 
@@ -77,6 +83,7 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
         category(ListCategory::Faults, "faults", faults.collect_vec()),
         category(ListCategory::Actors, "actors", actors.collect_vec()),
         category(ListCategory::Laws, "laws", laws.collect_vec()),
+        category(ListCategory::Rules, "rules", all_rules().map(|it| ListEntry::from_rule(it, columns)).collect_vec()),
         category(ListCategory::Formats, "formats", formats.collect_vec()),
     ]
 }
@@ -131,28 +138,56 @@ fn categories_as_json(listed: &[CategoryListing]) -> String {
     format!("{:#}\n", serde_json::Value::from(all))
 }
 
-/// Prints the manual of one strategy, scenario, fault or other entry.
+/// Prints the manual of one strategy, scenario, fault, rule or other entry.
 pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = output_width(args, terminal);
-    let mut entries = all_category_listings(columns).into_iter().flat_map(|category| category.entries).collect_vec();
+    // Rules are looked up separately, so that they never hide another entry or one of its aliases.
+    let others = all_category_listings(columns).into_iter().filter(|category| category.kind != ListCategory::Rules);
+    let mut entries = others.flat_map(|category| category.entries).collect_vec();
     // `rollproof list` omits scenarios in subdirectories, so also look up the requested name as a scenario.
     entries.extend(scenarios::find_scenario_entry(&show.name, columns));
     let names = entries.iter().map(|entry| entry.name.as_str()).collect_vec();
     let name = aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Show, &show.name, &names);
-    let Some(entry) = entries.iter().find(|entry| Some(entry.name.as_str()) == name) else {
-        let suggestion = nearest(&show.name, names).or_else(|| shipped::closest_name(&show.name));
-        return Err(Failure::unknown_name("name", &show.name, &unknown_name_help(suggestion, "rollproof list")));
-    };
-    print_alias_note(&show.name, &entry.name, terminal);
+    let other = entries.iter().find(|entry| Some(entry.name.as_str()) == name);
+    let found = rules::find(name.unwrap_or(&show.name));
+    let of_rules = found.iter().map(|rule| ListEntry::from_rule(rule, columns)).collect_vec();
+    let Some(entry) = other.or(of_rules.first()) else { return Err(unknown_entry(&show.name, names)) };
+    if other.is_some() {
+        print_alias_note(&show.name, &entry.name, terminal);
+    }
+    if let Some(rule) = rules::find(&show.name).first().filter(|_| found.is_empty()) {
+        terminal.print_note(&format!("note: for the rule, run `rollproof show {}{}`", rules::PREFIX, rule.id()));
+    }
+    let joined = |more: &[ListEntry]| other.into_iter().chain(more).map(|it| &*it.manual_text).collect_vec().join("\n");
     let page = match args.output {
-        OutputFormat::Text => entry.manual_text.clone(),
+        OutputFormat::Text => joined(&of_rules),
         OutputFormat::Json => {
-            let page = json!({ "name": entry.name, "about": entry.summary, "manual": entry.manual_text });
+            let manual = joined(if other.is_some() { &[] } else { &of_rules });
+            let mut page = json!({ "name": entry.name, "about": entry.summary, "manual": manual });
+            if !found.is_empty() {
+                page["rules"] = found.into_iter().map(rules::to_json).collect();
+            }
             format!("{page:#}\n")
         }
     };
     terminal.print(&page)?;
     Ok(Exit::Success)
+}
+
+/// `others` are the names of all entries except rules.
+fn unknown_entry(name: &str, others: Vec<&str>) -> Failure {
+    let of_rules = all_rules().flat_map(rules::names).collect_vec();
+    let help = match name.strip_prefix(rules::PREFIX) {
+        Some(id) => {
+            let meant = nearest(id, of_rules).map(|meant| format!("{}{meant}", rules::PREFIX));
+            unknown_name_help(meant.as_deref(), "rollproof list rules")
+        }
+        None => {
+            let meant = nearest(name, [others, of_rules].concat()).or_else(|| shipped::closest_name(name));
+            unknown_name_help(meant, "rollproof list")
+        }
+    };
+    Failure::unknown_name("name", name, &help)
 }
 
 /// Tells the user which real name an alias was resolved to.

@@ -16,6 +16,7 @@ pub(super) mod merge;
 mod patch;
 pub(super) mod prove;
 pub(super) mod rare;
+mod rules;
 pub(super) mod run;
 mod scenarios;
 pub(super) mod shell;
