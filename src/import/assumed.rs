@@ -85,7 +85,9 @@ impl AssumedValuesByTopic {
                 self.add_assumption("keep-alive", DEFAULT_CONNECTION_SETTINGS_TOML.to_owned(), subject);
             }
         }
-        if has_clients && !app.has_key("start_up") {
+        // The start-up time of a replicated application's members affects its quorum, even without clients.
+        let is_replicated = app.lines.iter().any(|row| row.key.split('.').next() == Some("replication"));
+        if (has_clients || is_replicated) && !app.has_key("start_up") {
             self.add_assumption("start-up", DEFAULT_START_UP_TIME_TOML.to_owned(), Some(toml_string(name)));
         }
     }

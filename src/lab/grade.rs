@@ -13,7 +13,7 @@ use super::{checks, limits, requirements};
 use crate::base::Collect;
 use crate::prove::batch::catch_run_failure;
 use crate::prove::counterexample::Counterexample;
-use crate::prove::{self, ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search};
+use crate::prove::{ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search};
 use crate::scenario::Scenario;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
@@ -145,12 +145,7 @@ impl<'a> LabGrader<'a> {
         if let Some(message) = limits::describe_first_exceeded_limit(&lab.limits, scenario) {
             return Ok(Some(message.into()));
         }
-        let proof = match self.explains_failures {
-            true => grade_by_simulation(scenario, self.cancel_flag)?,
-            false => with_lab_grading_options(self.cancel_flag, |options, exec_options| {
-                search::prove_without_counterexample(scenario, options, exec_options)
-            })?,
-        };
+        let proof = grade(scenario, self.explains_failures, self.cancel_flag)?;
         if proof.verdict != Verdict::Holds {
             return Ok(Some(missed_lab_goal_from_verification(proof)));
         }
@@ -187,12 +182,12 @@ fn missed_lab_goal_from_verification(proof: Proof) -> MissedLabGoal {
 /// Grades a lab's scenario by simulating it on up to 200 seeds, with no faults except those in the scenario.
 ///
 /// # Errors
-/// Fails if a simulation run could not be completed, as for [`prove::prove`].
+/// Fails if a simulation run could not be completed, as for [`search::prove`].
 pub fn grade_by_simulation(scenario: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
-    with_lab_grading_options(stop, |options, exec_options| prove::prove(scenario, options, exec_options))
+    grade(scenario, true, stop)
 }
 
-fn with_lab_grading_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptions, &mut ExecOptions<'_>) -> R) -> R {
+fn grade(scenario: &Scenario, explain: bool, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
     let options = ProveOptions {
         faults: 0,
         kinds: Vec::new(),
@@ -204,5 +199,6 @@ fn with_lab_grading_options<R>(stop: &AtomicBool, prove: impl FnOnce(&ProveOptio
         faults_per_hour: None,
     };
     let journal = &mut NoJournal;
-    prove(&options, &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal })
+    let exec = &mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal };
+    search::grade(scenario, &options, explain, exec)
 }

@@ -8,6 +8,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::findings::{add_findings, finding_sort_key};
 use super::options::ENUMERATED_SEED;
+use super::remedies::ScenarioIndex;
 use super::review::{AssumptionReview, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure};
 use super::runs::cases::{self, Cases, none_if_unhealthy};
@@ -184,10 +185,11 @@ impl Search<'_> {
         let Some((mut finished, events)) = catch_run_failure(seed, Vec::new, run)? else { return Ok(None) };
         let outcome = &mut finished.outcome;
         outcome.overrides = [self.overrides.clone(), stress.overrides()].concat();
-        let (replay, slowed) = (Replay::new(seed, &outcome.overrides), scenario.slowed());
+        let (replay, slowed) = (Replay::new(seed, &outcome.overrides), scenario.slowed().into_iter().collect_set());
+        let index = ScenarioIndex::new(scenario);
         let apps = scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         for finding in &mut outcome.findings {
-            let own = |app| Stress { packed: scenario.can_pack(app), slow_start: slowed.contains(&app) };
+            let own = |app| Stress { packed: index.may_share_a_node(app), slow_start: slowed.contains(&app) };
             let app = finding.workload.as_ref().and_then(|name| apps.get(name));
             (finding.replay, finding.needs) = (Some(replay.clone()), app.map_or(stress, |app| stress.and(own(*app))));
         }

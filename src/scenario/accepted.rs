@@ -135,7 +135,7 @@ fn remove_eviction_blockers(spec: &mut Spec, layout: &mut ClusterLayout, apps: &
     spec.webhooks.iter_mut().filter(|webhook| apps.contains(&webhook.app)).for_each(|webhook| webhook.fails = false);
 }
 
-/// Removes what makes a tool refuse to evict a workload's pods: emptyDir data, the lack of a controller, and annotations.
+/// Removes what makes a tool refuse to evict a workload's pods: emptyDir data, no controller, and annotations.
 fn remove_refusals(spec: &mut Spec, layout: &mut ClusterLayout, app: AppId) {
     (spec.apps[app].local_data, spec.apps[app].keeper) = (false, PodController::Controller);
     if let Some(pods) = layout.apps.get_mut(app.index()) {

@@ -14,6 +14,7 @@ use super::platform::{cluster, pool};
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::stress::StatedStress;
 use super::upgrade::actors::{self, BackgroundActor};
+use super::upgrade::fault::Targets;
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
@@ -141,8 +142,7 @@ pub(super) fn read_scenario_tables(
         control_plane_hosting: plane,
     };
     checks::run_cross_table_checks(&input, problems);
-    let targets = fault::FaultTargetLookupContext { spec: &spec, layout: &layout };
-    let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), targets);
+    let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), Targets { spec: &spec, layout: &layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     let accepted = accepted::read_accepted_findings(&ctx, &reader.optional("accept").items(), &spec, &objects);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::context::{toml_key, toml_string};
-use super::upgrade::fault::{self, FaultTargetLookupContext};
+use super::upgrade::fault::{self, Targets};
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::{
@@ -112,7 +112,7 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     });
     let mut errors = syntax.collect_vec();
     let mut faults = Vec::new();
-    let cluster = FaultTargetLookupContext { spec: &parts.spec, layout: &parts.layout };
+    let cluster = Targets { spec: &parts.spec, layout: &parts.layout };
     for command in &runbook.faults {
         let found = Diagnostics::new();
         faults.extend(parse_fault_command(command, custom_catalog, cluster, &found));
@@ -144,7 +144,7 @@ fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {
 fn parse_fault_command(
     command: &FaultCommand,
     custom_catalog: &Extensions,
-    cluster: FaultTargetLookupContext<'_>,
+    cluster: Targets<'_>,
     problems: &Diagnostics,
 ) -> Option<FaultSpec> {
     let value = |text: &str| {

@@ -2,6 +2,7 @@
 //!
 //! If a scenario does not set one of these keys, the commands try it both ways.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
@@ -61,7 +62,11 @@ impl Stress {
 
     /// Appends the conditions, if there are any, to a statement about a run.
     pub(crate) fn qualify(self, statement: &str) -> String {
-        self.phrase().map_or_else(|| statement.to_owned(), |phrase| format!("{statement}, {phrase}"))
+        if self.is_none() {
+            statement.to_owned()
+        } else {
+            format!("{statement}, with {}", self.overrides().join(" and "))
+        }
     }
 
     fn entries(self) -> impl Iterator<Item = (&'static str, Value)> {
@@ -133,25 +138,35 @@ impl Scenario {
         self.layout.can_pack(&self.spec, app)
     }
 
-    /// The workloads whose start-up time is assumed and whose pods a drain may all evict at once. They stay available
-    /// only if a new pod starts before the last old one stops.
+    /// The workloads of which drains may evict all pods, or more members than a quorum can spare. They stay available
+    /// only if a new pod starts before another old one stops.
+    pub(crate) fn unprotected(&self) -> Vec<AppId> {
+        let (spec, operators) = (&self.spec, &self.layout.operators);
+        let mut protected: BTreeSet<AppId> = BTreeSet::new();
+        for budget in &spec.budgets {
+            let allowed = spec.evictions_allowed(budget);
+            let is_enough = |app: &&AppId| {
+                allowed < spec.apps[**app].replicas && (allowed <= 1 || operators.replicated_app_of(**app).is_none())
+            };
+            protected.extend(budget.apps.iter().filter(is_enough));
+        }
+        let is_exposed = |app: &AppId| {
+            !spec.apps[*app].is_daemon()
+                && !protected.contains(app)
+                && operators.pdb_policy_of(*app) == OperatorPdbPolicy::None
+        };
+        spec.apps.ids().filter(is_exposed).collect_vec()
+    }
+
+    /// The [unprotected](Self::unprotected) workloads whose start-up time is assumed.
     fn slow_starters(&self) -> Vec<AppId> {
         let assumed = self.assumed.iter().filter(|assumed| assumed.topic == AssumedValueKind::StartUp);
         let assumed = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
-        let mut protected = std::collections::BTreeSet::new();
-        for budget in &self.spec.budgets {
-            let allowed = self.spec.evictions_allowed(budget);
-            protected.extend(budget.apps.iter().copied().filter(|app| allowed < self.spec.apps[*app].replicas));
-        }
-        let is_exposed = |id: &AppId| {
-            let app = &self.spec.apps[*id];
-            assumed.contains(&app.name)
-                && !app.is_daemon()
-                && !protected.contains(id)
-                && self.layout.operators.pdb_policy_of(*id) == OperatorPdbPolicy::None
-                && app.start_up.max().is_none_or(|most| most <= app.slow_start_up())
+        let can_be_slower = |app: &AppId| {
+            let app = &self.spec.apps[*app];
+            assumed.contains(&app.name) && app.start_up.max().is_none_or(|most| most <= app.slow_start_up())
         };
-        self.spec.apps.ids().filter(is_exposed).collect_vec()
+        self.unprotected().into_iter().filter(can_be_slower).collect_vec()
     }
 }
 
@@ -159,9 +174,9 @@ pub(super) fn schemas() -> [(&'static str, Json); 2] {
     let placement = "Where the pods that `pods` does not place run at the start: where the `scheduler` puts them, or \
                      `packed` on as few nodes as each workload's required constraints and volumes allow. If this is \
                      not set, one seed uses `scheduler`, and a search tries both.";
-    let slow_start = "Whether pods take 60 s to start, or as long as their probes allow, if their start-up time is \
-                      assumed and no PodDisruptionBudget keeps one of them running. If this is not set, one seed \
-                      uses false, and a search tries both.";
+    let slow_start = "Whether pods take 60 s to start, or less if a probe would restart them sooner. Applies to \
+                      workloads whose start-up time is assumed, unless a PodDisruptionBudget keeps them available. If \
+                      this is not set, one seed uses false, and a search tries both.";
     [
         (PLACEMENT_KEY, json!({ "enum": PLACEMENTS.map(|(name, _)| name), "description": placement })),
         (SLOW_START_KEY, json!({ "type": "boolean", "description": slow_start })),

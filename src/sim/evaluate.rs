@@ -68,6 +68,7 @@ pub(super) fn build_outcome(
         reasons,
         findings: Vec::new(),
         safe_workloads: Vec::new(),
+        unprotected: Vec::new(),
         workloads,
         caveats: Caveats::default(),
         next: Vec::new(),

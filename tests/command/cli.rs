@@ -68,7 +68,7 @@ fn shipped_scenario_is_found_by_name_from_any_directory() {
     let folder = TestDir::new();
     for name in ["flaws/no-pre-stop", "no-pre-stop", "scenarios/flaws/no-pre-stop.toml"] {
         let said = folder.run_args(&["run", name, "--set", "app.web.replicas=2"]).assert_code(1).stdout;
-        let again = format!("reproduce: rollproof run {name} --set app.web.replicas=2 --seed 1\n");
+        let again = format!("reproduce: rollproof run {name} --set app.web.replicas=2\n");
         assert!(said.replace("\\\n", "").ends_with(&again), "{said}");
     }
     folder.run("check no-prestp").assert_error(2, "did you mean `no-prestop`?");
@@ -281,12 +281,18 @@ fn writing_stdout_to_a_full_disk_exits_5() {
 #[test]
 #[cfg(unix)]
 fn interrupted_run_exits_130_and_leaves_no_partial_output() {
+    assert_interrupted(&["--seed", "1"], "interrupted: the run with seed 1 stopped at simulated time");
+    assert_interrupted(&[], "interrupted: the search stopped");
+}
+
+#[cfg(unix)]
+fn assert_interrupted(options: &[&str], message: &str) {
     let (folder, plan) = temp_scenario();
     let (out, endless) =
         (folder.join("out"), "app.web.traffic.u={ from = \"pool:workers\", rps = 100000, mode = \"per-request\" }");
     let arguments = ["run", &plan, "-v", "--set", endless, "--set", "strategy.start=\"20h\"", "--out"];
     let mut command = rollproof(&arguments);
-    let command = command.arg(&out).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let command = command.arg(&out).args(options).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
     let mut said = BufReader::new(child.stderr.take().expect("stderr is piped"));
     let mut line = String::new();
@@ -301,7 +307,7 @@ fn interrupted_run_exits_130_and_leaves_no_partial_output() {
     said.read_to_string(&mut rest).expect("stderr is UTF-8");
     let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
     assert_eq!(ended.code, Some(130), "{rest}");
-    assert!(rest.contains("interrupted: the run with seed 1 stopped at simulated time"), "{rest}");
+    assert!(rest.contains(message), "{rest}");
     assert!(ended.stdout.is_empty() && !out.exists());
 }
 

@@ -206,7 +206,7 @@ fn files_are_added_to_the_cluster_and_the_rerun_command_names_both() {
     let run = sandbox.run("run cart.json --context prod --no-out");
     assert!(run.stderr.contains("as 3 workloads"), "{}", run.stderr);
     assert!(run.stderr.contains("`rollproof import cart.json --context prod`"), "{}", run.stderr);
-    assert!(run.stdout.contains("rollproof run cart.json --context prod --seed 1"), "{}", run.stdout);
+    assert!(run.stdout.contains("rollproof run cart.json --context prod\n"), "{}", run.stdout);
 }
 
 #[test]
@@ -326,7 +326,7 @@ fn render_option_runs_kustomize_kubectl_or_helm_without_extra_flags() {
         sandbox.append_to_file(&format!("cluster/{subcommand}.out"), &deployment_json(name).to_string());
     }
     let run = sandbox.run("run overlay --render --no-out");
-    assert!(run.stdout.contains("rollproof run overlay --render --seed 1"), "{}{}", run.stdout, run.stderr);
+    assert!(run.stdout.contains("rollproof run overlay --render\n"), "{}{}", run.stdout, run.stderr);
     assert_eq!(sandbox.take_calls(), ["kubectl kustomize ./overlay"]);
     sandbox.run("import --render -- -chart").assert_refused("helm was not found on PATH");
 

@@ -165,7 +165,7 @@ fn shell_completions_and_man_pages_cover_the_subcommands() {
 fn no_out_flag_writes_no_files() {
     let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
     let CommandOutput { stdout: shown, stderr: said, .. } = home.run("run plan.toml --no-out").assert_code(1);
-    assert!(shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(), "{shown}{said}");
+    assert!(shown.ends_with("\nreproduce: rollproof run plan.toml\n") && said.is_empty(), "{shown}{said}");
     assert_eq!(fs::read_dir(home.path()).expect("the item exists").count(), 1);
 }
 

@@ -186,7 +186,9 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
         &[workload_manifests("bare", ""), workload_manifests("safe", ""), pdb_manifest("safe")].concat(),
     );
     let no_pauses = ["--set", "strategy.scale_in_delay=0s", "--set", "strategy.post_drain_wait=0s"];
-    let ran = input.run(&["run"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat()).assert_code(0);
+    input.run(&["run", "--seeds", "3", "--no-out"], &no_pauses).assert_code(1);
+    let ran =
+        input.run(&["run", "--seed", "1"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat()).assert_code(0);
     let start_up = &assumptions(&ran, "start-up")[0];
     assert_eq!((&start_up["of"], &start_up["flips_verdict"]), (&json!(["bare", "safe"]), &json!(true)));
     assert_eq!(start_up["affected"], json!(["bare"]));

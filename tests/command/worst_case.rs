@@ -95,3 +95,27 @@ fn nodes_are_not_enlarged_if_their_count_is_stated_or_varied() {
     let compare = "compare app.yaml --strategy kubeadm --vary node_pool.workers.count=3,6 --seeds 6 --out out -o json";
     assert_eq!(home.run(compare).json()["winner"], "node_pool.workers.count=6");
 }
+
+#[test]
+fn advice_does_not_hold_unless_its_proof_with_one_fault_does() {
+    let home = with_manifests(&app("web", 2, "100m", PROTECTED));
+    // While a drain moves one of two replicas, one fault can stop the other.
+    let advise = "advise app.yaml --strategy gke-surge --seeds 2 --faults 1 --keep app.web --patch fixes -o json";
+    let result = home.run(advise).assert_code(1).json();
+    assert_eq!([&result["verdict"], &result["with_faults"]["verdict"], &result["patch"]["verdict"]], ["refuted"; 3]);
+    assert_eq!(result["patch"]["failing"], 0, "the patch passes without faults");
+}
+
+#[test]
+fn a_workload_that_holds_without_a_pdb_is_named_under_the_verdict() {
+    let home = with_manifests(&(app("web", 2, "100m", None) + &app("cart", 2, "100m", PROTECTED)));
+    let ran = home.run("run app.yaml --strategy gke-surge --seed 1 --no-out").assert_code(0);
+    ran.assert_says("protected only by timing, not by a PodDisruptionBudget: shop/web assumed");
+}
+
+#[test]
+fn a_comparison_is_undecided_if_a_limit_cuts_any_variant_short() {
+    let home = with_manifests(&app("web", 2, "100m", PROTECTED));
+    let compare = "compare app.yaml --strategy gke-surge --vary limits.horizon=5m,6h --seeds 2 --out out";
+    home.run(compare).assert_code(3).assert_says("a variant reached a simulation limit");
+}

@@ -238,7 +238,8 @@ fn advice_for_a_large_cluster_also_fixes_at_risk_workloads_that_no_seed_harmed()
     let mut apps: String = (0..130).map(|index| workload_with_clients(&format!("a{index}"), exposed)).collect();
     apps += &workload_with_clients("sound", SAFE_WORKLOAD_KEYS);
     let plan = scenario::document(&shop_scenario("kubeadm", &apps)).replace("count = 3", "count = 6");
-    let plan = Scenario::from_toml(&plan).unwrap();
+    // A packed run would harm every workload.
+    let plan = scenario::parse("shop", &plan, &["cluster.placement=scheduler".to_owned()], None).unwrap();
     let mut question = AdviseOptions::default();
     question.events = Some(1);
     let advice = advise(&plan, &question, &mut exec_options(2)).unwrap();

@@ -36,7 +36,10 @@ fn each_proof_stage_reports_its_name_and_counts_up_to_its_total() {
     let heard = heard.into_inner().expect("the lock is not poisoned");
     let names: Vec<&str> = heard.keys().map(String::as_str).collect();
     let seeds = ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"];
-    assert_eq!(names, [&["injecting fault pairs", "injecting single faults"], &seeds[..]].concat());
+    assert_eq!(
+        names,
+        [&["injecting fault pairs", "injecting single faults", "looking for the worst case"], &seeds[..]].concat()
+    );
     for (name, told) in &heard {
         assert!(told.is_sorted(), "{name}: progress must not decrease: {told:?}");
     }

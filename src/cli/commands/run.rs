@@ -32,7 +32,11 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
     terminal.print_warnings(&scenario);
     let seed = run.seed.unwrap_or(ENUMERATED_SEED);
     if args.verbose {
-        terminal.print_note(&format!("scenario {} {}", escaped(&scenario.name), escaped(&scenario.hash)));
+        let (name, hash) = (escaped(&scenario.name), escaped(&scenario.hash));
+        terminal.print_note(&format!("scenario {name} {hash}, starting with seed {seed}"));
+        if let Some(jobs) = run.jobs.filter(|_| run.seed.is_some()) {
+            terminal.print_note(&format!("threads: 1 ({jobs} requested; a single run always uses one thread)"));
+        }
     }
     let mut finished = simulate(run, &scenario, terminal)?;
     let outcome = &mut finished.outcome;

@@ -18,6 +18,10 @@ impl AdviseOptions {
         let Ok(printed) = printed else { return Vec::new() };
         let mut all = all_key_paths(&printed.table);
         all.extend(scenario.spec.pools.iter().map(|pool| format!("node_pool.{}.count", pool.name)));
+        for own in scenario.pool_strategies() {
+            let pool = &scenario.spec.pools[own.pool].name;
+            all.extend(own.keys.iter().map(|key| format!("node_pool.{pool}.strategy.{key}")));
+        }
         all.extend(scenario.spec.budgets.iter().map(|budget| format!("budget.{}.max_unavailable", budget.name)));
         let is_known = |path: &&String| all.contains(path) || all.iter().any(|known| is_key_within_table(known, path));
         let unknown = self.keep.iter().filter(|path| !is_known(path));

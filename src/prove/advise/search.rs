@@ -326,10 +326,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     pub(super) fn changes_protected_key(&self, change: &SettingChange) -> bool {
-        let path = change.path();
-        self.protected_keys
-            .iter()
-            .any(|kept| path.strip_prefix(kept).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')))
+        // Keeping a setting of the strategy also keeps the node pools' own values of it.
+        let paths = [Some(change.path()), change.tool_key().map(|key| format!("strategy.{key}"))];
+        let covers = |kept: &String, path: &String| {
+            path.strip_prefix(kept).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        };
+        self.protected_keys.iter().any(|kept| paths.iter().flatten().any(|path| covers(kept, path)))
     }
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.

@@ -164,7 +164,7 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
             let mut results = MultiSeedResults::from_run(seed, &outcome, &indexes[at]);
             if let Some(stressed) = cases.stressed(seed).filter(|_| at == 0) {
                 let outcome = run_seed_with_detail(stressed, seed, OutcomeDetailLevel::Findings, stop)?;
-                results.add_case(MultiSeedResults::from_run(seed, &outcome, &indexes[at]));
+                results.add_case(MultiSeedResults::from_run(seed, &outcome, &ScenarioIndex::new(stressed)));
             }
             Ok((results, outcome.events))
         };

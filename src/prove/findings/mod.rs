@@ -161,7 +161,7 @@ impl FindingCollector<'_> {
                 problems.push(DiagnosedProblem { accepted: true, ..problem });
             }
         }
-        // A rerun of a blocked upgrade may show a worse problem for these DNS servers, so they do not count as reported.
+        // A rerun may show a worse problem for these DNS servers, so they do not count as reported.
         let reported = self.reported.clone();
         self.add_problems(&problems, run, false);
         self.reported = reported;

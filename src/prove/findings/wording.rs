@@ -8,7 +8,7 @@ use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, laws, tell};
 use crate::prove::remedies::ScenarioIndex;
 use crate::prove::rules::RootCause;
-use crate::scenario::{ObjectName, Scenario, Severity};
+use crate::scenario::{ObjectName, Scenario, Severity, WorkloadRole};
 use crate::sim::findings::Finding;
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
@@ -181,11 +181,18 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         return Some(details.to_owned());
     }
     let own = (problem.causes.first()?.rule().details)(index, app);
-    match (own.or_else(|| super::operators::quorum_details(index, app, problem)), pending) {
+    let details = match (own.or_else(|| super::operators::quorum_details(index, app, problem)), pending) {
         (Some(details), Some(pending)) => Some(format!("{details} {pending}")),
         (Some(details), None) | (None, Some(details)) => Some(details),
-        (None, None) => describe_longest_startup_wait(index, app, downtime_if_no_pod_was_serving(problem)?),
-    }
+        (None, None) => {
+            downtime_if_no_pod_was_serving(problem).and_then(|down| describe_longest_startup_wait(index, app, down))
+        }
+    };
+    let spec = index.app(app);
+    let is_store = index.scenario.configured_or_inferred_workload_role(app) == WorkloadRole::DataStore;
+    let erased = (is_store && spec.local_data && spec.volume.is_none())
+        .then(|| "A pod's data is lost when it is evicted, because it is only in an emptyDir volume.".to_owned());
+    erased.into_iter().chain(details).reduce(|erased, details| format!("{erased} {details}"))
 }
 
 /// What the pod that ended an outage was waiting for during most of that outage.

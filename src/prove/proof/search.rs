@@ -78,14 +78,17 @@ pub(crate) fn prove_with_optional_fault_sample(
     search_faults_and_review_assumptions(scenario, options, mode, exec)
 }
 
-/// Searches seeds and faults like [`prove`], with the same verdict, but builds no counterexample.
-pub(crate) fn prove_without_counterexample(
+/// Grades a lab. Like [`prove`], but with only the sampled seeds, so that a lab is judged by what its author tested.
+/// Builds a counterexample only if `explain` is set.
+pub(crate) fn grade(
     scenario: &Scenario,
     options: &ProveOptions,
+    explain: bool,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm);
-    search_faults_and_review_assumptions(scenario, options, FaultSearchConfig { covers_run: true, ..mode }, exec)
+    let depth = if explain { FaultAnalysisDepth::Fixes } else { FaultAnalysisDepth::ClassifyHarm };
+    let mode = FaultSearchConfig::full_search_with_analysis_depth(depth);
+    search_faults_and_review_assumptions(scenario, options, mode, exec)
 }
 
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.

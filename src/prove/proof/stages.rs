@@ -64,7 +64,8 @@ pub(in crate::prove) struct FaultSearchConfig {
     pub(in crate::prove) options: SearchOptions,
     pub(in crate::prove) screening: SampleFaultsBeforeFullSearch,
     pub(in crate::prove) depth: FaultAnalysisDepth,
-    /// Whether the runs without faults include those of a default `run`. A search within another command omits them.
+    /// Whether the runs without faults include those of a default `run`. Labs, and searches within another command,
+    /// omit them.
     pub(in crate::prove) covers_run: bool,
 }
 
@@ -176,7 +177,8 @@ impl<'a> ProofSearch<'a, '_> {
             self.sample_seeds(&mut fault_free, 0, u64::MAX)?;
         }
         self.stages.insert(0, ProofStage::sampled(fault_free.into_sampling_result(0), 0, self.options.confidence));
-        if self.mode.covers_run && !self.is_refuted() {
+        // A shard does not know how many seeds were sampled, so the merge runs these cases.
+        if self.mode.covers_run && self.mode.options.part.is_none() && !self.is_refuted() {
             self.run_worst_cases()?;
         }
         if self.is_refuted() && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {

@@ -24,6 +24,12 @@ pub(crate) struct SettingChange {
 }
 
 impl SettingChange {
+    /// The key, if it is a setting of the upgrade tool in `[strategy]` or in a node pool.
+    pub(crate) fn tool_key(&self) -> Option<&'static str> {
+        let is_pools = self.table.starts_with("node_pool.") && self.table.ends_with(".strategy");
+        (self.table == "strategy" || is_pools).then_some(self.setting.key)
+    }
+
     /// The full path of the changed scenario key, as `--set` takes it.
     pub(crate) fn path(&self) -> String {
         format!("{}.{}", self.table, self.setting.key)

@@ -55,8 +55,17 @@ impl Remedy {
         self
     }
 
+    /// Adds each change as an alternative of its own, except that a tool's setting changes in all node pools at once.
     pub(super) fn with_each_as_alternative(self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
-        changes.into_iter().fold(self, |remedy, change| remedy.with_alternative([change]))
+        let mut groups: Vec<Vec<SettingChange>> = Vec::new();
+        for change in changes {
+            let is_same = |other: &SettingChange| other.tool_key().is_some() && other.tool_key() == change.tool_key();
+            match groups.iter_mut().find(|group| is_same(&group[0])) {
+                Some(group) => group.push(change),
+                None => groups.push(vec![change]),
+            }
+        }
+        groups.into_iter().fold(self, Remedy::with_alternative)
     }
 
     pub(super) fn with_only_manual_steps(text: impl Into<String>) -> Remedy {
@@ -134,7 +143,15 @@ impl ScenarioIndex<'_> {
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
     }
 
+    /// Whether DaemonSet pods, which no drain evicts, count towards the workload's PodDisruptionBudget.
+    pub(super) fn shares_pdb_with_daemons(&self, app: AppId) -> bool {
+        self.pdbs(app).iter().flat_map(|budget| &budget.apps).any(|other| self.app(*other).is_daemon())
+    }
+
     pub(super) fn missing_pdb_remedy(&self, app: AppId) -> Remedy {
+        if self.shares_pdb_with_daemons(app) {
+            return Remedy::with_only_manual_steps("narrow the PodDisruptionBudget's selector to this workload's pods");
+        }
         // Only a PDB with an integer minAvailable can protect pods without a scale subresource, such as bare pods.
         if self.app(app).keeper != PodController::Controller {
             let least = self.app(app).replicas.saturating_sub(1);

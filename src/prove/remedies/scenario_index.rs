@@ -68,6 +68,14 @@ impl<'p> ScenarioIndex<'p> {
         self.pdbs(app).iter().any(|budget| self.scenario.spec.evictions_allowed(budget) < self.app(app).replicas)
     }
 
+    /// Whether neither the input nor a required constraint spreads the workload's pods.
+    pub(crate) fn may_share_a_node(&self, app: AppId) -> bool {
+        let rules = self.scenario.layout.pod_rules(&self.scenario.spec, app);
+        self.scenario.can_pack(app)
+            && rules.spreads.is_empty()
+            && !rules.anti_affinity.iter().any(|term| term.apps.contains(&app))
+    }
+
     /// Whether the workload's replicas are interchangeable, so that adding one is safe to suggest.
     pub(crate) fn can_add_replica(&self, app: AppId) -> bool {
         let spec = self.app(app);

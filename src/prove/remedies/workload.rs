@@ -228,7 +228,7 @@ impl ScenarioIndex<'_> {
             .then(|| self.workload_setting_change(app, change::READINESS_PROBE_SETTING, "{}", "a readiness probe"))
     }
 
-    pub(super) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
+    pub(crate) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));
         (!is_spread && !spec.is_daemon()).then(|| {

@@ -5,8 +5,8 @@
 //! and after those runs, this module does two things:
 //!
 //! - If the upgrade fails only because of the assumed node capacity or load balancer, it simulates more capacity or
-//!   connection draining instead, and tells the user so. A node pool grows only if both its count and its size are
-//!   assumed.
+//!   connection draining instead, and tells the user so. A node pool grows only if neither its count nor its size
+//!   is stated.
 //! - If the upgrade passes, it tests each kind of assumed setting in one more run, with a plausible worse value.
 
 mod facts;
@@ -221,6 +221,9 @@ impl AssumptionReview {
         scenario: &Scenario,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<(), RunError> {
+        let safe = outcome.safe_workloads.iter().map(ToString::to_string).collect_set();
+        let unprotected = scenario.unprotected().into_iter().map(|app| scenario.workload_object_name(app).clone());
+        outcome.unprotected = unprotected.filter(|object| safe.contains(&object.to_string())).collect_vec();
         outcome.caveats = self.caveats(scenario, outcome.verdict, monitor)?;
         outcome.verdict = Evidence::from(outcome.verdict).verdict(&outcome.caveats);
         if outcome.verdict == Verdict::Undecided {

@@ -133,12 +133,13 @@ pub(super) fn with_favorable_assumed_values(
         KeepAlive, Lameduck, LoadBalancer, NodeCount, NodeSize, PreStop, Replication, RequestRate, Sigterm, StartUp,
         Strategy,
     };
-    let is_assumed = |topic, pool: &str| {
-        scenario.assumed.iter().any(|it| it.topic == topic && it.applies_to.iter().any(|name| name == pool))
+    let is_stated = |topic: AssumedValueKind, pool: &str, table: &Table| {
+        topic.scenario_keys().iter().any(|key| table.get(key).is_some())
+            && !scenario.assumed.iter().any(|it| it.topic == topic && it.applies_to.iter().any(|name| name == pool))
     };
     scenario_with_guessed_settings_edited(scenario, topics, |topic, name, table| match topic {
         // A stated count or size is a question about capacity, which more of the other would answer falsely.
-        NodeCount | NodeSize if !(is_assumed(NodeCount, name) && is_assumed(NodeSize, name)) => false,
+        NodeCount | NodeSize if is_stated(NodeCount, name, table) || is_stated(NodeSize, name, table) => false,
         NodeCount | NodeSize => {
             map_assumed_integer_values(table, topic, |capacity| capacity.saturating_mul(BEST_CASE_NODE_CAPACITY_FACTOR))
         }

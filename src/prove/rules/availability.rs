@@ -26,6 +26,7 @@ rules! {
         source: "kubernetes pkg/registry/core/pod/storage/eviction.go",
         checks: &[("no-budget", Served(no_pdb)), ("budget-allows-all", Scenario(pdb_allows_all))],
         remedy: Fix::Workload(|index, app| index.missing_pdb_remedy(app)),
+        inherent: |index, app| index.shares_pdb_with_daemons(app),
     }
     PdbBypassed "pdb-bypassed" Violation {
         explanation: "Pods are deleted in violation of their PodDisruptionBudget.",
@@ -39,6 +40,14 @@ rules! {
         source: "kubernetes pkg/scheduler/framework/plugins/interpodaffinity",
         checks: &[("all-on-one-node", Served(same_node))],
         remedy: Fix::Workload(|index, app| index.colocated_pods_remedy(app)),
+    }
+    SharedNode "shared-node" Outage {
+        explanation: "No required constraint spreads the replicas, so all can be on a node that stops without a drain.",
+        fix: "spread the pods across nodes with a required constraint, or drain each node before it stops",
+        source: "rollproof guide verdicts, \"The search for the worst case\"",
+        remedy: Fix::Workload(|index, app| {
+            index.undrained_node_remedy().with_best_practice_changes(index.node_spread_change(app))
+        }),
     }
     NotEvicted "not-evicted" Outage {
         explanation: "Pods stop without being evicted, because they or their nodes fail or are not drained.",

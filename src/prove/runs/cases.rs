@@ -1,7 +1,7 @@
 //! The runs of the search for the worst case without faults, which `run`, `advise`, `compare` and `prove` share.
 //!
-//! Case N is seed N. Two seeds in eight also get the unfavorable conditions that the scenario leaves open, so that
-//! these do not depend on chance.
+//! Case N is seed N. A few of the first seeds also get the unfavorable conditions that the scenario leaves open, so
+//! that these do not depend on chance.
 
 use std::sync::atomic::AtomicBool;
 
@@ -12,17 +12,25 @@ use crate::scenario::stress::Stress;
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, OutcomeDetailLevel};
 
-/// The fewest cases of a search: one for each kind of condition.
+/// The fewest cases of a search, which have each condition at least once.
 pub(in crate::prove) const MIN_CASES: u64 = 3;
 /// The most cases of a search, which is also the default number of seeds of `advise` and `compare`.
 const MAX_CASES: u64 = 200;
 /// The budget of a search, in the unit of [`cost`]. An estimate of one second of CPU time.
-const BUDGET: u64 = 1_000_000;
+const BUDGET: u64 = 750_000;
 /// The cost of setting up and evaluating a run, in events. An estimate.
 const SETUP_EVENTS: u64 = 1_000;
 /// The number of client groups at which an event takes twice as long. An estimate from the `clusters` benchmark.
 const GROUPS_PER_DOUBLING: u64 = 16;
-const STRESS_PERIOD: u64 = 8;
+/// The conditions of consecutive seeds. None makes another needless: packing also lengthens drains, which gives a slow
+/// pod more time.
+const ROUND: [Stress; 3] = [
+    Stress { packed: true, slow_start: false },
+    Stress { packed: true, slow_start: true },
+    Stress { packed: false, slow_start: true },
+];
+/// The first seed of each round. A few suffice, and the other seeds look for rare timings.
+const ROUND_STARTS: [u64; 5] = [2, 10, 18, 26, 34];
 
 /// The CPU cost of simulating `events` events of this scenario. Unlike a time, it is the same on every machine.
 pub(in crate::prove) fn cost(scenario: &Scenario, events: u64) -> u64 {
@@ -43,18 +51,14 @@ pub(in crate::prove) struct Cases<'s> {
 
 impl<'s> Cases<'s> {
     pub(in crate::prove) fn new(plain: &'s Scenario) -> Cases<'s> {
-        let mut cases = Cases { plain, open: plain.open_stress(), stressed: Vec::new() };
-        let kinds = (1..=MIN_CASES).map(|seed| cases.stress(seed)).filter(|stress| !stress.is_none()).collect_set();
-        cases.stressed = kinds.into_iter().map(|stress| (stress, plain.stressed(stress))).collect_vec();
-        cases
+        let open = plain.open_stress();
+        let kinds = ROUND.iter().map(|stress| open.and(*stress)).filter(|stress| !stress.is_none()).collect_set();
+        Cases { plain, open, stressed: kinds.into_iter().map(|stress| (stress, plain.stressed(stress))).collect_vec() }
     }
 
-    pub(in crate::prove) const fn stress(&self, seed: u64) -> Stress {
-        self.open.and(match seed % STRESS_PERIOD {
-            2 => Stress { packed: true, slow_start: false },
-            3 => Stress { packed: true, slow_start: true },
-            _ => Stress::NONE,
-        })
+    pub(in crate::prove) fn stress(&self, seed: u64) -> Stress {
+        let stress = ROUND_STARTS.iter().find_map(|start| ROUND.get(usize::try_from(seed.checked_sub(*start)?).ok()?));
+        self.open.and(stress.copied().unwrap_or_default())
     }
 
     /// The scenario of this case, unless it is the plain one.

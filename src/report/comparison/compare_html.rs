@@ -91,7 +91,7 @@ fn status_badge_html(comparison: &Comparison, variant_index: usize) -> String {
 fn recommendation_html(comparison: &Comparison) -> String {
     let mut cautions = winner::ranking_warnings(comparison);
     if comparison.verdict() == Verdict::Undecided {
-        cautions.insert(0, format!("Undecided: {}.", content::UNDECIDED_VERDICT_WARNING));
+        cautions.insert(0, format!("Undecided: {}.", content::why_undecided(comparison)));
     }
     let mut headline = winner::comparison_headline(comparison);
     let mut figures = String::new();

@@ -13,7 +13,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     let headline = winner::comparison_headline(comparison);
     let mut blocks = vec![format!("# {}: {}", escape_md(&comparison.scenario.name), escape_md(&headline))];
     if comparison.verdict() == Verdict::Undecided {
-        blocks.push(format!("**Undecided:** {}.", content::UNDECIDED_VERDICT_WARNING));
+        blocks.push(format!("**Undecided:** {}.", content::why_undecided(comparison)));
     }
     blocks.push("## Recommendation".to_owned());
     blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));

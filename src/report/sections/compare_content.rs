@@ -16,8 +16,13 @@ const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
 /// The most flaws (avoidable harm from faults) that are listed for one variant.
 const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
-pub(crate) const UNDECIDED_VERDICT_WARNING: &str =
-    "the unsimulated input or assumed values below could change the ranking";
+/// Why the ranking of an undecided comparison could change.
+pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
+    match comparison.is_cut_short() {
+        true => "a variant reached a simulation limit; raise it in [limits]",
+        false => "the unsimulated input or assumed values below could change the ranking",
+    }
+}
 
 /// How a variant is marked in tables and charts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

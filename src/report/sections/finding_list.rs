@@ -55,7 +55,7 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
     for (index, finding) in findings.iter().enumerate() {
         let is_separate = findings.len() <= MAX_FINDINGS_WITHOUT_GROUPING || finding.workload.is_none();
         let (kind, run) =
-            ((finding.accepted, finding.severity, finding.cause), (finding.seen(None), finding.replay_hint()));
+            ((finding.accepted, finding.severity, finding.cause), (finding.seen(None), finding.replay_options()));
         let key = (is_separate.then_some(index), kind, &finding.fix, run);
         let group_index = *group_index_by_key.entry(key).or_insert(groups.len());
         groups.resize_with(groups.len().max(group_index + 1), Vec::new);
@@ -105,13 +105,14 @@ fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions
     print_occurrence(page, finding, finding.share());
 }
 
-/// Prints when a finding occurs and how to replay it, on one line if both fit.
+/// Prints when a finding occurs and how to replay it. The options stay on one line if they fit, so they can be copied.
 fn print_occurrence(page: &mut Page, finding: &Finding, share: Option<String>) {
-    let parts = finding.seen(share).into_iter().chain(finding.replay_hint()).collect_vec();
-    let line = parts.join(" ");
-    let fits = !parts.is_empty() && FINDING_DETAIL_INDENT.len() + columns(&line) <= page.columns();
-    let lines = if fits { vec![line] } else { parts };
-    lines.iter().for_each(|line| page.paragraph(FINDING_DETAIL_INDENT, line));
+    let options = finding.replay_options();
+    let text = finding.seen(share).into_iter().chain(options.as_ref().map(|_| "Replay:".to_owned())).collect_vec();
+    let lines = [text.join(" ")].into_iter().chain(options).filter(|line| !line.is_empty()).collect_vec();
+    let joined = lines.join(" ");
+    let fits = !lines.is_empty() && FINDING_DETAIL_INDENT.len() + columns(&joined) <= page.columns();
+    (if fits { vec![joined] } else { lines }).iter().for_each(|line| page.paragraph(FINDING_DETAIL_INDENT, line));
 }
 
 /// Formats the fix that `findings` share as `Fix: ...`. If the fix is to accept the problem, adds the `--accept ID`

@@ -55,7 +55,7 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
 
 fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     if comparison.verdict() == Verdict::Undecided {
-        page.styled_line(ColorRole::Warning, "? UNDECIDED: ", content::UNDECIDED_VERDICT_WARNING);
+        page.styled_line(ColorRole::Warning, "? UNDECIDED: ", content::why_undecided(comparison));
     }
     let headline = winner::comparison_headline(comparison);
     page.styled_line(ColorRole::Heading, &format!("{}: ", comparison.scenario.name), &headline);

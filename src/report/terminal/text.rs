@@ -1,5 +1,6 @@
 //! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
 
+use crate::base::words::abbreviated_list;
 use crate::base::{Collect, DynSort};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted, format_duration, instant};
@@ -32,7 +33,7 @@ pub struct Style {
 /// their upgrade is unfinished and they are among the first `2 * MAX_TIMELINE_ROWS`.
 const MAX_TIMELINE_ROWS: usize = 12;
 const MAX_UPGRADE_TOOL_OUTPUT_LINES: usize = 3;
-/// The maximum number of workloads whose minimum ready pods are printed.
+/// The maximum number of workloads that one line names.
 const MAX_LISTED_WORKLOADS: usize = 5;
 
 /// Where a run's text report goes: a terminal or a file.
@@ -122,7 +123,8 @@ fn print_run_findings(page: &mut Page, outcome: &Outcome, destination: ReportDes
         FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: destination == ReportDestination::File };
     page.blank_line();
     finding_list::print_findings_section(page, &outcome.findings.iter().collect_vec(), listing);
-    let has_scope = caveats::is_caveats_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
+    let has_scope = !outcome.unprotected.is_empty()
+        || caveats::is_caveats_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
     if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
     {
         page.blank_line();
@@ -132,6 +134,11 @@ fn print_run_findings(page: &mut Page, outcome: &Outcome, destination: ReportDes
 /// Prints the conditions behind a run's verdict: cloud provider defaults, injected faults, input that is not simulated,
 /// and values that the importer assumed.
 fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
+    if !outcome.unprotected.is_empty() {
+        let names = outcome.unprotected.iter().map(|object| object.qualified()).collect_vec();
+        let names = abbreviated_list(&names, MAX_LISTED_WORKLOADS, "more workload");
+        page.paragraph("  ", &format!("protected only by timing, not by a PodDisruptionBudget: {names}"));
+    }
     if !outcome.presets.is_empty() {
         let presets = outcome.presets.join(", ");
         page.paragraph("  ", &format!("assumed cloud provider defaults (the scenario can override them): {presets}"));

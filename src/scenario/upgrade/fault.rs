@@ -17,12 +17,12 @@ const ALL_FAULT_TARGETS_KEYWORD: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
 #[derive(Clone, Copy)]
-pub(crate) struct FaultTargetLookupContext<'c> {
+pub(crate) struct Targets<'c> {
     pub(crate) spec: &'c Spec,
     pub(crate) layout: &'c ClusterLayout,
 }
 
-impl FaultTargetLookupContext<'_> {
+impl Targets<'_> {
     /// Converts a node's own name, as given in a `nodes` list, to the form `POOL-N`, such as `workers-2`.
     fn node_name_as_pool_and_number(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
@@ -76,11 +76,7 @@ pub(crate) fn is_upgrade_percentage_trigger(trigger: Trigger) -> bool {
     matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_upgrade_progress_trigger(offset))
 }
 
-pub(crate) fn read_faults(
-    ctx: &mut ReadContext<'_>,
-    item: &Item<'_>,
-    cluster: FaultTargetLookupContext<'_>,
-) -> ParsedFaults {
+pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: Targets<'_>) -> ParsedFaults {
     let mut faults = ParsedFaults::default();
     for (specs, share) in item.tables().into_iter().filter_map(|reader| read_fault(ctx, reader, cluster)) {
         let indices = faults.specs.len()..faults.specs.len() + specs.len();
@@ -94,7 +90,7 @@ pub(crate) fn read_faults(
 pub(crate) fn read_fault(
     ctx: &mut ReadContext<'_>,
     mut reader: Reader<'_>,
-    cluster: FaultTargetLookupContext<'_>,
+    cluster: Targets<'_>,
 ) -> Option<(Vec<FaultSpec>, Option<Ratio>)> {
     let kind_item = reader.required("kind");
     let Some(kind) = kind_item.string().and_then(|name| find_fault_kind_or_report(ctx, &kind_item, name)) else {
@@ -131,7 +127,7 @@ fn read_fault_targets(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     kind: &FaultEntry,
-    cluster: FaultTargetLookupContext<'_>,
+    cluster: Targets<'_>,
 ) -> Option<Vec<FaultTarget>> {
     if let Some(target) = kind.aim.implicit_target() {
         return Some(vec![target]);
@@ -154,11 +150,7 @@ fn read_fault_targets(
     }
 }
 
-fn read_fault_timing(
-    ctx: &mut ReadContext<'_>,
-    reader: &mut Reader<'_>,
-    cluster: FaultTargetLookupContext<'_>,
-) -> Option<FaultTiming> {
+fn read_fault_timing(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, cluster: Targets<'_>) -> Option<FaultTiming> {
     let every = reader.optional("every");
     match every.is_given() {
         false => read_one_time_fault_trigger(ctx, reader, cluster),
@@ -188,7 +180,7 @@ fn read_recurring_fault_trigger(
 fn read_one_time_fault_trigger(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
-    cluster: FaultTargetLookupContext<'_>,
+    cluster: Targets<'_>,
 ) -> Option<FaultTiming> {
     let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
     let offset = offset_item.span();

@@ -124,7 +124,8 @@ impl Finding {
 
     /// When the problem occurs, and how to replay the run that its figures belong to.
     pub(crate) fn occurrence(&self) -> Option<String> {
-        self.seen(self.share()).into_iter().chain(self.replay_hint()).reduce(|seen, replay| format!("{seen} {replay}"))
+        let replay = self.replay_options().map(|options| format!("Replay: {options}"));
+        self.seen(self.share()).into_iter().chain(replay).reduce(|seen, replay| format!("{seen} {replay}"))
     }
 
     /// A sentence with `share` and the conditions under which the problem occurs. `None` if there is neither.
@@ -137,8 +138,8 @@ impl Finding {
     }
 
     /// The options that replay the finding's run. `None` if there is only one run.
-    pub(crate) fn replay_hint(&self) -> Option<String> {
-        self.replay.as_ref().filter(|_| self.runs > 1).map(|replay| format!("Replay: {}", replay.options()))
+    pub(crate) fn replay_options(&self) -> Option<String> {
+        self.replay.as_ref().filter(|_| self.runs > 1).map(Replay::options)
     }
 
     /// The explanation, the details and the affected workloads in one paragraph.

@@ -65,6 +65,9 @@ pub struct Outcome {
     /// The workloads that receive requests, were moved through a complete upgrade, and dropped none. Empty if no
     /// simulation of the upgrade completed.
     pub safe_workloads: Vec<ObjectName>,
+    /// The safe workloads that only timing protects, because no PodDisruptionBudget does.
+    #[serde(skip)]
+    pub(crate) unprotected: Vec<ObjectName>,
     #[serde(skip)]
     pub(crate) workloads: ProblemsByWorkload,
     /// The gaps and assumptions that limit the verdict.

@@ -1,6 +1,6 @@
 //! Creates and places the pods that exist before the upgrade.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::Id;
 use crate::world::cluster::begin::{RWO_VOLUME_CONFLICT_MESSAGE, UnschedulableAtStart};
@@ -24,11 +24,17 @@ impl World {
     /// room for a later workload, and would put all volumes of a StatefulSet into one zone.
     fn packed_placement(mut self) -> Result<Placement, UnschedulableAtStart> {
         self.place_pods(None)?;
+        // Moving these would leave other pods without the neighbor that their affinity requires.
+        let partners = |app: AppId| {
+            let terms = self.store.layout().workload_layout(app).rules.affinity.iter();
+            terms.flat_map(|term| &term.apps).copied().filter(move |other| *other != app)
+        };
+        let anchored: BTreeSet<AppId> = self.spec.apps.ids().flat_map(partners).collect();
         let mut placement = Placement::new();
         for app in self.spec.apps.ids() {
             let pods = self.store.pods_of(app).iter();
             let mut bound: Vec<_> = pods.filter_map(|pod| Some((*pod, self.store.pods().now(*pod).node?))).collect();
-            if self.store.layout().can_pack(&self.spec, app) {
+            if self.store.layout().can_pack(&self.spec, app) && !anchored.contains(&app) {
                 self.schedulers.pack(app, &mut bound, &mut ctx!(self));
             }
             placement.extend(bound);

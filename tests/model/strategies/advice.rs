@@ -3,7 +3,7 @@
 use rollproof::base::Span;
 use rollproof::config::CatalogEntry;
 use rollproof::prove::advise::{AdviseOptions, advise};
-use rollproof::scenario::{Extensions, parse_with};
+use rollproof::scenario::{Extensions, Scenario, parse_with};
 use rollproof::strategy::machinery::parts::drain_within;
 use rollproof::strategy::machinery::{Groups, Plan, PlanExecutor, SPAN, Stage, Step, setting};
 use rollproof::strategy::{StrategyEntry, TargetVersionUse};
@@ -26,9 +26,8 @@ static CUSTOM: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Returns the changes that make a cluster hold whose drains take about three minutes each. `pool` has more keys for
-/// the pool `workers`.
-fn advised(strategy: &str, pool: &str) -> Vec<String> {
+/// A cluster whose drains take about three minutes each. `pool` has more keys for the pool `workers`.
+fn slow_drains(strategy: &str, pool: &str) -> Scenario {
     let text = format!(
         r#"schema = 1
 cluster.version = {{ from = "1.32.4", to = "1.33.4" }}
@@ -51,10 +50,14 @@ on_sigterm = "drain"
 pdb = {{ max_unavailable = 1 }}
 traffic.users = {{ from = "pool:clients", rps = 10 }}"#
     );
-    let scenario = parse_with("slow", &text, (&[], None), &Extensions::new().strategy(&CUSTOM));
+    parse_with("slow", &text, (&[], None), &Extensions::new().strategy(&CUSTOM)).expect("the scenario is valid")
+}
+
+/// Returns the changes that make [`slow_drains`] hold.
+fn advised(strategy: &str, pool: &str) -> Vec<String> {
     let mut options = AdviseOptions::default();
     options.seeds = 3;
-    let advice = advise(&scenario.expect("the scenario is valid"), &options, &mut exec_options(1));
+    let advice = advise(&slow_drains(strategy, pool), &options, &mut exec_options(1));
     let advice = advice.expect("the search ends");
     assert!(advice.holds(), "{strategy}, {pool}: {advice:#?}");
     advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
@@ -95,4 +98,14 @@ fn a_drain_limit_is_found_whatever_the_tool_calls_it() {
 #[test]
 fn a_custom_strategy_is_advised_by_the_keys_of_its_settings() {
     assert_eq!(advised("name = 'custom'", ""), ["strategy.drain_timeout=\"60m\""]);
+}
+
+#[test]
+fn keeping_a_setting_of_the_strategy_keeps_it_in_every_pool() {
+    for keep in ["strategy", "strategy.drain_timeout", "node_pool.workers.strategy.drain_timeout"] {
+        let mut options = AdviseOptions::default();
+        (options.seeds, options.keep) = (1, vec![keep.to_owned()]);
+        let advice = slow_drains("name = 'kubeadm'", "strategy.drain_timeout = '1m'").advise(&options).expect(keep);
+        assert!(advice.changes.iter().all(|change| !change.path.contains("strategy")), "{keep}: {:?}", advice.changes);
+    }
 }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use rollproof::base::Span;
 use rollproof::{AdviseOptions, ProveOptions, Scenario, Variant, Verdict};
 
-use crate::common::{flow_style_manifest, import_yaml_text, parse, trace_of};
+use crate::common::{flow_style_manifest, import_yaml_text, load, parse, trace_of};
 
 /// A Deployment `web` with a readiness probe and a Service. `pod` holds further fields of its pods.
 fn web(replicas: u32, sleep: u32, pod: &str) -> String {
@@ -136,4 +137,74 @@ fn unblocking_a_workload_does_not_blame_it_for_a_missing_pdb() {
         + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
     let outcome = imported(&yaml, "kubeadm", &[]).search_runs(3).expect("a search");
     assert_eq!(outcome.findings.iter().map(|it| it.cause).collect::<Vec<_>>(), ["empty-dir"]);
+}
+
+#[test]
+fn replicas_on_a_node_that_is_not_drained_are_advised_to_spread() {
+    let scenario = load("strategies/talos-k8s-best", &["cluster.placement=packed"]);
+    let outcome = scenario.run(2).expect("a run");
+    assert_eq!(
+        (outcome.findings[0].cause, outcome.findings[0].fix.as_str()),
+        ("shared-node", "spreading across nodes")
+    );
+}
+
+#[test]
+fn a_finding_says_that_a_data_store_in_an_empty_dir_is_erased() {
+    let yaml = web(1, 1, "volumes: [{name: data, emptyDir: {}}],");
+    let is_erased = |role: &str| {
+        let outcome = imported(&yaml, "gke-surge", &[&format!("app.web.role={role}")]).run(1).expect("a run");
+        outcome.findings[0].description().contains("data is lost")
+    };
+    assert!(is_erased("data-store") && !is_erased("stateless"));
+}
+
+const APART: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: \
+                     kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}},";
+
+#[test]
+fn replicas_that_must_be_apart_are_tried_on_nodes_that_are_drained_in_turn() {
+    let scenario = imported(&web(2, 5, APART), "kubeadm", &["node_pool.workers.count=30"]);
+    let outcome = scenario.search_runs(3).expect("a search");
+    assert_eq!(outcome.findings[0].cause, "no-pdb");
+    assert!(!outcome.findings[0].description().contains("share a node"), "{}", outcome.findings[0].description());
+}
+
+#[test]
+fn a_workload_that_another_must_run_beside_is_not_packed() {
+    let apps = "app.cache = { replicas = 3 }\napp.web = { replicas = 3, spread = \"one-per-host\", pod_affinity = \
+                [{ apps = [\"cache\"], topology = \"kubernetes.io/hostname\" }] }";
+    assert_eq!(pods_per_node(apps), [2; 3]);
+}
+
+#[test]
+fn a_pdb_that_keeps_a_pod_but_not_the_quorum_does_not_exempt_members_from_a_slow_start() {
+    let members = "spec: {replicas: 3, selector: {matchLabels: {app: zk}}, template: {metadata: {labels: {app: zk}}, \
+                   spec: {containers: [{name: zk, image: 'zookeeper:3.9'}]}}}";
+    let start_up = |min_available: u32| {
+        let pdb = format!("spec: {{minAvailable: {min_available}, selector: {{matchLabels: {{app: zk}}}}}}");
+        let yaml = flow_style_manifest("apps/v1", "StatefulSet", "name: zk", members)
+            + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: zk", &pdb);
+        let scenario = imported(&yaml, "gke-surge", &["cluster.slow_start=true"]);
+        scenario.spec.apps.iter().next().and_then(|app| app.start_up.max())
+    };
+    assert!(start_up(1) == Some(Span::secs(60)) && start_up(2) <= Some(Span::secs(2)));
+}
+
+#[test]
+fn a_pdb_that_also_counts_daemon_set_pods_is_named_as_the_problem() {
+    let agent = "spec: {selector: {matchLabels: {app: agent}}, template: {metadata: {labels: {app: agent}}, spec: \
+                 {containers: [{name: agent, image: example.com/agent:1}]}}}";
+    let pdb = "spec: {minAvailable: 2, selector: {matchExpressions: [{key: app, operator: Exists}]}}";
+    let yaml = web(2, 5, "")
+        + &flow_style_manifest("apps/v1", "DaemonSet", "name: agent", agent)
+        + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: all", pdb);
+    let outcome = imported(&yaml, "gke-surge", &[]).search_runs(3).expect("a search");
+    assert!(outcome.findings[0].fix.contains("selector"), "{:?}", outcome.findings);
+}
+
+#[test]
+fn a_slow_start_is_also_tried_without_packing() {
+    let outcome = imported(&web(2, 5, APART), "kubeadm", &[]).search_runs(4).expect("a search");
+    assert_eq!(outcome.overrides, ["cluster.slow_start=true"]);
 }

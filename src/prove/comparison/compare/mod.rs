@@ -106,12 +106,15 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// `holds` if the ranking can be relied on. `undecided` if the top-ranked variant reached a simulation limit, or if
-    /// the ranking could change because some manifest contents were not simulated or, with `--strict`, because a setting
-    /// that the manifests omit was guessed.
+    /// `holds` if the ranking can be relied on. `undecided` if it could change because a variant reached a simulation
+    /// limit without a verdict, because some manifest contents were not simulated or, with `--strict`, because a
+    /// setting that the manifests omit was guessed.
     pub fn verdict(&self) -> Verdict {
-        let incomplete = self.rows.first().is_some_and(|row| row.evidence().simulated() == Verdict::Undecided);
-        Evidence { violated: false, incomplete }.verdict(&self.caveats)
+        Evidence { violated: false, incomplete: self.is_cut_short() }.verdict(&self.caveats)
+    }
+
+    pub(crate) fn is_cut_short(&self) -> bool {
+        self.rows.iter().any(|row| row.evidence().simulated() == Verdict::Undecided)
     }
 }
 

@@ -12,7 +12,8 @@ use crate::base::{Collect, DynSort};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::Ctx;
 
-/// Ranks the pods' nodes, fullest first, and moves each pod to the best-ranked one that passes the filters.
+/// Moves each pod to the fullest of the workload's nodes that passes the filters. A pod that must stay alone then moves
+/// next to the fullest node, because most tools drain nodes in their order.
 pub(super) fn pack(
     app: AppId,
     pods: &mut [(PodId, NodeId)],
@@ -20,22 +21,37 @@ pub(super) fn pack(
     node_infos: &NodeInfos,
     ctx: &Ctx<'_>,
 ) {
+    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
+    let mut nodes = cache.search_order.nodes().collect_vec();
+    let mut relocate = |(pod, home): &mut (PodId, NodeId), targets: &[NodeId]| {
+        cache.remove_pod(*pod, app, ctx);
+        let (volume, snapshot) = (VolumeAffinity::for_pod(*pod, ctx), CacheSnapshot { cache, node_infos });
+        let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
+        let mut better = targets.iter().take_while(|node| *node != home);
+        *home = *better.find(|node| filters.rejecting_filter(**node).is_none()).unwrap_or(home);
+        cache.assume_pod(*pod, app, *home, ctx);
+    };
+    let ranked = rank(pods);
+    let fullest = ranked.iter().map(|(node, _)| *node).collect_vec();
+    ranked.iter().skip(1).rev().flat_map(|(_, own)| own).for_each(|index| relocate(&mut pods[*index], &fullest));
+
+    let ranked = rank(pods);
+    let Some(((anchor, _), others)) = ranked.split_first() else { return };
+    let distance = |node: NodeId| (node.0.abs_diff(anchor.0), node);
+    let mut alone = others.iter().filter(|(_, own)| own.len() == 1).collect_vec();
+    if !alone.is_empty() {
+        nodes.dyn_sort_by_key(|node| distance(*node));
+        alone.dyn_sort_by_key(|(node, _)| distance(*node));
+        alone.into_iter().for_each(|(_, own)| relocate(&mut pods[own[0]], &nodes));
+    }
+}
+
+/// The nodes of `pods`, fullest first, each with the indexes of its pods.
+fn rank(pods: &[(PodId, NodeId)]) -> Vec<(NodeId, Vec<usize>)> {
     let mut by_node: BTreeMap<NodeId, Vec<usize>> = BTreeMap::new();
     pods.iter().enumerate().for_each(|(index, (_, node))| by_node.entry(*node).or_default().push(index));
     let mut ranked = by_node.into_iter().collect_vec();
     // The scheduler's choice for the first pod breaks ties, so the node varies with the seed and the workload.
     ranked.dyn_sort_by_key(|(_, own)| (Reverse(own.len()), own[0]));
-    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    for (rank, (home, own)) in ranked.iter().enumerate().skip(1).rev() {
-        for &index in own {
-            let pod = pods[index].0;
-            cache.remove_pod(pod, app, ctx);
-            let (volume, snapshot) = (VolumeAffinity::for_pod(pod, ctx), CacheSnapshot { cache, node_infos });
-            let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
-            let mut better = ranked[..rank].iter().map(|(node, _)| *node);
-            let target = better.find(|node| filters.rejecting_filter(*node).is_none()).unwrap_or(*home);
-            cache.assume_pod(pod, app, target, ctx);
-            pods[index].1 = target;
-        }
-    }
+    ranked
 }
