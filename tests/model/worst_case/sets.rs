@@ -7,7 +7,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rollproof::{ImportOptions, Scenario};
 
-use crate::common::{flow_style_manifest, import_with_options, parse};
+use crate::common::{flow_style_manifest, import_with_options, owned_strings};
 
 const STRATEGIES: [&str; 8] = [
     "eks-managed",
@@ -152,9 +152,11 @@ impl ManifestSet {
         self.workloads.iter().map(Workload::yaml).collect()
     }
 
+    /// The scenario that `rollproof run set.yaml --to 1.35 --strategy NAME` simulates.
     pub fn scenario(&self, overrides: &[&str]) -> Scenario {
-        let options =
-            ImportOptions { to: Some("1.35".into()), strategy: Some(self.strategy.into()), ..Default::default() };
-        parse("set.toml", &import_with_options(&self.yaml(), &options).scenario, overrides)
+        let options = ImportOptions { to: Some("1.35".into()), ..Default::default() };
+        let text = import_with_options(&self.yaml(), &options).scenario;
+        rollproof::scenario::parse("set.toml", &text, &owned_strings(overrides), Some(self.strategy))
+            .unwrap_or_else(|refused| panic!("{refused}\n{text}"))
     }
 }
