@@ -42,4 +42,4 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "16";
+pub const MODEL_VERSION: &str = "17";
