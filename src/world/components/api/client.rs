@@ -17,6 +17,9 @@ pub const HTTP2_PING_TIMEOUT: Span = Span::secs(45);
 pub const TCP_RETRANSMIT_TIMEOUT: Span = Span::millis(924_600);
 /// Timeout of a connection attempt that gets no response. Source: client-go `transport/cache.go`.
 pub(super) const API_DIAL_TIMEOUT: Span = Span::secs(30);
+/// When an unanswered SYN is sent again, counted from the start of the connection attempt. The timeout starts at 1 s and
+/// doubles. Source: RFC 6298, sections 2.1 and 5.5. With `tcp_syn_linear_timeouts`, newer kernels retry more often.
+const SYN_RETRANSMISSIONS: [Span; 4] = [Span::secs(1), Span::secs(3), Span::secs(7), Span::secs(15)];
 /// A reflector's initial reconnect backoff. It doubles after each failure and has up to 100% jitter.
 /// Source: client-go `tools/cache/reflector.go`.
 const WATCH_RECONNECT_BACKOFF_BASE: Span = Span::millis(800);
@@ -92,6 +95,8 @@ pub(super) struct ApiClient {
     /// Number of requests sent so far. Seeds each request's random samples.
     pub(super) requests_sent: u32,
     pub(super) version: Version,
+    /// When the client's latest connection attempt began, if that attempt got no answer.
+    pub(super) unanswered_dial: Option<Time>,
     /// Whether the client closed an unresponsive connection and has not had a working one since.
     pub(super) closed_dead_connection: bool,
     /// Whether each pod status update needs a GET before the PATCH, which costs a second rate-limit token.
@@ -138,6 +143,7 @@ impl ApiClient {
             generation: 0,
             requests_sent: 0,
             version,
+            unanswered_dial: None,
             closed_dead_connection: false,
             status_needs_get: false,
             qps_and_burst: (0, 0),
@@ -267,6 +273,15 @@ impl ApiClient {
         }
         let all_attempts = KUBELET_HEARTBEAT_TIMEOUT * MAX_KUBELET_HEARTBEAT_FAILURES;
         Some((ctx.pulses.next(node, self.writes_failing_since) + all_attempts).max(ctx.now))
+    }
+
+    /// When a kube-proxy or ingress controller next resends the SYN of a connection attempt that is still open. Other
+    /// clients start a new attempt within seconds.
+    pub(super) fn next_syn(&self, now: Time) -> Option<Time> {
+        let only_watches = matches!(self.kind, ClientKind::Proxy(_) | ClientKind::Router(..));
+        let is_dialing = only_watches && self.running && self.connection == ConnectionState::Disconnected;
+        let began = self.unanswered_dial.filter(|_| is_dialing)?;
+        SYN_RETRANSMISSIONS.into_iter().map(|after| began + after).find(|at| *at >= now)
     }
 
     /// Returns the time from the start of a failed connection attempt, which took `attempt_time`, to the next attempt.

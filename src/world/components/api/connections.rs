@@ -123,8 +123,10 @@ impl Api {
         if !api_client.running || api_client.connection != ConnectionState::Disconnected {
             return;
         }
-        let Err((_, dial_time)) = self.dial(client, ctx) else { return };
+        self.clients[client].unanswered_dial = None;
+        let Err((error, dial_time)) = self.dial(client, ctx) else { return };
         let api_client = &mut self.clients[client];
+        api_client.unanswered_dial = (error == ApiError::Timeout).then_some(ctx.now);
         api_client.consecutive_dial_failures += 1;
         if ctx.now.since(api_client.writes_failing_since) >= API_OUTAGE_DETECTION_DELAY {
             self.set_api_availability_for_client(client, false, ctx);
@@ -278,8 +280,13 @@ impl Api {
         self.trace_client_api_availability_change(client, ctx);
     }
 
-    /// Recovers a hung connection if the network path is restored before the client has given up on it.
-    fn recover_hung_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    /// Handles a restored network path: a connection or connection attempt that the client has not given up succeeds.
+    fn recover_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        let api_client = &mut self.clients[client];
+        if let Some(at) = api_client.next_syn(ctx.now) {
+            api_client.generation += 1;
+            return ctx.at(at, Event::Api(ApiEvent::Redials { client, generation: api_client.generation }));
+        }
         let ConnectionState::Hung(master) = self.clients[client].connection else { return };
         let server = &self.servers[master];
         if !ctx.net.api_cut && ctx.net.reaches(server.node) && self.clients[client].is_node_reachable(ctx) {
@@ -346,7 +353,7 @@ impl Api {
             }
             match ctx.net.api_cut {
                 true => self.hang_connection(client, ctx),
-                false => self.recover_hung_connection(client, ctx),
+                false => self.recover_connection(client, ctx),
             }
         }
         for master in self.servers.ids() {
@@ -367,7 +374,7 @@ impl Api {
             let to_host = self.connected_to(client).is_some_and(|master| self.servers[master].node == node);
             if self.clients[client].route == Route::Balanced && (on_host || to_host) {
                 match reaches {
-                    true => self.recover_hung_connection(client, ctx),
+                    true => self.recover_connection(client, ctx),
                     false => self.hang_connection(client, ctx),
                 }
             }
