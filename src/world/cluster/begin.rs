@@ -15,7 +15,7 @@ use crate::world::components::etcd::Etcd;
 use crate::world::components::joining::Joins;
 use crate::world::components::kubelet::{KubeletNotice, Kubelets};
 use crate::world::components::probe::Probes;
-use crate::world::components::proxy::Proxies;
+use crate::world::components::proxy::{Caller, Proxies, RuleUsers};
 use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{Filter, Schedulers};
 use crate::world::components::static_pods::StaticPods;
@@ -98,6 +98,7 @@ impl World {
     /// Creates a cluster with its shared state and components, but without nodes or pods.
     fn new_without_nodes(spec: Arc<Spec>, ext: Arc<SpecExtension>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
+        let rule_users = RuleUsers::new(&spec, &ext);
         let store = Store::extended(&spec, ext);
         let (watches, net, serving) = (Watches::default(), Network::default(), ServingTable::default());
         let (pulses, rules, targets) = (Heartbeats::default(), ProxyRules::default(), LbTargets::new(spec.apps.len()));
@@ -130,6 +131,8 @@ impl World {
             schedulers: Schedulers::new(Vec::new()),
             kubelets: Kubelets::new(),
             proxies: Proxies::default(),
+            rule_users,
+            endpoint_writes: 0,
             ingress_controllers: Routers::default(),
             control_plane: CopyOnWrite::default(),
             kubelet_clients: CopyOnWrite::default(),
@@ -249,6 +252,7 @@ impl World {
             .node_pool_needs_kube_proxy(pool)
             .then(|| self.add_api_client(ClientKind::Proxy(node), name.part(2), route, version));
         self.proxies.add(name, proxy);
+        pool.into_iter().for_each(|pool| self.add_caller(node, Caller::Pool(pool)));
         self.balancers.add(node, name, pool);
         let ZoneId(zone) = self.cloud.instances()[node].zone;
         self.schedulers.add_node(node, name, pool, zone, &mut ctx!(self));
@@ -359,6 +363,7 @@ impl World {
                 self.serving.set(*pod, crate::world::tables::serving::Serving::Open);
             }
             self.kubelets.begin(node, &pods, &mut ctx!(self));
+            pods.iter().for_each(|pod| self.add_caller(node, Caller::Pod(self.store.pods().app(*pod))));
             if self.proxies.client(node).is_some() {
                 self.proxy_rules.set(node, self.store.revision());
                 self.proxies.begin(node, self.cloud.instances()[node].version, &mut ctx!(self));

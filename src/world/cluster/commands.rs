@@ -253,8 +253,8 @@ impl World {
                 self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
             }
             NodeProcess::Proxy => {
+                self.replay_proxy(node);
                 self.proxies.stops(node);
-                self.resume_kube_proxy_watch_unless_syncing(node);
                 if let Some(client) = self.proxies.client(node) {
                     self.api.client_stops(client, &mut ctx!(self));
                 }

@@ -76,9 +76,8 @@ impl World {
     /// Publishes the latest committed write to watch clients, load balancers and polling upgrade tools.
     #[inline]
     pub(super) fn notify_watchers_of_write(&mut self) {
-        let (kinds, proxies) = (&self.client_kinds, &self.proxies);
-        let at_work = |client| matches!(kinds[client], ClientKind::Proxy(node) if proxies.is_busy(node));
-        self.api.publish(at_work, &mut ctx!(self));
+        self.api.publish(|client| matches!(self.client_kinds[client], ClientKind::Proxy(_)), &mut ctx!(self));
+        self.wake_proxies();
         self.notify_lbs_and_upgrade_tools_of_write();
     }
 

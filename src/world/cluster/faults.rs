@@ -120,6 +120,7 @@ impl World {
 
     fn restart_kube_proxy(&mut self, node: NodeId) {
         let version = self.cloud.instances()[node].version;
+        self.replay_proxy(node);
         self.proxies.stops(node);
         self.proxies.starts(node, version, &mut ctx!(self));
     }

@@ -58,6 +58,7 @@ impl World {
     /// Powers a node off. Its remaining processes stop without closing their connections.
     pub(super) fn on_power_off(&mut self, node: NodeId) {
         self.net.host_mut(node).powered = false;
+        self.replay_proxy(node);
         // kube-proxy's kernel rules do not survive a power-off.
         self.proxy_rules.set(node, Revision(0));
         self.on_host_changed(node);

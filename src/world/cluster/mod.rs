@@ -10,6 +10,7 @@ mod initial_pods;
 mod instances;
 mod notices;
 mod operators;
+mod proxies;
 mod restore;
 mod routing;
 mod synthetic_probes;
@@ -29,7 +30,7 @@ use crate::world::components::joining::Joins;
 use crate::world::components::kubelet::{KubeletEvent, Kubelets};
 use crate::world::components::operators::{OPERATOR_TIMER_ACTOR_ID, Operators};
 use crate::world::components::probe::Probes;
-use crate::world::components::proxy::{Proxies, ProxyEvent};
+use crate::world::components::proxy::{Proxies, RuleUsers};
 use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{SchedulerEvent, Schedulers, Unschedulable};
 use crate::world::components::static_pods::StaticPods;
@@ -73,6 +74,9 @@ pub struct World {
     schedulers: Schedulers,
     kubelets: Kubelets,
     proxies: Proxies,
+    rule_users: RuleUsers,
+    /// The number of writes that changed endpoints.
+    endpoint_writes: u32,
     ingress_controllers: Routers,
     balancers: Balancers,
     cloud: CopyOnWrite<Cloud>,
@@ -157,7 +161,7 @@ impl World {
             Event::Controllers(event) => self.controllers.step(event, &mut ctx!(self)),
             Event::Scheduler(event) => self.schedulers.step(event, &mut ctx!(self)),
             Event::Kubelet(event) => self.kubelets.step(event, &mut ctx!(self)),
-            Event::Proxy(event) => self.on_kube_proxy_event(event),
+            Event::Proxy(event) => self.step_proxy(event.node()),
             Event::Router(event) => self.ingress_controllers.step(event, &mut ctx!(self)),
             Event::Balancer(event) => self.balancers.step(event, &mut ctx!(self)),
             Event::Cloud(event) => {
@@ -231,32 +235,12 @@ impl World {
         }
     }
 
-    /// Advances a kube-proxy's watch cursor past the updates that arrived while it was busy, then handles its event.
-    #[inline(never)]
-    fn on_kube_proxy_event(&mut self, event: ProxyEvent) {
-        let node = event.node();
-        if let Some(client) = self.proxies.client(node)
-            && let Some(revision) = self.api.looks_up(client, self.now)
-        {
-            let cursor = self.watches.cursor_mut(client);
-            cursor.revision = cursor.revision.max(revision);
-        }
-        self.proxies.step(event, &mut ctx!(self));
-        self.resume_kube_proxy_watch_unless_syncing(node);
-    }
-
-    /// Delivers the watch updates that were buffered for the node's kube-proxy, unless it is still in a sync.
-    fn resume_kube_proxy_watch_unless_syncing(&mut self, node: NodeId) {
-        if let Some(client) = self.proxies.client(node)
-            && !self.proxies.is_busy(node)
-        {
-            self.api.awaits(client, &mut ctx!(self));
-        }
-    }
-
     /// Advances a client's watch cursor to `revision` and notifies its component.
     #[inline(never)]
     fn deliver_watch_events(&mut self, client: ClientId, revision: Revision) {
+        if let ClientKind::Proxy(node) = self.client_kinds[client] {
+            self.step_proxy(node);
+        }
         let from = self.watches.cursor(client);
         if !self.api.is_delivered(client) || revision <= from {
             return;
@@ -266,7 +250,10 @@ impl World {
         let (kind, mut ctx) = (self.client_kinds[client], ctx!(self));
         match kind {
             ClientKind::Kubelet(node) => self.kubelets.heard(node, from, revision, &mut ctx),
-            ClientKind::Proxy(node) => self.proxies.heard(node, &mut ctx),
+            ClientKind::Proxy(node) => {
+                self.proxies.heard(node, &mut ctx);
+                self.schedule_proxy(node);
+            }
             ClientKind::Router(pod, _) => self.ingress_controllers.heard(pod, &mut ctx),
             ClientKind::Elected(component, master) => match (component, resumes) {
                 (Component::ControllerManager, true) => self.controllers.heard(master, from, revision, &mut ctx),

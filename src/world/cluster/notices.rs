@@ -6,6 +6,7 @@ use crate::world::components::api::ApiNotice;
 use crate::world::components::etcd::EtcdNotice;
 use crate::world::components::joining::JoinNotice;
 use crate::world::components::kubelet::KubeletNotice;
+use crate::world::components::proxy::Caller;
 use crate::world::components::static_pods::StaticPodNotice;
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
 use crate::world::messages::{ControlPlaneProcess, Fact, NodeProcess, Notice, Signal};
@@ -125,6 +126,8 @@ impl World {
     }
 
     fn on_container_started(&mut self, pod: PodId) {
+        let object = self.store.pods().now(pod);
+        object.node.into_iter().for_each(|node| self.add_caller(node, Caller::Pod(object.app)));
         self.traffic.container_started(pod, &mut ctx!(self));
         self.start_ingress_controller(pod);
         self.set_kube_proxy_pod_running(pod, true);

@@ -16,7 +16,7 @@ impl World {
             let mut last = None;
             for pod in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(pod);
-                if last != Some(app) {
+                if last != Some(app) && self.uses_rules(node, app) {
                     self.effects.facts.push(Fact::RulesProgrammed { node, app });
                     last = Some(app);
                 }
@@ -24,6 +24,11 @@ impl World {
         }
         self.traffic.rules_changed(node, from, to, &mut ctx!(self));
         self.balancers.on_proxy_rules_changed(node, from, to, &mut ctx!(self));
+    }
+
+    /// Whether clients, a load balancer or an API server reach `app` through the node's rules.
+    fn uses_rules(&self, node: NodeId, app: AppId) -> bool {
+        self.traffic.routes_through(node, app) || self.spec.webhooks.iter().any(|webhook| webhook.app == app)
     }
 
     /// Handles an ingress controller pod moving from EndpointSlice revision `from` to `to`.

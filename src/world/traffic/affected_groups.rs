@@ -6,11 +6,15 @@ use super::endpoint_history::EndpointPeriods;
 use super::groups::ClientGroup;
 use super::mode::RequestMode;
 use super::request_shares::RequestDistribution;
-use super::target_classes::LbNodesTraversed;
+use super::target_classes::{EquivalentLbNodeSetSnapshot, LbNodesTraversed};
 use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::Ctx;
 use crate::world::spec::{ClientPlacement, Connections};
+
+/// While no connection can fail, a load balancer's shares are recomputed only once the number of nodes that forward in
+/// some way has changed by one part in this many. Up to this many nodes, that is after every change. An estimate.
+const TARGET_COUNT_RESOLUTION: u32 = 8;
 
 impl ClientGroup {
     /// Whether a change to the pod can affect these clients: they use DNS, can reach it, or recently sent to it.
@@ -25,9 +29,9 @@ impl ClientGroup {
     pub(super) fn request_loss_depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
-        let on_nodes = matches!(ctx.spec.groups[self.id].place, ClientPlacement::Pool(_));
+        let is_inside = ctx.spec.groups[self.id].place != ClientPlacement::Outside;
         is_plain
-            && on_nodes
+            && is_inside
             && self.addressing.is_none()
             && self.outcome_totals.are_client_pools_and_loss_odds_stable()
             && self.counted_until > Time::ZERO
@@ -44,6 +48,46 @@ impl ClientGroup {
         is_plain
             && spec.place == ClientPlacement::Outside
             && self.clients.iter().all(|client| !client.connect_outcomes.retries_hide_failures)
+    }
+    /// Whether these external clients can keep their outcomes after one target node has changed: no connection can
+    /// fail, and about as many nodes forward in each way as before. Otherwise an endpoint change would cost one
+    /// recomputation per node.
+    pub(super) fn tolerates_target_change(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+        let (Some(before), Some(now)) = (&self.target_classes, backends.balancer_targets(self.app)) else {
+            return false;
+        };
+        let mut now = now.equivalent_lb_node_sets();
+        let is_close = |old: &EquivalentLbNodeSetSnapshot| {
+            now.next().is_some_and(|(id, new)| {
+                id == old.id && new.node_count.abs_diff(old.node_count) * TARGET_COUNT_RESOLUTION < old.node_count
+            })
+        };
+        self.outcome_totals.connections_always_succeed()
+            && self.downstream_losses.is_empty()
+            && self.kube_proxy_affects_only_lb_forwarding(ctx)
+            && before.iter().all(is_close)
+            && now.next().is_none()
+    }
+    /// Whether a change to a node's power or link can interrupt or affect these clients. `hosted` are the workloads
+    /// with pods on it. Unlike [`Self::is_affected_by_node_power_or_link_change`], needs no up-to-date request counts.
+    pub(super) fn may_involve_node(
+        &self,
+        node: NodeId,
+        hosted: &IdSet<AppId>,
+        backends: &Backends,
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        let has_clients = match ctx.spec.groups[self.id].place {
+            ClientPlacement::Outside => true,
+            ClientPlacement::Pool(pool) => backends.is_in_pool(node, pool),
+            ClientPlacement::App(app) => hosted.contains(app),
+        };
+        has_clients || hosted.contains(self.app) || self.proxy_tier.is_some() || self.mode != RequestMode::Aggregated
+    }
+    /// Whether these clients run in pods, and none of those is on `node` any more.
+    pub(super) fn has_left(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+        matches!(ctx.spec.groups[self.id].place, ClientPlacement::App(_))
+            && self.clients.iter().all(|client| client.location.node() != Some(node))
     }
     pub(super) fn can_reach_pod(&self, pod: PodId) -> bool {
         if !self.endpoint_sets.is_empty() {

@@ -300,7 +300,7 @@ impl ClientGroup {
         }
     }
 
-    fn add_and_remove_clients(
+    pub(super) fn add_and_remove_clients(
         &mut self,
         backends: &Backends,
         routing: &mut RoutingTables,

@@ -36,9 +36,12 @@ impl Traffic {
         splice: &TargetListChange,
         ctx: &mut Ctx<'_>,
     ) {
-        let groups = self.external_client_groups(app, ctx.spec);
-        self.record_request_outcomes_until_now(&groups, ctx);
+        let mut groups = self.external_client_groups(app, ctx.spec);
         self.apply_lb_target_list_change(app, splice, &groups, ctx);
+        if splice.removed.len() + splice.added_count == 1 {
+            groups.retain(|id| !self.groups[*id].tolerates_target_change(&self.backends, ctx));
+        }
+        self.record_request_outcomes_until_now(&groups, ctx);
         self.recompute_connect_outcomes(&groups, ctx);
     }
 
@@ -83,8 +86,7 @@ impl Traffic {
     }
 
     /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
-    /// whether that changed. Call `record_request_outcomes_until_now` first and `recompute_connect_outcomes`
-    /// afterwards.
+    /// whether that changed. The caller must then count the requests so far, and recompute the outcomes.
     pub(super) fn recompute_how_lb_node_forwards(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let Some(before) = self.equivalent_lb_node_set_of(node, app) else { return false };
         self.regroup_lb_node_by_destination_pods(node, app, ctx);

@@ -33,6 +33,7 @@
 //!   interval counts as filled throughout. For a mostly busy pool, the number interrupted has the right mean but too
 //!   much variance.
 //! - A proxy (such as an ingress controller): its own latency is its median, and its backend is chosen at send time.
+//! - A load balancer with many nodes: while no connection can fail, each pod's share may lag by up to an eighth.
 //! - Stale conntrack entries: tracked as expected values.
 //! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
@@ -365,6 +366,10 @@ impl Traffic {
         }
         self.rule_changes = changes;
     }
+    /// Whether some clients reach `app` through the node's kube-proxy rules.
+    pub(crate) fn routes_through(&self, node: NodeId, app: AppId) -> bool {
+        self.routing_tables.is_tracked(node, app)
+    }
     fn apply_proxy_rules(
         &mut self,
         node: NodeId,
@@ -373,9 +378,6 @@ impl Traffic {
         changes: &mut ProxyRuleChanges,
         ctx: &mut Ctx<'_>,
     ) {
-        // A client on a node starts sending after the node's first kube-proxy sync. It takes a share of the total
-        // request rate, so that sync affects the clients on all nodes.
-        self.count_requests_before_node_change((from != Revision(0)).then_some(node), &changes.groups, ctx);
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
             ctx.after(
@@ -384,14 +386,21 @@ impl Traffic {
             );
         }
         changes.apps.retain(|app| self.recompute_how_lb_node_forwards(node, *app, ctx));
-        let (routing, backends, reclassified) = (&self.routing_tables, &self.backends, &changes.apps);
+        let is_first = from == Revision(0);
         changes.groups.retain(|id| {
-            let group = &mut self.groups[*id];
+            let group = &self.groups[*id];
             let is_unaffected = group.request_loss_depends_only_on_endpoints(ctx)
-                && routing.backends_unchanged_by_last_sync(node, group.app)
-                || group.kube_proxy_affects_only_lb_forwarding(ctx) && !reclassified.contains(&group.app);
-            from == Revision(0)
-                || !is_unaffected && !group.try_apply_proxy_sync_incrementally(node, from, to, routing, backends, ctx)
+                && (self.routing_tables.backends_unchanged_by_last_sync(node, group.app) || group.has_left(node, ctx))
+                || group.kube_proxy_affects_only_lb_forwarding(ctx) && !changes.apps.contains(&group.app)
+                || group.tolerates_target_change(&self.backends, ctx);
+            is_first || !is_unaffected
+        });
+        // The groups still have the outcomes from before the sync. A client on a node starts sending after the node's
+        // first sync. It takes a share of the total request rate, so that sync affects the clients on all nodes.
+        self.count_requests_before_node_change((!is_first).then_some(node), &changes.groups, ctx);
+        let (routing, backends) = (&self.routing_tables, &self.backends);
+        changes.groups.retain(|id| {
+            is_first || !self.groups[*id].try_apply_proxy_sync_incrementally(node, from, to, routing, backends, ctx)
         });
         self.recompute_connect_outcomes_on_node(Some(node), &changes.groups, ctx);
     }

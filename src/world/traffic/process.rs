@@ -13,7 +13,7 @@ use crate::base::{IdSet, Name, Span};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{Connections, OnSigterm};
+use crate::world::spec::{ClientPlacement, Connections, OnSigterm};
 use crate::world::tables::{LbTarget, Serving};
 
 /// Upper bound on how long a draining process waits to announce its shutdown on every connection.
@@ -54,12 +54,18 @@ impl Traffic {
         if serving == Serving::Silent && before.stage != ProcessStage::None {
             self.leave_connections_half_open(pod);
         }
+        let (app, node) = (self.backends.workload_of(pod), self.backends.pods[pod].node());
         for id in groups {
-            if !self.groups[id].traffic_stays_evenly_spread(pod, &self.backends) {
+            let group = &mut self.groups[id];
+            if node.is_some() && !group.sends_requests_to(app) && group.request_loss_depends_only_on_endpoints(ctx) {
+                // The pod is only a client, so the clients on other nodes are unchanged.
+                group.add_and_remove_clients(&self.backends, &mut self.routing_tables, &mut self.ledgers[id], ctx);
+                self.recompute_connect_outcomes_on_node(node, &[id], ctx);
+            } else if !group.traffic_stays_evenly_spread(pod, &self.backends) {
                 self.recompute_connect_outcomes(&[id], ctx);
             }
         }
-        self.update_dns_after_app_change(self.backends.workload_of(pod), ctx);
+        self.update_dns_after_app_change(app, ctx);
     }
 
     /// Applies `interruption` to one client group's connections to the pod. Returns whether the group's probabilities
@@ -72,7 +78,9 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) -> bool {
         let group = &mut self.groups[group_id];
-        let needs_recompute = !group.request_loss_depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
+        let hosts_clients = ctx.spec.groups[group_id].place == ClientPlacement::App(self.backends.workload_of(pod));
+        let needs_recompute =
+            hosts_clients || !group.request_loss_depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
         if let Some(interruption) = interruption.filter(|_| group.sends_requests_to(self.backends.workload_of(pod))) {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
@@ -354,11 +362,12 @@ impl Traffic {
         if before == now {
             return;
         }
-        let all: Vec<GroupId> = self.groups.ids().collect();
-        self.record_request_outcomes_until_now(&all, ctx);
         let pods = self.backends.pods_on(node).to_vec();
         let mut hosted = IdSet::default();
         pods.iter().for_each(|pod| hosted.set_membership(self.backends.workload_of(*pod), true));
+        let is_involved = |id: &GroupId| self.groups[*id].may_involve_node(node, &hosted, &self.backends, ctx);
+        let all: Vec<GroupId> = self.groups.ids().filter(is_involved).collect();
+        self.record_request_outcomes_until_now(&all, ctx);
         if before.powered && before.linked {
             for id in all.iter().copied() {
                 let (group, ledger): (&mut ClientGroup, _) = (&mut self.groups[id], &mut self.ledgers[id]);

@@ -223,6 +223,9 @@ impl RoutingTables {
     pub(super) fn node_endpoint_view(&self, node: NodeId, app: AppId) -> Option<&EndpointView> {
         self.tracked_proxy_rules(node, app).map(|kept| &kept.view)
     }
+    pub(super) fn is_tracked(&self, node: NodeId, app: AppId) -> bool {
+        self.nodes.get(node).is_some_and(|rules| rules.apps.contains(app))
+    }
     /// Starts tracking the node's kube-proxy rules for the workload, subscribes `group` to them and returns them.
     pub(super) fn track_proxy_rules(
         &mut self,

@@ -26,11 +26,11 @@ pub(super) struct Watchers {
     /// For each client, the arrival time of its latest watch delivery (to keep events in order) and its number of
     /// deliveries.
     last_delivery_and_count: IdVec<ClientId, (Time, u64)>,
-    /// Watch events held back for each kube-proxy that is in the middle of a sync, with their arrival times. It reads
-    /// them only when the sync ends, so no simulation event is scheduled for them.
+    /// The watch events for each kube-proxy, with their arrival times. It reads them when it replays its syncs, so no
+    /// simulation event is scheduled for them.
     buffered_deliveries: IdVec<ClientId, VecDeque<(Time, Revision)>>,
-    /// Test switch: schedules a simulation event for every watch delivery, even to a kube-proxy in the middle of a
-    /// sync, to check that buffering does not change results.
+    /// Test switch: schedules a simulation event for every watch delivery, even to a kube-proxy, to
+    /// check that buffering does not change results.
     buffering_disabled: bool,
 }
 
@@ -75,8 +75,8 @@ impl Api {
         self.watchers.buffered_deliveries[client] = VecDeque::new();
     }
 
-    /// Sends a watch event for the latest committed write to every API client that watches a changed object. `at_work`
-    /// tells whether a kube-proxy is in the middle of a sync; its event is then buffered until the sync ends.
+    /// Sends a watch event for the latest committed write to every API client that watches a changed object. The event
+    /// of a client for which `at_work` is true is buffered until [`Api::looks_up`] takes it.
     pub fn publish(&mut self, at_work: impl Fn(ClientId) -> bool, ctx: &mut Ctx<'_>) {
         let revision = ctx.store.revision();
         let before = Revision(revision.0 - 1);
@@ -153,8 +153,11 @@ impl Api {
         }
     }
 
-    /// Consumes the watch events that were buffered during a kube-proxy's sync and have arrived by `now`. Returns the
-    /// latest store revision among them.
+    pub(crate) fn buffered(&self, client: ClientId) -> &VecDeque<(Time, Revision)> {
+        &self.watchers.buffered_deliveries[client]
+    }
+
+    /// Consumes the buffered watch events that have arrived by `now`. Returns the latest store revision among them.
     pub fn looks_up(&mut self, client: ClientId, now: Time) -> Option<Revision> {
         let buffered = &mut self.watchers.buffered_deliveries[client];
         buffered.front().filter(|(at, _)| *at <= now)?;
@@ -163,7 +166,7 @@ impl Api {
     }
 
     /// Schedules an event for each buffered watch update that has not reached the client yet. Called when the client
-    /// stops being busy (as in a kube-proxy sync) or loses its connection.
+    /// loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let buffered = &mut self.watchers.buffered_deliveries[client];
         if buffered.is_empty() {

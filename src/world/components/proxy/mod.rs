@@ -1,7 +1,18 @@
 //! kube-proxy: programs a node's kernel rules from the EndpointSlices it has observed, subject to its version's sync
 //! rate limit.
 //!
-//! kube-proxy is simulated only on nodes that carry traffic, since it has no observable effect on the others.
+//! kube-proxy is simulated only on nodes that carry traffic, since it has no observable effect on the others. Every
+//! endpoint change delays its later syncs, but only a sync that programs an *awaited* revision is an event. The others
+//! are replayed from the watch's arrival times when they are next needed.
+
+mod sync;
+mod users;
+
+use std::collections::VecDeque;
+
+pub(crate) use sync::Arrivals;
+use sync::{Stage, SyncLoop};
+pub(crate) use users::{Caller, RuleUsers};
 
 use crate::base::{IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -11,21 +22,21 @@ use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 
-/// A scheduled step of a kube-proxy's rule sync.
+/// A step of a kube-proxy's rule sync. A step that is no longer due has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProxyEvent {
-    /// The rate limiter allows kube-proxy's next rule sync to start.
+    /// The rate limiter allows kube-proxy's next rule sync to start. The simulator replays this step without an event.
     Syncs {
         /// The node that runs this kube-proxy.
         node: NodeId,
-        /// Identifies the kube-proxy process. The event is ignored if that process has since stopped or restarted.
+        /// Identifies the kube-proxy process.
         generation: u32,
     },
     /// A sync finishes. The kernel rules now reflect the EndpointSlices as of the start of the sync.
     Synced {
         /// The node that runs this kube-proxy.
         node: NodeId,
-        /// Identifies the kube-proxy process. The event is ignored if that process has since stopped or restarted.
+        /// Identifies the kube-proxy process.
         generation: u32,
         /// The EndpointSlice revision that was programmed.
         revision: Revision,
@@ -45,15 +56,25 @@ impl ProxyEvent {
 struct KubeProxy {
     name: Name,
     client: ClientId,
-    running: bool,
-    /// Whether a sync of the node's kernel rules is running or waiting for the rate limiter.
-    sync_pending: bool,
     generation: u32,
-    sync_count: u32,
-    rate_limiter: TokenBucket,
-    /// Minimum time from the end of one kube-proxy rule sync to the start of the next.
-    min_sync_pause: Span,
-    next_sync_allowed_at: Time,
+    sync: SyncLoop,
+    /// The revisions that change rules which the node uses, and are not programmed yet. Sorted.
+    awaited: VecDeque<Revision>,
+    /// The time of the next event, or [`Time::NEVER`].
+    wakes_at: Time,
+}
+
+impl KubeProxy {
+    fn durations<'c>(&self, ctx: &Ctx<'c>) -> impl Fn(u32) -> Span + use<'c> {
+        let (name, draws, dist) = (self.name, ctx.draws, &ctx.spec.timings.proxy_sync);
+        move |count| dist.sample(&mut draws.at(Purpose::ProxySync as u16, name, u64::from(count)))
+    }
+
+    fn awaits(&mut self, revision: Revision) {
+        if let Err(index) = self.awaited.binary_search(&revision) {
+            self.awaited.insert(index, revision);
+        }
+    }
 }
 
 /// All simulated kube-proxies.
@@ -65,17 +86,8 @@ pub struct Proxies {
 impl Proxies {
     /// Adds a node. `client` is `Some` if the node carries traffic, and only then is its kube-proxy simulated.
     pub fn add(&mut self, name: Name, client: Option<ClientId>) -> NodeId {
-        let proxy = |client| KubeProxy {
-            name,
-            client,
-            running: false,
-            sync_pending: false,
-            generation: 0,
-            sync_count: 0,
-            rate_limiter: TokenBucket::new(0, 0),
-            min_sync_pause: Span::ZERO,
-            next_sync_allowed_at: Time::ZERO,
-        };
+        let (sync, wakes_at) = (SyncLoop::stopped(), Time::NEVER);
+        let proxy = |client| KubeProxy { name, client, generation: 0, sync, awaited: VecDeque::new(), wakes_at };
         self.nodes.push(client.map(proxy))
     }
 
@@ -86,104 +98,110 @@ impl Proxies {
 
     /// Whether a node's kube-proxy is simulated and running.
     pub fn is_running(&self, node: NodeId) -> bool {
-        self.nodes[node].as_ref().is_some_and(|proxy| proxy.running)
+        self.nodes[node].as_ref().is_some_and(|proxy| proxy.sync.stage != Stage::Stopped)
     }
 
-    /// Whether kube-proxy is syncing its rules or waiting for its rate limiter. If so, watch updates are deferred.
+    /// Whether kube-proxy was syncing its rules or waiting for its rate limiter, as of its last step.
     pub fn is_busy(&self, node: NodeId) -> bool {
-        self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.sync_pending)
+        self.nodes[node].as_ref().is_some_and(|proxy| !matches!(proxy.sync.stage, Stage::Stopped | Stage::Idle))
     }
 
     /// Initialises a node's kube-proxy at the start of a run: running, with up-to-date kernel rules.
     pub fn begin(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
-        if let Some(proxy) = &mut self.nodes[node] {
-            proxy.running = true;
-            (proxy.rate_limiter, proxy.min_sync_pause) = proxy_sync_rate_limit(version, ctx);
+        if let Some(KubeProxy { sync, client, .. }) = &mut self.nodes[node] {
+            (sync.stage, sync.heard) = (Stage::Idle, ctx.cursor(*client));
+            (sync.limiter, sync.pause) = proxy_sync_rate_limit(version, ctx);
             ctx.notify(Notice::Rules(node, Revision(0), ctx.store.revision()));
         }
     }
 
     /// Handles a kube-proxy event.
     pub fn step(&mut self, event: ProxyEvent, ctx: &mut Ctx<'_>) {
-        match event {
-            ProxyEvent::Syncs { node, generation } if self.is_current_generation(node, generation) => {
-                self.start_sync(node, ctx)
-            }
-            ProxyEvent::Synced { node, generation, revision } if self.is_current_generation(node, generation) => {
-                self.finish_sync(node, revision, ctx)
-            }
-            ProxyEvent::Syncs { .. } | ProxyEvent::Synced { .. } => {}
-        }
-    }
-
-    fn is_current_generation(&self, node: NodeId, generation: u32) -> bool {
-        self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.generation == generation)
+        self.replay(event.node(), &Arrivals::new(), ctx);
+        self.report(event.node(), ctx);
+        self.schedule(event.node(), &Arrivals::new(), ctx);
     }
 
     /// Handles EndpointSlice changes from a kube-proxy's watch by requesting a sync, unless one is pending.
     pub fn heard(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        if self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && !proxy.sync_pending) {
-            self.request_sync(node, ctx);
-        }
-    }
-
-    /// Starts a sync of the node's kube-proxy rules as soon as its rate limiter allows.
-    #[inline]
-    fn request_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
-        proxy.sync_pending = true;
-        let start = proxy.rate_limiter.take(1, ctx.now).max(proxy.next_sync_allowed_at);
-        let generation = proxy.generation;
-        match start <= ctx.now {
-            true => self.start_sync(node, ctx),
-            false => ctx.at(start, Event::Proxy(ProxyEvent::Syncs { node, generation })),
-        }
-    }
-
-    fn start_sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let Some(proxy) = &mut self.nodes[node] else { return };
-        proxy.sync_count += 1;
-        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
-        let (lasts, generation) = (ctx.spec.timings.proxy_sync.sample(&mut draw), proxy.generation);
         let revision = ctx.cursor(proxy.client);
-        ctx.after(lasts, Event::Proxy(ProxyEvent::Synced { node, generation, revision }));
+        proxy.sync.hear(ctx.now, revision, &proxy.durations(ctx));
+        proxy.awaits(revision);
+        self.schedule(node, &Arrivals::new(), ctx);
     }
 
-    fn finish_sync(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
+    /// Replays the syncs up to now. Returns the revision that they programmed, unless it is for [`Proxies::report`].
+    pub(crate) fn replay(&mut self, node: NodeId, arrivals: &Arrivals, ctx: &Ctx<'_>) -> Option<Revision> {
+        let proxy = self.nodes[node].as_mut()?;
+        proxy.sync.run(arrivals, ctx.now, None, &proxy.durations(ctx));
+        proxy.sync.programmed.take_if(|programmed| proxy.awaited.front().is_none_or(|first| *programmed < *first))
+    }
+
+    /// Announces a replayed sync that has programmed an awaited revision.
+    pub(crate) fn report(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
-        (proxy.sync_pending, proxy.next_sync_allowed_at) = (false, ctx.now + proxy.min_sync_pause);
-        let client = proxy.client;
-        ctx.notify(Notice::Rules(node, ctx.rules.revision(node), revision));
-        if ctx.cursor(client) > revision {
-            self.request_sync(node, ctx);
+        if proxy.wakes_at <= ctx.now {
+            proxy.wakes_at = Time::NEVER;
         }
+        if let Some(revision) = proxy.sync.programmed.take() {
+            proxy.awaited.drain(..proxy.awaited.partition_point(|awaited| *awaited <= revision));
+            ctx.notify(Notice::Rules(node, ctx.rules.revision(node), revision));
+        }
+    }
+
+    /// Schedules an event for the sync that programs the first awaited revision, if `arrivals` lead to one.
+    pub(crate) fn schedule(&mut self, node: NodeId, arrivals: &Arrivals, ctx: &mut Ctx<'_>) {
+        let Some(proxy) = &mut self.nodes[node] else { return };
+        let Some(&revision) = proxy.awaited.front() else { return };
+        let mut ahead = proxy.sync;
+        let ends = ahead.run(arrivals, Time::NEVER, Some(revision), &proxy.durations(ctx));
+        if let Some(at) = ends.filter(|at| *at < proxy.wakes_at) {
+            proxy.wakes_at = at;
+            ctx.at(at, Event::Proxy(ProxyEvent::Synced { node, generation: proxy.generation, revision }));
+        }
+    }
+
+    /// Awaits `revision` on a running kube-proxy. Returns whether the caller must [`Proxies::schedule`] an event.
+    pub(crate) fn awaits(&mut self, node: NodeId, revision: Revision) -> bool {
+        let Some(proxy) = self.nodes[node].as_mut().filter(|it| it.sync.stage != Stage::Stopped) else { return false };
+        proxy.awaits(revision);
+        proxy.wakes_at == Time::NEVER
+    }
+
+    /// Awaits every revision that is on its way to the node's rules, because the node starts to use more of them.
+    pub(crate) fn awaits_all(&mut self, node: NodeId, arrivals: &Arrivals) {
+        let Some(proxy) = &mut self.nodes[node] else { return };
+        let pending = match proxy.sync.stage {
+            Stage::Stopped | Stage::Idle => None,
+            Stage::Waiting(_) => Some([proxy.sync.heard; 2]),
+            Stage::Running(_, revision) => Some([revision, proxy.sync.heard]),
+        };
+        pending.into_iter().flatten().chain(arrivals.iter().map(|it| it.1)).for_each(|it| proxy.awaits(it));
     }
 
     /// Starts kube-proxy on a new node or after a stop. Its first sync programs all rules.
     pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
-        proxy.running = true;
-        proxy.sync_pending = true;
         proxy.generation += 1;
-        proxy.sync_count += 1;
-        (proxy.rate_limiter, proxy.min_sync_pause) = proxy_sync_rate_limit(version, ctx);
-        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync_count));
+        proxy.sync.count += 1;
+        (proxy.sync.limiter, proxy.sync.pause) = proxy_sync_rate_limit(version, ctx);
+        let mut draw = ctx.draw(Purpose::ProxySync, proxy.name, u64::from(proxy.sync.count));
         // kube-proxy takes time to start. An eBPF CNI plugin that replaces kube-proxy adds no delay, because it has
         // loaded the Services before any pod on the node gets a network.
         let start_delay = match ctx.store.ext().network.has_ebpf_proxy {
             true => Span::ZERO,
             false => ctx.spec.timings.proxy_start.sample(&mut draw),
         };
-        let generation = proxy.generation;
-        ctx.after(start_delay, Event::Proxy(ProxyEvent::Syncs { node, generation }));
+        (proxy.sync.stage, proxy.sync.heard) = (Stage::Waiting(ctx.now + start_delay), ctx.cursor(proxy.client));
+        proxy.awaits(Revision(0));
+        self.schedule(node, &Arrivals::new(), ctx);
     }
 
     /// Stops a node's kube-proxy, leaving its kernel rules unchanged.
     pub fn stops(&mut self, node: NodeId) {
         if let Some(proxy) = &mut self.nodes[node] {
-            proxy.running = false;
-            proxy.sync_pending = false;
-            proxy.generation += 1;
+            (proxy.sync.stage, proxy.sync.programmed, proxy.wakes_at) = (Stage::Stopped, None, Time::NEVER);
         }
     }
 }

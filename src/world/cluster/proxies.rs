@@ -1,0 +1,90 @@
+//! Connects the kube-proxies to their watches, and wakes those whose node uses a changed Service.
+
+use crate::world::cluster::{World, ctx};
+use crate::world::components::proxy::Caller;
+use crate::world::ids::NodeId;
+use crate::world::store::{ModifiedObject, Revision};
+
+/// All kube-proxies replay their syncs after this many endpoint changes, which bounds their buffers. An estimate of the
+/// best balance between that work and the cost of copying a run.
+const CHANGES_PER_REPLAY: u32 = 32;
+
+impl World {
+    /// Handles a kube-proxy's event, or prepares it for a watch event.
+    #[inline(never)]
+    pub(super) fn step_proxy(&mut self, node: NodeId) {
+        self.replay_proxy(node);
+        self.proxies.report(node, &mut ctx!(self));
+        self.schedule_proxy(node);
+    }
+
+    /// Brings a kube-proxy up to date. Call it before its process or its node's rules are changed from outside.
+    pub(super) fn replay_proxy(&mut self, node: NodeId) {
+        let Some(client) = self.proxies.client(node) else { return };
+        if let Some(revision) = self.proxies.replay(node, self.api.buffered(client), &ctx!(self)) {
+            self.proxy_rules.set(node, revision);
+        }
+        if let Some(revision) = self.api.looks_up(client, self.now) {
+            let cursor = self.watches.cursor_mut(client);
+            cursor.revision = cursor.revision.max(revision);
+        }
+    }
+
+    pub(super) fn schedule_proxy(&mut self, node: NodeId) {
+        if let Some(client) = self.proxies.client(node) {
+            self.proxies.schedule(node, self.api.buffered(client), &mut ctx!(self));
+        }
+    }
+
+    /// Records that `caller` runs on `node`, which must therefore follow the Services that it calls.
+    pub(super) fn add_caller(&mut self, node: NodeId, caller: Caller) {
+        if let Some(client) = self.proxies.client(node)
+            && self.rule_users.add(node, caller)
+        {
+            self.replay_proxy(node);
+            self.proxies.awaits_all(node, self.api.buffered(client));
+            self.schedule_proxy(node);
+        }
+    }
+
+    /// Makes the users of the endpoints in the last write await it. The write must have been published.
+    pub(super) fn wake_proxies(&mut self) {
+        let app = |touched| match touched {
+            ModifiedObject::Endpoint(pod) => Some(self.store.pods().app(pod)),
+            ModifiedObject::Pod(_)
+            | ModifiedObject::Node(_)
+            | ModifiedObject::Budget(_)
+            | ModifiedObject::Set(_)
+            | ModifiedObject::Deployment(_)
+            | ModifiedObject::Volume(_)
+            | ModifiedObject::Lease(_) => None,
+        };
+        let mut apps: Vec<_> = self.store.objects_in_last_write().filter_map(app).collect();
+        if apps.is_empty() {
+            return;
+        }
+        apps.dedup();
+        let (revision, all) = (self.store.revision(), self.cloud.instances().ids());
+        for app in apps {
+            match self.rule_users.of(app).map(<[NodeId]>::to_vec) {
+                Some(users) => users.into_iter().for_each(|node| self.wake_proxy(node, revision)),
+                None => self.cloud.instances().ids().for_each(|node| self.wake_proxy(node, revision)),
+            }
+        }
+        self.endpoint_writes += 1;
+        if self.endpoint_writes.is_multiple_of(CHANGES_PER_REPLAY) {
+            for node in all {
+                if self.proxies.is_running(node) {
+                    self.replay_proxy(node);
+                }
+            }
+        }
+    }
+
+    fn wake_proxy(&mut self, node: NodeId, revision: Revision) {
+        if self.proxies.awaits(node, revision) {
+            self.replay_proxy(node);
+            self.schedule_proxy(node);
+        }
+    }
+}
