@@ -1,16 +1,24 @@
-//! Times imports and runs of clusters with many workloads that call each other, and many load balancers. `timing`
+//! Times imports, runs and proofs of clusters with many workloads that call each other, and many load balancers. `timing`
 //! describes the options.
 
 mod dump;
 mod timing;
 
-use dump::{live_dump, manifests};
+use dump::{live_dump, manifests, sound};
 use timing::Row;
 
-const BENCHMARK_CASES: [Row; 11] = [
+const BENCHMARK_CASES: [Row; 15] = [
     ("run, 100 / 200", "run --seed 1 --no-out", || manifests(100, 200)),
     ("run, 300 / 600", "run --seed 1 --no-out", || manifests(300, 600)),
     ("run, 1,000 / 2,000", "run --seed 1 --no-out", || manifests(1_000, 2_000)),
+    (
+        "run, 5,000 / 10,000",
+        "run --seed 1 --no-out --set limits.horizon=\"10d\" --set limits.events=4000000000",
+        || manifests(5_000, 10_000),
+    ),
+    ("prove, sound 10 / 20", "prove --full-search --jobs 1", || sound(10, 20)),
+    ("prove, sound 30 / 60", "prove --jobs 1", || sound(30, 60)),
+    ("prove, sound 30 / 60, no faults", "prove --faults 0 --jobs 1", || sound(30, 60)),
     ("run, live dump, 100 / 200", "run --seed 1 --no-out", || live_dump(100, 200)),
     ("run, live dump, 300 / 600", "run --seed 1 --no-out", || live_dump(300, 600)),
     ("import, 200 / 2,000", "import", || manifests(200, 2_000)),

@@ -18,6 +18,12 @@ pub fn manifests(nodes: u32, workloads: u32) -> String {
     ClusterDumpGenerator::new(nodes, workloads, false).into_json_list()
 }
 
+/// Like [`manifests`], but every workload has at least three spread replicas, a PodDisruptionBudget and a preStop sleep
+/// of 60 s, and no Service is a LoadBalancer. A proof of this cluster has to search everything.
+pub fn sound(nodes: u32, workloads: u32) -> String {
+    ClusterDumpGenerator { is_sound: true, ..ClusterDumpGenerator::new(nodes, workloads, false) }.into_json_list()
+}
+
 /// Like [`manifests`], with running pods. A third of the workloads have pod anti-affinity, and a third have a topology
 /// spread constraint.
 pub fn live_dump(nodes: u32, workloads: u32) -> String {
@@ -28,6 +34,7 @@ struct ClusterDumpGenerator {
     nodes: u32,
     workloads: u32,
     has_running_pods: bool,
+    is_sound: bool,
     random: ChaCha8Rng,
     /// Number of pods generated so far. Binding them to nodes round-robin satisfies their scheduling constraints.
     generated_pod_count: u32,
@@ -39,6 +46,7 @@ impl ClusterDumpGenerator {
             nodes,
             workloads,
             has_running_pods: is_live,
+            is_sound: false,
             random: ChaCha8Rng::seed_from_u64(1),
             generated_pod_count: 0,
         }
@@ -62,11 +70,12 @@ impl ClusterDumpGenerator {
             json!({ "app": name }),
             REPLICA_COUNT_CHOICES[self.random_below(REPLICA_COUNT_CHOICES.len() as u32) as usize],
         );
+        let replicas = if self.is_sound { replicas.max(3) } else { replicas };
         let selector = json!({ "matchLabels": labels });
         let spec = self.pod_spec(index, &selector);
         let object = |api: &str, kind: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": namespace }, "spec": spec });
         let template = json!({ "metadata": { "labels": labels }, "spec": spec });
-        let kind = if index.is_multiple_of(10) { "LoadBalancer" } else { "ClusterIP" };
+        let kind = if index.is_multiple_of(10) && !self.is_sound { "LoadBalancer" } else { "ClusterIP" };
         let mut objects = vec![
             object(
                 "apps/v1",
@@ -75,7 +84,7 @@ impl ClusterDumpGenerator {
             ),
             object("v1", "Service", json!({ "type": kind, "selector": labels, "ports": [{ "port": 80 }] })),
         ];
-        if self.random_below(100) < 60 {
+        if self.random_below(100) < 60 || self.is_sound {
             objects.push(object(
                 "policy/v1",
                 "PodDisruptionBudget",
@@ -107,11 +116,20 @@ impl ClusterDumpGenerator {
                 workload_name_and_namespace(index + 1 + self.random_below(self.workloads - index - 1));
             container["env"] = json!([{ "name": "UPSTREAM", "value": format!("http://{name}.{namespace}:80") }]);
         }
-        if self.random_below(100) < 60 {
-            container["lifecycle"] = json!({ "preStop": { "sleep": { "seconds": 15 } } });
+        if self.random_below(100) < 60 || self.is_sound {
+            let seconds = if self.is_sound { 60 } else { 15 };
+            container["lifecycle"] = json!({ "preStop": { "sleep": { "seconds": seconds } } });
         }
         let mut spec = json!({ "containers": [container] });
-        if self.has_running_pods && index % 3 == 1 {
+        if self.is_sound {
+            spec["terminationGracePeriodSeconds"] = 90.into();
+            spec["topologySpreadConstraints"] = json!([
+                {
+                    "labelSelector": selector, "topologyKey": HOSTNAME_LABEL, "maxSkew": 1,
+                    "whenUnsatisfiable": "DoNotSchedule"
+                }
+            ]);
+        } else if self.has_running_pods && index % 3 == 1 {
             let terms = json!([{ "labelSelector": selector, "topologyKey": HOSTNAME_LABEL }]);
             spec["affinity"] =
                 json!({ "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": terms } });

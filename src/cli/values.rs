@@ -58,6 +58,16 @@ pub(super) fn parse_fraction(text: &str) -> Result<f64, String> {
     share.ok_or_else(|| "expected a number greater than 0 and less than 1, such as 0.001".to_owned())
 }
 
+/// Parses a risk budget. A scenario stores it in parts per million.
+pub(super) fn parse_chance(text: &str) -> Result<f64, String> {
+    let ratio = match text.parse() {
+        Ok(number) => rollproof::config::quantity::fraction(number),
+        Err(_) => rollproof::config::quantity::percentage(text),
+    };
+    let chance = ratio.ok().map(rollproof::base::Ratio::as_f64).filter(|&chance| chance > 0.0 && chance < 1.0);
+    chance.ok_or_else(|| "expected a chance from 0.000001 to below 1, such as 0.001 or 0.1%".to_owned())
+}
+
 pub(super) fn parse_faults_per_hour(text: &str) -> Result<f64, String> {
     let help = || format!("expected a number of faults per hour greater than 0 and at most {RATE_MAX}, such as 0.1");
     text.parse().ok().filter(|&rate| rate > 0.0 && rate <= RATE_MAX).ok_or_else(help)

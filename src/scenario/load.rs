@@ -75,6 +75,7 @@ pub struct Scenario {
     fault_percent_triggers: Vec<(usize, Ratio)>,
     /// The time limit for the upgrade without faults, from `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
+    pub(crate) risk_budget: super::upgrade::objective::RiskBudget,
     /// The node pools that set `price_per_hour`, each with that price.
     pub(crate) prices: Vec<(PoolId, f64)>,
     pub(crate) ext: Arc<SpecExtension>,
@@ -475,6 +476,7 @@ fn build_scenario(
         rebalancing: parsed_parts.rebalancing,
         fault_percent_triggers: parsed_parts.faults.progress_triggers,
         max_duration: parsed_parts.objectives.max_duration,
+        risk_budget: parsed_parts.objectives.risk_budget,
         prices: parsed_parts.prices,
         objective: parsed_parts.objectives.without_faults,
         objective_with_faults: parsed_parts.objectives.by_fault_count,

@@ -12,7 +12,8 @@ use super::platform::pool::{MAX_NODE_PRICE_PER_HOUR, PRICE_PER_HOUR_KEY, REPLACE
 use super::platform::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use super::settings::section::{SettingPresetCatalog, TomlTableDefinition};
 use super::upgrade::objective::{
-    MAX_FAULT_COUNT_IN_PASS_CRITERIA, PASS_CRITERIA_TABLE, SIMULATION_LIMITS_TABLE, UPGRADE_TIME_LIMIT_TABLE,
+    MAX_FAULT_COUNT_IN_PASS_CRITERIA, PASS_CRITERIA_TABLE, RISK_BUDGET_TABLE, SIMULATION_LIMITS_TABLE,
+    UPGRADE_TIME_LIMIT_TABLE,
 };
 use super::upgrade::probe::{
     PROBE_KINDS_BY_NAME, PROBE_TARGET_ALL_MEMBERS, PROBE_TARGET_LOAD_BALANCER, SYNTHETIC_PROBE_TABLE,
@@ -471,6 +472,7 @@ fn pass_criteria_json_schema() -> Json {
         "additionalProperties": with_faults,
     });
     let max_duration = section_json_schema(&UPGRADE_TIME_LIMIT_TABLE, &[], &[])["properties"]["max_duration"].clone();
-    let more = [("max_duration", max_duration), ("laws", laws), ("faults", faults)];
+    let risk = |key: &'static str| (key, section_json_schema(&RISK_BUDGET_TABLE, &[], &[])["properties"][key].clone());
+    let more = [("max_duration", max_duration), risk("max_chance"), risk("mtbf"), ("laws", laws), ("faults", faults)];
     section_json_schema(&PASS_CRITERIA_TABLE, &more, &[])
 }

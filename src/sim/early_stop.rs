@@ -5,19 +5,27 @@ use super::complete::FinishedRun;
 use super::fork::{PauseReason, StartedPhase};
 use super::result::outcome::{Reason, Verdict};
 use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
-use super::state::{ClusterHealth, RecoveryCheckGranularity};
-use crate::base::{Span, Time};
+use super::state::RecoveryCheckGranularity::{PodsPerNode, WorkloadRedundancy};
+use super::state::{ClusterHealth, HealthEnvelope, RecoveryCheckGranularity};
+use crate::base::{Collect, Span, Time};
 use crate::fault::UpgradeUnitRef;
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
+use crate::world::ids::AppId;
 use crate::world::messages::StepPhase;
 
 /// A fault-free reference run: the cluster state at the start of each upgrade phase, and at the end.
 #[derive(Clone, Debug)]
 pub struct FaultFreeReference {
-    health_at_phase_start: Vec<(UpgradeUnitRef, StepPhase, ClusterHealth)>,
+    health: ReferenceHealth,
     final_world: World,
+}
+
+#[derive(Clone, Debug)]
+enum ReferenceHealth {
+    ByPhase(Vec<(UpgradeUnitRef, StepPhase, ClusterHealth)>),
+    Envelope(HealthEnvelope),
 }
 
 impl FaultFreeReference {
@@ -28,7 +36,7 @@ impl FaultFreeReference {
     /// # Errors
     /// If a simulator self-check fails.
     pub fn of(scenario: &Scenario, seed: u64) -> Result<Option<FaultFreeReference>, RunError> {
-        Self::record_fault_free_run(scenario, seed, RecoveryCheckGranularity::PodsPerNode, RunOptions::default())
+        Self::record_fault_free_run(scenario, seed, PodsPerNode, RunOptions::default())
     }
 
     /// Records the fault-free run. `granularity` sets how closely a faulted run must match it to count as recovered.
@@ -51,28 +59,46 @@ impl FaultFreeReference {
         if totals_only || has_hidden_state || has_rollouts_or_faults || !scenario.own.laws().is_empty() {
             return Ok(None);
         }
-        let mut phases = Vec::new();
+        let (mut phases, mut states) = (Vec::new(), Vec::new());
         let mut run = Simulation::new(scenario, seed, false)?;
         while let PauseReason::Phases(begun) = run.advance(scenario, Time::NEVER)? {
             run.report_progress(options)?;
             let named = begun.iter().filter_map(|begun| Some((begun.unit?, begun.phase)));
-            let state = ClusterHealth::measure(&run, granularity);
-            phases.extend(named.map(|(unit, phase)| (unit, phase, state.clone())));
+            let state = ClusterHealth::measure(&run);
+            match granularity {
+                PodsPerNode => phases.extend(named.map(|(unit, phase)| (unit, phase, state.clone()))),
+                WorkloadRedundancy => states.push(state),
+            }
         }
         let (ending, limit) = run.run_event_loop(scenario, options)?;
-        let end = run.world.clone();
+        states.push(ClusterHealth::measure(&run));
+        let health = match granularity {
+            PodsPerNode => Some(ReferenceHealth::ByPhase(phases)),
+            WorkloadRedundancy => HealthEnvelope::of(&states).map(ReferenceHealth::Envelope),
+        };
+        let final_world = run.world.clone();
         let outcome = run.finish(scenario, &ending, limit)?.outcome;
         let clean =
             outcome.verdict == Verdict::Holds && outcome.requests.lost == 0 && outcome.requests.exposed_s == 0.0;
-        Ok(clean.then_some(FaultFreeReference { health_at_phase_start: phases, final_world: end }))
+        Ok(health.filter(|_| clean).map(|health| FaultFreeReference { health, final_world }))
     }
 
-    fn matches_fault_free_run_at_phase_start(&self, started_phase: &StartedPhase, run: &Simulation) -> bool {
-        let same = |(unit, phase, _): &&(UpgradeUnitRef, StepPhase, ClusterHealth)| {
-            Some(*unit) == started_phase.unit && *phase == started_phase.phase
-        };
-        let at_phase_start = self.health_at_phase_start.iter().find(same);
-        at_phase_start.is_some_and(|(_, _, state)| state.has_cluster_recovered_to_this_health(run))
+    /// Whether runs with any seed can be compared with this reference.
+    pub(crate) const fn suits_any_seed(&self) -> bool {
+        matches!(self.health, ReferenceHealth::Envelope(_))
+    }
+
+    /// Whether `run` is as healthy as the fault-free run, now that `phase` starts. `None` if the reference has no state
+    /// for such a phase. `lagging` are the workloads that have not been seen to recover yet.
+    fn matches(&self, phase: &StartedPhase, run: &Simulation, lagging: &mut Vec<AppId>) -> Option<bool> {
+        match &self.health {
+            ReferenceHealth::ByPhase(states) => {
+                let wanted = (phase.unit?, phase.phase);
+                let known = states.iter().find(|(unit, phase, _)| (*unit, *phase) == wanted);
+                Some(known.is_some_and(|(_, _, state)| state.matches(run)))
+            }
+            ReferenceHealth::Envelope(envelope) => Some(envelope.settle(run, lagging)),
+        }
     }
 }
 
@@ -113,19 +139,27 @@ impl Simulation {
         if self.fault_has_no_effect(scenario, reference)? {
             return self.stop_early_if_verdict_is_known(scenario);
         }
-        let mut since: Option<(UpgradeUnitRef, Time)> = None;
+        let (mut since, mut lagging): (Option<StartedPhase>, _) = (None, None);
         while let PauseReason::Phases(begun) = self.advance(scenario, Time::NEVER)? {
             self.report_progress(options)?;
-            let over = !self.is_exposed() && !self.has_active_faults(reference);
-            let now = self.world.now();
-            let is_later_step = |(first, at): (UpgradeUnitRef, Time), unit| first != unit || at < now;
-            for (unit, begun) in begun.iter().filter_map(|begun| Some((begun.unit?, begun))) {
-                match since {
-                    _ if !over || !reference.matches_fault_free_run_at_phase_start(begun, &self) => since = None,
-                    None => since = Some((unit, now)),
+            if self.is_exposed() || self.has_active_faults(reference) {
+                (since, lagging) = (None, None);
+                continue;
+            }
+            let lagging = lagging.get_or_insert_with(|| scenario.spec.apps.ids().collect_vec());
+            // Many phases start at once in a large cluster, so there only a later time counts as a later step.
+            let is_later = |first: StartedPhase, phase: &StartedPhase| {
+                first.at < phase.at || first.unit != phase.unit && !reference.suits_any_seed()
+            };
+            for phase in &begun {
+                match (reference.matches(phase, &self, lagging), since) {
+                    (Some(false), _) => since = None,
+                    (Some(true), None) => since = Some(*phase),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
-                    Some(step) if is_later_step(step, unit) => return self.stop_early_if_verdict_is_known(scenario),
-                    Some(_) => {}
+                    (Some(true), Some(first)) if is_later(first, phase) => {
+                        return self.stop_early_if_verdict_is_known(scenario);
+                    }
+                    (Some(true), Some(_)) | (None, _) => {}
                 }
             }
         }

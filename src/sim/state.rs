@@ -2,24 +2,32 @@
 
 use super::scene::{MAX_READY_PEERS_TO_COUNT, Progress};
 use super::simulation::Simulation;
+use crate::base::IdVec;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
 
-/// How closely a run with a fault must match the fault-free run's Ready pods to count as recovered.
+/// How closely a run with a fault must match the fault-free run to count as recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecoveryCheckGranularity {
-    /// A run has recovered once each workload has as many Ready pods per node as in the fault-free run, on nodes with
-    /// the same upgrade status.
+    /// The run must have the [`ClusterHealth`] that the fault-free run had at the same phase of the same node.
     PodsPerNode,
-    /// A run has recovered once each workload has at least as many Ready pods as in the fault-free run, both now and if
-    /// one more node were lost. Used for large clusters, where a fault always changes the placement of some pods.
+    /// The run must be within the [`HealthEnvelope`] of the fault-free run. Used for large clusters, where a fault
+    /// always changes the placement of some pods. It also suits runs with other seeds.
     WorkloadRedundancy,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ClusterHealth {
     infrastructure: InfrastructureHealth,
-    workloads: WorkloadReadyPodCounts,
+    workloads: Vec<UpgradeStatusAndReadyPodsPerNode>,
+}
+
+/// The states that a fault-free upgrade passes through, regardless of their order.
+#[derive(Clone, Debug)]
+pub(super) struct HealthEnvelope {
+    infrastructure: Vec<InfrastructureHealth>,
+    /// For each workload, the lowest redundancy that it had while all its pods were Ready.
+    floors: IdVec<AppId, WorkloadRedundancy>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,12 +39,6 @@ struct InfrastructureHealth {
     is_lease_held: [bool; 2],
     /// Number of API clients whose writes currently cannot be stored.
     clients_unable_to_write: usize,
-}
-
-#[derive(Clone, Debug)]
-enum WorkloadReadyPodCounts {
-    PerNode(Vec<UpgradeStatusAndReadyPodsPerNode>),
-    PerWorkload(Vec<WorkloadRedundancy>),
 }
 
 /// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
@@ -63,29 +65,47 @@ impl WorkloadRedundancy {
 }
 
 impl ClusterHealth {
-    pub(super) fn measure(run: &Simulation, granularity: RecoveryCheckGranularity) -> ClusterHealth {
-        let per_node = ready_pods_per_node_by_workload(run);
-        let workloads = match granularity {
-            RecoveryCheckGranularity::PodsPerNode => WorkloadReadyPodCounts::PerNode(per_node.collect()),
-            RecoveryCheckGranularity::WorkloadRedundancy => WorkloadReadyPodCounts::PerWorkload(
-                per_node.map(|hosts| WorkloadRedundancy::from_pods_per_node(&hosts)).collect(),
-            ),
-        };
+    pub(super) fn measure(run: &Simulation) -> ClusterHealth {
+        let workloads = run.world.spec().apps.ids().map(ready_pods_per_node(run)).collect();
         ClusterHealth { infrastructure: InfrastructureHealth::measure(run), workloads }
     }
 
-    /// Whether the cluster in `run` is currently as healthy as it was when this summary was taken.
-    pub(super) fn has_cluster_recovered_to_this_health(&self, run: &Simulation) -> bool {
-        if self.infrastructure != InfrastructureHealth::measure(run) {
-            return false;
+    /// Whether the cluster in `run` is currently as it was when this summary was taken.
+    pub(super) fn matches(&self, run: &Simulation) -> bool {
+        self.infrastructure == InfrastructureHealth::measure(run)
+            && run.world.spec().apps.ids().map(ready_pods_per_node(run)).zip(&self.workloads).all(|(a, b)| a == *b)
+    }
+}
+
+impl HealthEnvelope {
+    /// The envelope of `states`, which are in time order and end after the upgrade. `None` if there are none.
+    pub(super) fn of(states: &[ClusterHealth]) -> Option<HealthEnvelope> {
+        let (first, last) = (states.first()?, states.last()?);
+        let floor = |app: usize| {
+            let at = |state: &ClusterHealth| WorkloadRedundancy::from_pods_per_node(&state.workloads[app]);
+            let ready_pods = at(first).ready_pods.min(at(last).ready_pods);
+            let whole = states.iter().map(at).filter(|it| it.ready_pods >= ready_pods);
+            let ready_after_node_loss = whole.map(|it| it.ready_after_node_loss).min().unwrap_or_default();
+            WorkloadRedundancy { ready_pods, ready_after_node_loss }
+        };
+        let mut infrastructure = Vec::new();
+        for state in states {
+            if !infrastructure.contains(&state.infrastructure) {
+                infrastructure.push(state.infrastructure.clone());
+            }
         }
-        let per_node = ready_pods_per_node_by_workload(run);
-        match &self.workloads {
-            WorkloadReadyPodCounts::PerNode(apps) => per_node.zip(apps).all(|(hosts, calm)| hosts == *calm),
-            WorkloadReadyPodCounts::PerWorkload(apps) => per_node
-                .zip(apps)
-                .all(|(hosts, calm)| WorkloadRedundancy::from_pods_per_node(&hosts).is_at_least_as_redundant_as(*calm)),
-        }
+        Some(HealthEnvelope { infrastructure, floors: (0..first.workloads.len()).map(floor).collect() })
+    }
+
+    /// Removes the workloads that are back at their floor from `lagging`. Returns whether none is left, and the nodes
+    /// and the control plane are in a state of the fault-free run. During a rolling upgrade some workload always lacks
+    /// a pod, so they need not all be whole at the same time.
+    pub(super) fn settle(&self, run: &Simulation, lagging: &mut Vec<AppId>) -> bool {
+        let mut hosts = ready_pods_per_node(run);
+        lagging.retain(|app| {
+            !WorkloadRedundancy::from_pods_per_node(&hosts(*app)).is_at_least_as_redundant_as(self.floors[*app])
+        });
+        lagging.is_empty() && self.infrastructure.contains(&InfrastructureHealth::measure(run))
     }
 }
 
@@ -109,10 +129,10 @@ impl InfrastructureHealth {
     }
 }
 
-fn ready_pods_per_node_by_workload(run: &Simulation) -> impl Iterator<Item = UpgradeStatusAndReadyPodsPerNode> {
+fn ready_pods_per_node(run: &Simulation) -> impl FnMut(AppId) -> UpgradeStatusAndReadyPodsPerNode {
     let (store, machines, reached) = (run.world.store(), run.world.cloud().instances(), run.node_upgrade_status());
     let mut nodes: Vec<NodeId> = Vec::new();
-    run.world.spec().apps.ids().map(move |app: AppId| {
+    move |app: AppId| {
         let pods = store.pods_of(app).iter().map(|pod| store.pods().now(*pod));
         nodes.clear();
         nodes.extend(pods.filter(|pod| pod.is_healthy()).filter_map(|pod| pod.node));
@@ -122,7 +142,7 @@ fn ready_pods_per_node_by_workload(run: &Simulation) -> impl Iterator<Item = Upg
         let mut hosts: UpgradeStatusAndReadyPodsPerNode = nodes.chunk_by(NodeId::eq).map(host).collect::<Vec<_>>();
         hosts.sort_unstable();
         hosts
-    })
+    }
 }
 
 #[cfg(test)]

@@ -80,6 +80,16 @@ fn merged_proof_shards_of_an_unnamed_scenario_equal_an_unsharded_run() {
 }
 
 #[test]
+fn merged_proof_shards_with_a_risk_budget_equal_an_unsharded_run() {
+    let command = "prove plan.toml --kinds etcd-member-stop --bound 0.1 --max-chance 0.5 --mtbf 30d";
+    assert_merge_equals_unsharded(command);
+    let home = temp_workspace();
+    assert!(home.run(command).assert_code(0).stdout.contains("within the budget of 50%"));
+    home.run(&command.replace("30d", "1m")).assert_code(1);
+    expect_rejected(&home, &format!("{command} --faults 2"));
+}
+
+#[test]
 fn killed_shard_counts_as_missing_and_resumes() {
     let home = &temp_workspace();
     let words = format!("{COMPARE_COMMAND} --shard 1/1 --out parts");

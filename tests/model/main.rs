@@ -33,6 +33,7 @@ mod import;
 mod imported_tools;
 mod ingress;
 mod instances;
+mod large_proofs;
 mod library;
 mod live_dumps;
 mod managed_planes;

@@ -191,6 +191,11 @@ pub(crate) struct ProveArgs {
     #[arg(help_heading = FAULT_HELP_HEADING)]
     pub(crate) mtbf: Option<rollproof::base::Span>,
 
+    /// Accept flaws if their total chance per upgrade is below this, such as 0.001; sets `objective.max_chance`
+    #[arg(long, value_name = "P", value_parser = values::parse_chance, conflicts_with = "fail_fast")]
+    #[arg(help_heading = FAULT_HELP_HEADING)]
+    pub(crate) max_chance: Option<f64>,
+
     /// Inject each fault on every target at every time, not only once for similar nodes, pods and upgrade steps
     #[arg(long, help_heading = FAULT_HELP_HEADING)]
     pub(crate) all: bool,

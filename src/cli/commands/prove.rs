@@ -29,7 +29,7 @@ use serde_json::json;
 use super::advise;
 use crate::cli::args::{Args, ProveArgs};
 use crate::cli::exit::{Exit, Failure, unknown_name_help};
-use crate::cli::input::source::{self, load_scenario};
+use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::stages::{CounterexampleAnnouncingJournal, ProofProgressTarget};
@@ -53,7 +53,7 @@ pub(crate) fn run_prove_command(
     let prove_options = prove_options_from_cli_args(options)?;
     let scenario = match &merged_shards {
         Some(merged_shards) => merged_shards.base_scenario_and_variants()?.0,
-        None => load_scenario(&options.input, terminal)?,
+        None => load_with_budget(options, terminal)?,
     };
     terminal.print_warnings(&scenario);
     baseline::check_usable(&options.gate, &scenario, Some(&prove_options))?;
@@ -100,6 +100,21 @@ pub(crate) fn run_prove_command(
     let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.color_and_width().columns);
     result::print_result(args, terminal, &proof, page, written.map(drop))?;
     result::conclude(args, terminal, proof.verdict, proof.gate.as_ref())
+}
+
+/// Loads the scenario with `--max-chance` as its objective. `--mtbf` joins it only if there is a budget, because the
+/// runs do not depend on it otherwise.
+fn load_with_budget(options: &ProveArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
+    if options.max_chance.is_some() && options.faults != 1 {
+        let message = "--max-chance needs --faults 1, because chances are measured for single faults";
+        return Err(Failure::with_help(message, "remove --max-chance or --faults"));
+    }
+    let (source, mut input) = (ScenarioSource::resolve(&options.input, terminal)?, options.input.clone());
+    input.overrides.extend(options.max_chance.map(|chance| format!("objective.max_chance={chance}")));
+    let scenario = source.scenario(&input)?;
+    let Some(mtbf) = options.mtbf.filter(|_| scenario.risk_budget.max_chance.is_some()) else { return Ok(scenario) };
+    input.overrides.push(format!("objective.mtbf=\"{mtbf}\""));
+    source.scenario(&input)
 }
 
 /// Completes the proof's findings, and adds the decision of `--baseline` and `--fail-on`.
@@ -279,6 +294,7 @@ fn prove_command_line(scenario_args: &[String], options: &ProveArgs) -> Vec<Stri
     option("--confidence", options.confidence.to_string());
     options.faults_per_hour.iter().for_each(|rate| option("--faults-per-hour", rate.to_string()));
     options.mtbf.iter().for_each(|mtbf| option("--mtbf", mtbf.to_string()));
+    options.max_chance.iter().for_each(|chance| option("--max-chance", chance.to_string()));
     let flags = [
         (options.all, "--all"),
         (options.fail_fast, "--fail-fast"),

@@ -26,6 +26,7 @@ enum SettingValueType {
     Role,
     Bool,
     Rate,
+    Ratio,
     Count {
         max: u64,
     },
@@ -80,10 +81,12 @@ const VALUE_TYPE_BY_PASS_CRITERION_KEY: &[(&str, SettingValueType)] = &[
     ("max_api_degraded", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
     ("laws", SettingValueType::Invariants),
 ];
-/// The `max_duration` limit applies regardless of how many faults are injected, so it is allowed in `[objective]` but
-/// not in `[objective.faults.N]`.
-const MAX_UPGRADE_DURATION_KEY_AND_VALUE_TYPE: &[(&str, SettingValueType)] =
-    &[("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_SETTING_TYPE))];
+/// The keys that `[objective]` has, but `[objective.faults.N]` does not.
+const WHOLE_UPGRADE_OBJECTIVE_KEYS: &[(&str, SettingValueType)] = &[
+    ("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_SETTING_TYPE)),
+    ("max_chance", SettingValueType::Ratio),
+    ("mtbf", POSITIVE_DURATION_SETTING_TYPE),
+];
 
 impl SettingValueType {
     fn report_type_mismatch(self, item: &Item<'_>) {
@@ -95,6 +98,7 @@ impl SettingValueType {
             SettingValueType::Role => _ = item.choice(&WorkloadRole::roles_with_names()),
             SettingValueType::Bool => _ = item.bool(),
             SettingValueType::Rate => _ = item.rate(),
+            SettingValueType::Ratio => _ = item.ratio(),
             SettingValueType::Count { max } => _ = item.u64(0..=max),
             SettingValueType::Duration { min } => _ = item.span_within(min..=MAX_DURATION),
             SettingValueType::Distribution => _ = item.dist(),
@@ -240,7 +244,7 @@ impl FactsParser<'_> {
 
     fn parse_upgrade_limits(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
         let mut rows = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_PASS_CRITERION_KEY);
-        rows.extend(self.parse_keys_to_toml_lines(&mut reader, MAX_UPGRADE_DURATION_KEY_AND_VALUE_TYPE));
+        rows.extend(self.parse_keys_to_toml_lines(&mut reader, WHOLE_UPGRADE_OBJECTIVE_KEYS));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";

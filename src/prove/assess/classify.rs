@@ -313,11 +313,20 @@ impl HarmClassifier {
                 }
             }
         }
-        Ok(HarmInNoUpgradeRuns {
-            without_upgrade: sample.worst.clone(),
-            with_replayed_failovers: replayed,
-            failovers: overlapping,
-        })
+        // Among many injection points, some exceed a few control runs by chance. So harm that only lasts longer than
+        // in those runs must also exceed control runs with fresh seeds.
+        let mut without_upgrade = sample.worst.clone();
+        for excess in harms(&replayed).filter(|it| !it.worst_value_without_upgrade(&sample.worst).is_zero()) {
+            for trial in controls.fresh_runs(excess.app, faults) {
+                if self.exceeds_harm_without_upgrade(&excess, &replayed)
+                    && let Some(measured) = controls.simulate_extra_no_upgrade_run(trial, faults, stop)?
+                {
+                    without_upgrade.lengthen(&measured.harm);
+                    replayed.merge_max(&without_upgrade);
+                }
+            }
+        }
+        Ok(HarmInNoUpgradeRuns { without_upgrade, with_replayed_failovers: replayed, failovers: overlapping })
     }
 
     fn build_violations(

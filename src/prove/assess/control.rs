@@ -19,7 +19,7 @@ use crate::sim::result::workloads::ClientDisruption;
 use crate::sim::{RunError, RunOptions, Simulation, settles_within};
 use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
-use crate::world::spec::Spec;
+use crate::world::spec::{ClientGroupSpec, ClientPlacement, Spec};
 
 /// The fewest runs per Kubernetes version that measure a fault's harm without an upgrade. A fault with more possible
 /// targets than this gets one run per target, up to `MAX_NO_UPGRADE_RUNS`.
@@ -30,6 +30,11 @@ const MAX_NO_UPGRADE_RUNS: usize = 48;
 /// The most extra runs without an upgrade for one harmed workload. Each fails the node of one of the workload's pods,
 /// because in a large cluster the other runs without an upgrade may never hit those nodes.
 const MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD: u32 = 4;
+/// The number of control runs with fresh seeds that a flaw must also exceed. An estimate: it triples the fewest
+/// standard runs of one version.
+const CONFIRMATION_RUNS: u32 = 12;
+/// The first of those seeds, which no standard control run has.
+const FIRST_FRESH_SEED: u64 = 1 << 32;
 /// How long a run without an upgrade proceeds before its first fault is injected.
 const NO_UPGRADE_RUN_WARM_UP: Span = Span::mins(2);
 /// Each successive run without an upgrade injects its faults this much later. The value is not a multiple of any
@@ -66,6 +71,21 @@ pub(crate) struct WorstHarmWithoutUpgrade {
 impl WorstHarmWithoutUpgrade {
     pub(crate) fn harm_to_workload(&self, app: AppId) -> ClientDisruption {
         self.workload_harm.get(&app).copied().unwrap_or_default()
+    }
+
+    /// Raises the durations to those of `other`, a run with a fresh seed. Ignores a run with a kind of harm that these
+    /// runs do not have, such as an outage from an unlucky placement, so that it cannot excuse a flaw of that kind.
+    pub(crate) fn lengthen(&mut self, other: &WorstHarmWithoutUpgrade) {
+        let is_known = |(app, harm): (&AppId, &ClientDisruption)| {
+            harm.longest_outage.is_zero() || !self.harm_to_workload(*app).longest_outage.is_zero()
+        };
+        if other.cluster_harm.lasts || !other.workload_harm.iter().all(is_known) {
+            return;
+        }
+        self.cluster_harm.exposed = self.cluster_harm.exposed.max(other.cluster_harm.exposed);
+        for (app, harm) in &mut self.workload_harm {
+            harm.merge_keeping_longest_durations(other.harm_to_workload(*app));
+        }
     }
 
     pub(crate) fn merge_max(&mut self, other: &WorstHarmWithoutUpgrade) {
@@ -165,8 +185,8 @@ impl NoUpgradeBaselineSimulator {
         NoUpgradeRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
-    /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app`. Empty
-    /// if no fault targets a node, or if there is one fault and the standard runs already try it on every node.
+    /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app` or
+    /// its callers. Empty if no fault targets a node, or if there is one fault and the standard runs try every node.
     pub(crate) fn runs_with_faults_on_workload_nodes(
         &self,
         app: AppId,
@@ -179,8 +199,8 @@ impl NoUpgradeBaselineSimulator {
         {
             return Vec::new();
         }
-        let replicas = self.cluster_spec().apps[app].replicas;
-        let trial = |first: u32| {
+        let trial = |(app, first): (AppId, u32)| {
+            let replicas = self.cluster_spec().apps[app].replicas.max(1);
             let target = |(ordinal, (fault, _)): (u32, &InjectedFault<'_>)| match is_node(fault.target) {
                 true => FaultTarget::HostOf { app, ordinal: ordinal % replicas },
                 false => fault.target,
@@ -189,7 +209,37 @@ impl NoUpgradeBaselineSimulator {
             let cluster_index = self.clusters.len() - 1;
             NoUpgradeRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
         };
-        (0..replicas.min(MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD)).map(trial).collect_vec()
+        self.pods_around(app).into_iter().map(trial).collect_vec()
+    }
+
+    /// A few pods of `app` and of its callers, as workload and ordinal. A fault on any of their nodes can harm `app`.
+    fn pods_around(&self, app: AppId) -> Vec<(AppId, u32)> {
+        let (spec, most) = (self.cluster_spec(), MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD);
+        let caller = |group: &ClientGroupSpec| match group.place {
+            ClientPlacement::App(caller) if group.app == app => Some((caller, 0)),
+            ClientPlacement::App(_) | ClientPlacement::Pool(_) | ClientPlacement::Outside => None,
+        };
+        let own = (0..spec.apps[app].replicas.min(most)).map(|ordinal| (app, ordinal));
+        own.chain(spec.groups.iter().filter_map(caller).take(most as usize)).collect_vec()
+    }
+
+    /// The control runs with fresh seeds that confirm harm to `app`, or to the whole cluster.
+    pub(crate) fn fresh_runs(&self, app: Option<AppId>, faults: &[InjectedFault<'_>]) -> Vec<NoUpgradeRunSpec> {
+        let hosts = app.map(|app| self.pods_around(app)).unwrap_or_default();
+        let candidates = |(fault, _): &InjectedFault<'_>| match fault.target {
+            FaultTarget::Machine { .. } if !hosts.is_empty() => {
+                hosts.iter().map(|&(app, ordinal)| FaultTarget::HostOf { app, ordinal }).collect_vec()
+            }
+            target => TargetedFault::interchangeable_fault_targets(fault.kind, target, self.cluster_spec()),
+        };
+        let candidates = faults.iter().map(candidates).collect_vec();
+        let trial = |run: usize| NoUpgradeRunSpec {
+            cluster_index: run % self.clusters.len(),
+            seed: FIRST_FRESH_SEED + run as u64,
+            injection_delay_steps: run as u64,
+            targets: candidates.iter().enumerate().map(|(nth, all)| all[(run + nth) % all.len()]).collect_vec(),
+        };
+        (0..CONFIRMATION_RUNS as usize).map(trial).collect_vec()
     }
 
     /// Simulates one more run with these faults and no upgrade, or returns it from the cache. `None` if the cluster
@@ -201,7 +251,9 @@ impl NoUpgradeBaselineSimulator {
         stop: &AtomicBool,
     ) -> Result<Option<Arc<NoUpgradeRunResult>>, RunError> {
         let key = match faults {
-            [(fault, _)] if parameters.seed == 1 => Some(format!("{} {parameters:?}", fault.kind.entry.name)),
+            [(fault, _)] if parameters.seed == 1 || parameters.seed >= FIRST_FRESH_SEED => {
+                Some(format!("{} {parameters:?}", fault.kind.entry.name))
+            }
             _ => None,
         };
         get_cached_or_compute(&self.additional_run_cache, key, || {

@@ -1,9 +1,11 @@
 //! Evaluates runs with faults: pass criteria, comparison with runs without an upgrade, and risk classification.
 
+mod budget;
 pub(super) mod classify;
-mod control;
+pub(super) mod control;
 pub mod cost;
 pub mod levels;
+mod merged;
 pub mod objective;
 pub mod outage;
 mod provider;

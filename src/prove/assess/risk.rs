@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use super::budget::Budget;
 use super::violations::{
     FaultKeys, HarmAvoidability, HarmVsFaultTimePlotPoint, ViolatingRun, ViolationGroup, ViolationGroupingKey,
     Violations,
@@ -55,6 +56,12 @@ pub struct Risk {
     pub worst: WorstRun,
     /// A scenario change that removes this harm. `None` if the harm is unavoidable or was not diagnosed.
     pub fix: Option<FlawFix>,
+    /// The `id` of the worst flaw with the same mechanism and fix, if there are several. Reports merge these flaws.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// In an entry of [`Risks::merged_flaws`] for several flaws, the harmed workloads.
+    #[serde(skip)]
+    pub(crate) workloads: Vec<String>,
     #[serde(skip)]
     pub(crate) example: ViolatingRun,
     #[serde(skip)]
@@ -153,7 +160,7 @@ pub struct WorstRun {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Risks {
-    /// Harm from faults that a different upgrade plan could avoid. Any entry makes the upgrade plan fail.
+    /// Harm from faults that a different upgrade plan could avoid. Any entry refutes the plan, unless `budget` accepts it.
     pub flaws: Vec<Risk>,
     /// Harm from faults that no upgrade plan avoids. It makes the plan fail only with `--strict`.
     pub residual_risks: Vec<Risk>,
@@ -163,10 +170,15 @@ pub struct Risks {
     pub flaw_total: Option<Chance>,
     /// The chance per upgrade that a single fault causes unavoidable harm (a residual risk). `None` if not measured.
     pub residual_total: Option<Chance>,
+    /// The chance per upgrade that a single fault causes a flaw or a residual risk. `None` if it was not measured.
+    pub total_chance: Option<Chance>,
+    /// The result of `--max-chance`. Omitted without it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
     #[serde(skip)]
-    flaw_windows: Vec<TriggeringFault>,
+    pub(super) flaw_windows: Vec<TriggeringFault>,
     #[serde(skip)]
-    residual_windows: Vec<TriggeringFault>,
+    pub(super) residual_windows: Vec<TriggeringFault>,
     #[serde(skip)]
     pub(crate) map: RiskPlotData,
 }
@@ -318,30 +330,38 @@ impl Risks {
         }
     }
 
-    /// Recomputes the per-upgrade probability of each risk for another component failure rate.
+    /// Recomputes the per-upgrade probability of each risk for another component failure rate. The verdict stays.
     pub fn assume(&mut self, rate: FailureRate) {
+        self.failure_rate = rate;
+        let chances = self.flaws.iter().chain(&self.residual_risks).map(|it| self.chance(&it.by_fault)).collect_vec();
+        for (risk, chance) in self.flaws.iter_mut().chain(&mut self.residual_risks).zip(chances) {
+            risk.chance = chance;
+        }
+        (self.flaw_total, self.residual_total) = (self.chance(&self.flaw_windows), self.chance(&self.residual_windows));
+        self.total_chance = self.chance(&[&self.flaw_windows[..], &self.residual_windows].concat());
+    }
+
+    /// How often a fault of this kind hits one target, per second.
+    pub(super) fn faults_per_second(&self, kind: &str) -> f64 {
         let kinds = &self.map.target_counts_by_kind;
-        let per_second = |kind: &str| match rate {
+        match self.failure_rate {
             FailureRate::MtbfS(mtbf) => 1.0 / mtbf,
             FailureRate::FaultsPerHour(faults) => {
                 let targets = kinds.iter().find(|(name, _)| *name == kind).map_or(1, |(_, targets)| *targets);
                 faults / 3600.0 / kinds.len() as f64 / targets as f64
             }
-        };
-        // Faults arrive as a Poisson process, so the chance of at least one in a window is 1 - exp(-expected number).
-        let chance = |triggers: &[TriggeringFault]| {
-            let over = |seconds: fn(&Window) -> f64| {
-                let expected = triggers.iter().map(|it| Some(seconds(it.window.as_ref()?) * per_second(&it.kind)));
-                expected.sum::<Option<f64>>().filter(|_| !triggers.is_empty()).map(|expected| -libm::expm1(-expected))
-            };
-            let chance_interval = [over(|it| it.window_interval_s[0])?, over(|it| it.window_interval_s[1])?];
-            Some(Chance { chance: over(|it| it.window_s)?, chance_interval })
-        };
-        for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
-            risk.chance = chance(&risk.by_fault);
         }
-        (self.flaw_total, self.residual_total) = (chance(&self.flaw_windows), chance(&self.residual_windows));
-        self.failure_rate = rate;
+    }
+
+    /// The chance of a fault in one of these windows, for Poisson arrivals. `None` if a window was not measured.
+    pub(super) fn chance(&self, triggers: &[TriggeringFault]) -> Option<Chance> {
+        let over = |seconds: fn(&Window) -> f64| {
+            let expected =
+                triggers.iter().map(|it| Some(seconds(it.window.as_ref()?) * self.faults_per_second(&it.kind)));
+            expected.sum::<Option<f64>>().filter(|_| !triggers.is_empty()).map(|expected| -libm::expm1(-expected))
+        };
+        let chance_interval = [over(|it| it.window_interval_s[0])?, over(|it| it.window_interval_s[1])?];
+        Some(Chance { chance: over(|it| it.window_s)?, chance_interval })
     }
 }
 
@@ -373,7 +393,9 @@ impl Risk {
         by_fault.dyn_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
-            HarmAvoidability::Flaw => (fault_harm_title(key, example), String::new()),
+            HarmAvoidability::Flaw => {
+                (flaw_title(key.workload.as_slice(), key.faults, key.control_plane, example), String::new())
+            }
             HarmAvoidability::Unavoidable => (
                 format!("{} during {}", key.kinds, failover_or_reconnection_label(example)),
                 why_harm_is_unavoidable(example).to_owned(),
@@ -395,6 +417,8 @@ impl Risk {
             by_fault,
             worst: WorstRun::new(example),
             fix: None,
+            group: None,
+            workloads: Vec::new(),
             example: example.clone(),
             control_plane: key.control_plane,
             needs_sampling: false,
@@ -455,15 +479,19 @@ fn failure_mechanism_id(key: &ViolationGroupingKey) -> String {
     parts.into_iter().flatten().collect_vec().join("/").replace(' ', "") + &faults
 }
 
-fn fault_harm_title(key: &ViolationGroupingKey, example: &ViolatingRun) -> String {
-    let subject = key.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
+pub(super) fn flaw_title(workloads: &[String], faults: u32, control_plane: bool, example: &ViolatingRun) -> String {
+    let (subject, drops, has) = match workloads {
+        [] => ("the cluster".to_owned(), "drops", "has"),
+        [one] => (format!("workload {one}"), "drops", "has"),
+        many => (format!("{} workloads", many.len()), "drop", "have"),
+    };
     let harm = match example.measure {
-        HarmMetric::TimeAtRisk => format!("{subject} drops requests"),
-        HarmMetric::TotalOutage => format!("{subject} has a total outage"),
+        HarmMetric::TimeAtRisk => format!("{subject} {drops} requests"),
+        HarmMetric::TotalOutage => format!("{subject} {has} a total outage"),
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => "etcd loses quorum".to_owned(),
         HarmMetric::Invariant => format!("invariant {} is violated", example.invariant),
     };
-    match (key.faults, key.control_plane) {
+    match (faults, control_plane) {
         (1, true) => format!("{harm} after a control-plane fault"),
         (1, false) => format!("{harm} after one fault"),
         (faults, _) => format!("{harm} after {faults} faults"),

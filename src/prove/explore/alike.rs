@@ -12,11 +12,12 @@ use crate::engine::Draws;
 use crate::fault::{FaultTarget, UpgradeUnitRef};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::placement::TargetedFault;
+use crate::scenario::Scenario;
 use crate::sim::scene::{FaultTargetState, RunSnapshot, equivalence_classes};
 use crate::sim::{Simulation, StartedPhase};
-use crate::world::ids::AppId;
+use crate::world::ids::{AppId, PoolId};
 use crate::world::messages::StepPhase;
-use crate::world::spec::Spec;
+use crate::world::spec::{ClientPlacement, PoolSpec};
 
 pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 
@@ -28,6 +29,36 @@ pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Par
 const RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP: u64 = 64;
 /// With at most this many possible fault injections, none is skipped, because simulating all takes only seconds.
 const MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH: u64 = 40_000;
+/// A search with more injection points than this is large. An estimate.
+const LARGE_SEARCH_INJECTIONS: u64 = 400_000;
+/// A search is also large if a run has this many events, as in a cluster of about ten workloads. An estimate.
+const LARGE_SEARCH_EVENTS_PER_RUN: u64 = 12_000;
+
+/// Pools of at least this many nodes are alike: one node can be drained and another fail, and a third still serves.
+const MAX_DISTINCT_POOL_SIZE: u32 = 3;
+
+/// Decides which shortcuts a search takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::prove) enum SearchSize {
+    /// Every injection point is simulated.
+    Small,
+    /// Only a few of each class of injection points are simulated.
+    Medium,
+    /// Node pools that are alike also share their classes, and pods need not return to the same nodes.
+    Large,
+}
+
+impl SearchSize {
+    pub(super) const fn of(injections: u64, events_per_run: u64) -> SearchSize {
+        if injections > LARGE_SEARCH_INJECTIONS || events_per_run >= LARGE_SEARCH_EVENTS_PER_RUN {
+            SearchSize::Large
+        } else if injections > MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH {
+            SearchSize::Medium
+        } else {
+            SearchSize::Small
+        }
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum SimulateOrSkipDecision {
@@ -76,7 +107,10 @@ enum NodeGroupKey {
 /// Groups equivalent fault injections (same kind, similar target and time), and decides which to simulate.
 pub(in crate::prove) struct FaultInjectionDeduplicator {
     injection_coverage: InjectionCoverage,
+    size: SearchSize,
     workload_classes: IdVec<AppId, u32>,
+    /// For each node pool, the first pool that is like it.
+    pool_classes: IdVec<PoolId, PoolId>,
     kind_and_target_indices: Vec<(usize, usize)>,
     targets: Vec<FaultTarget>,
     target_state_ids: BTreeMap<FaultTargetState, u32>,
@@ -91,7 +125,6 @@ pub(in crate::prove) struct FaultInjectionDeduplicator {
     cross_check_indices: Vec<u64>,
     /// The number of fault injections that have been classified so far.
     seen_injections: u64,
-    expected_injections: u64,
 }
 
 impl FaultInjectionDeduplicator {
@@ -100,9 +133,9 @@ impl FaultInjectionDeduplicator {
     pub(in crate::prove) fn new(
         injection_coverage: InjectionCoverage,
         targeted_faults: &[TargetedFault],
-        spec: &Spec,
-
+        scenario: &Scenario,
         expected_injections: u64,
+        size: SearchSize,
     ) -> FaultInjectionDeduplicator {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
         let places = targeted_faults
@@ -113,7 +146,12 @@ impl FaultInjectionDeduplicator {
         let drawn = (0..RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP).map(|_| draw.below(expected_injections)).collect_set();
         FaultInjectionDeduplicator {
             injection_coverage,
-            workload_classes: equivalence_classes(spec),
+            size,
+            workload_classes: equivalence_classes(&scenario.spec),
+            pool_classes: match size {
+                SearchSize::Large => pool_classes(scenario),
+                SearchSize::Small | SearchSize::Medium => scenario.spec.pools.ids().collect(),
+            },
             kind_and_target_indices: targeted_faults,
             targets,
             target_state_ids: BTreeMap::new(),
@@ -122,7 +160,6 @@ impl FaultInjectionDeduplicator {
             injections_per_class: Vec::new(),
             cross_check_indices: drawn.into_iter().rev().collect_vec(),
             seen_injections: 0,
-            expected_injections,
         }
     }
 
@@ -138,11 +175,19 @@ impl FaultInjectionDeduplicator {
             return vec![vec![Representative; self.kind_and_target_indices.len()]; injection_points.len()];
         }
         let snapshot = run.scene(&self.workload_classes);
-        let situations = &mut self.target_state_ids;
-        let target_states = self.targets.iter().map(|target| intern(situations, snapshot.of(*target))).collect_vec();
+        let (situations, pools) = (&mut self.target_state_ids, &self.pool_classes);
+        let state_id = |target: &FaultTarget| {
+            let mut state = snapshot.of(*target);
+            if let FaultTargetState::Machine { group, .. } = &mut state {
+                *group = pools[*group];
+            }
+            intern(situations, state)
+        };
+        let target_states = self.targets.iter().map(state_id).collect_vec();
         let mut all = Vec::new();
         for moment in injection_points {
-            let point_class = intern(&mut self.injection_point_classes, classify_injection_point(moment, &snapshot));
+            let point_class =
+                intern(&mut self.injection_point_classes, classify_injection_point(moment, &snapshot, pools));
             let changing =
                 moment.adjacent_change.iter().flat_map(|beside| snapshot.apps_of(&beside.pods)).collect_vec();
             let class = |(target, situation): (&FaultTarget, &u32)| {
@@ -159,7 +204,7 @@ impl FaultInjectionDeduplicator {
                 self.seen_injections += 1;
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
-                let runs_all = self.expected_injections <= MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH;
+                let runs_all = self.size == SearchSize::Small;
                 selections.push(match is_drawn {
                     true => CrossCheck,
                     false if runs_all || should_simulate_nth_equivalent_fault(*counts) => Representative,
@@ -172,11 +217,30 @@ impl FaultInjectionDeduplicator {
     }
 }
 
-fn classify_injection_point(moment: &InjectionPoint<'_>, snapshot: &RunSnapshot<'_>) -> FaultTimingEquivalenceKey {
+/// Maps each node pool to the first that has the same nodes, admits the same workloads and is upgraded in the same way.
+fn pool_classes(scenario: &Scenario) -> IdVec<PoolId, PoolId> {
+    let (spec, layout) = (&scenario.spec, &scenario.ext.layout);
+    let has_own_strategy = scenario.table.tables_in_array("node_pool").any(|pool| pool.get("strategy").is_some());
+    let mut known = BTreeMap::new();
+    let class = |(id, pool): (PoolId, &PoolSpec)| {
+        let shape = PoolSpec { name: String::new(), count: pool.count.min(MAX_DISTINCT_POOL_SIZE), ..pool.clone() };
+        let admits = spec.apps.ids().map(|app| layout.node_group_allows_workload(spec, app, Some(id))).collect_vec();
+        let has_clients = spec.groups.iter().any(|group| group.place == ClientPlacement::Pool(id));
+        let own = (has_own_strategy || has_clients).then_some(id);
+        *known.entry((format!("{shape:?}"), admits, own)).or_insert(id)
+    };
+    spec.pools.entries().map(class).collect()
+}
+
+fn classify_injection_point(
+    moment: &InjectionPoint<'_>,
+    snapshot: &RunSnapshot<'_>,
+    pools: &IdVec<PoolId, PoolId>,
+) -> FaultTimingEquivalenceKey {
     let group = |started: &StartedPhase| match started.unit {
         Some(UpgradeUnitRef::Master(_) | UpgradeUnitRef::Masters) => (NodeGroupKey::ControlPlane, snapshot.ahead(None)),
         Some(UpgradeUnitRef::Machine { pool, .. } | UpgradeUnitRef::Pool(pool)) => {
-            (NodeGroupKey::Pool(pool.index()), snapshot.ahead(Some(pool)))
+            (NodeGroupKey::Pool(pools[pool].index()), snapshot.ahead(Some(pool)))
         }
         Some(UpgradeUnitRef::Cluster) | None => (NodeGroupKey::Other, 0),
     };

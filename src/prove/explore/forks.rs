@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SimulateOrSkipDecision};
+use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SearchSize, SimulateOrSkipDecision};
 use super::fault_order::FaultKindSeverityFilter;
 use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
+use super::shared::Sharing;
+use super::simulator::FaultedRunSimulator;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
@@ -13,10 +15,7 @@ use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::placement::TargetedFault;
-use crate::prove::runs::batch::{
-    RunSummaryResult, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure, run_seed,
-};
-use crate::prove::runs::tally::RunSummary;
+use crate::prove::runs::batch::{SearchFailure, catch_fixed_seed_run_failure, run_seed};
 use crate::scenario::Scenario;
 use crate::sim::{
     FaultFreeReference, FinishedRun, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation,
@@ -49,31 +48,12 @@ impl FaultSearchInputs<'_> {
         catch_fixed_seed_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
     }
 
-    pub(super) fn new_equivalence_classes(&self, expected_injections: u64) -> FaultInjectionDeduplicator {
-        FaultInjectionDeduplicator::new(self.coverage, self.targeted_faults, &self.scenario.spec, expected_injections)
+    pub(super) fn new_equivalence_classes(&self, injections: u64, size: SearchSize) -> FaultInjectionDeduplicator {
+        FaultInjectionDeduplicator::new(self.coverage, self.targeted_faults, self.scenario, injections, size)
     }
 
-    /// Simulates and classifies the run that `make_fork` returns, which has `faults`. With a fault-free `reference`,
-    /// the run may stop early once the cluster has recovered.
-    pub(super) fn simulate_forked_run_with_faults(
-        &self,
-        make_fork: &dyn Fn() -> Simulation,
-        faults: &[(&FaultSpec, Time)],
-        reference: Option<&FaultFreeReference>,
-    ) -> RunSummaryResult {
-        let FaultSearchInputs { scenario, classifier, stop, .. } = *self;
-        let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
-        let (fork, options) = (|| make_fork().with_summary_statistics_only(), RunOptions::cancellable(stop));
-        catch_run_failure(ENUMERATED_SEED, keys, || {
-            let recovered =
-                reference.map(|reference| fork().run_until_cluster_recovers_from_fault(scenario, reference, options));
-            let (run, stopped_early) = match recovered.transpose()?.flatten() {
-                Some(ended) => ended,
-                None => (fork().complete(scenario, options)?, false),
-            };
-            let summary = RunSummary::from_classified_outcome(run.outcome, faults, classifier, &scenario.spec, stop)?;
-            Ok(if stopped_early { summary.mark_stopped_early() } else { summary })
-        })
+    pub(super) fn simulator<'s>(&'s self, reference: Option<&'s FaultFreeReference>) -> FaultedRunSimulator<'s> {
+        FaultedRunSimulator { scenario: self.scenario, classifier: Some(self.classifier), reference, stop: self.stop }
     }
 }
 
@@ -89,18 +69,29 @@ pub(crate) struct SingleFaultSearchContext<'a> {
     /// The cluster's health over the fault-free run. A run with a fault is compared with it, and stops once it has
     /// recovered. `None` if runs must continue to the end of the upgrade.
     pub(crate) fault_free_health: Option<FaultFreeReference>,
+    pub(super) size: SearchSize,
+    pub(super) sharing: Sharing,
 }
 
 impl<'a> SingleFaultSearchContext<'a> {
     /// Runs the scenario without faults to find the times at which to inject them.
     pub(crate) fn from_fault_free_run(inputs: FaultSearchInputs<'a>) -> Result<Self, SearchFailure> {
+        Self::sized(inputs, SearchSize::of)
+    }
+
+    /// `size` gets the number of injection points, and the number of events in the fault-free run.
+    pub(super) fn sized(
+        inputs: FaultSearchInputs<'a>,
+        size: fn(u64, u64) -> SearchSize,
+    ) -> Result<Self, SearchFailure> {
         let FaultSearchInputs { scenario, targeted_faults, stop, .. } = inputs;
         let FinishedRun { outcome, trace } = run_seed(scenario, ENUMERATED_SEED, true, stop)?;
         let injection_points = trace.map(|trace| InjectionTimes::of(&outcome, &trace)).unwrap_or_default();
         let injections = injection_points.count() * targeted_faults.len() as u64;
-        let granularity = match injections > MAX_EXHAUSTIVE_INJECTIONS {
-            true => RecoveryCheckGranularity::WorkloadRedundancy,
-            false => RecoveryCheckGranularity::PodsPerNode,
+        let size = size(injections, outcome.events);
+        let granularity = match size {
+            SearchSize::Large => RecoveryCheckGranularity::WorkloadRedundancy,
+            SearchSize::Small | SearchSize::Medium => RecoveryCheckGranularity::PodsPerNode,
         };
         let options = RunOptions::cancellable(stop);
         let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
@@ -115,11 +106,22 @@ impl<'a> SingleFaultSearchContext<'a> {
             notable_periods: failover_and_drain_periods(&outcome),
             stride: injections.div_ceil(max_injections).max(1),
             fault_free_health,
+            size,
+            sharing: Sharing::new(scenario),
         })
     }
 
     pub(crate) fn fault_spec(&self, injection: &FaultInjection) -> FaultSpec {
         FaultSpec { trigger: injection.trigger, ..self.faults[injection.fault_index].clone() }
+    }
+
+    pub(super) fn targeted(&self, injection: &FaultInjection) -> TargetedFault {
+        self.inputs.targeted_faults[injection.fault_index]
+    }
+
+    /// The reference, if runs with other seeds can also stop once they have recovered to it.
+    pub(crate) fn reference_for_any_seed(&self) -> Option<&FaultFreeReference> {
+        self.fault_free_health.as_ref().filter(|reference| reference.suits_any_seed())
     }
 
     /// The approximate number of fault injections (times multiplied by faults), before similar ones are skipped.
@@ -183,9 +185,11 @@ impl PausedRunWithFaultsToInject {
         (self.first_point_index, injection.fault_index)
     }
 
-    pub(crate) fn with_fault(&self, fault: &FaultSpec) -> Simulation {
+    pub(crate) fn with_faults(&self, faults: &[FaultSpec]) -> Simulation {
         let mut run = self.paused_run.clone();
-        run.add_fault_with_backdated_queue_order(self.scheduled_event_count, fault.clone(), self.at);
+        for fault in faults {
+            run.add_fault_with_backdated_queue_order(self.scheduled_event_count, fault.clone(), self.at);
+        }
         run
     }
 }
@@ -229,7 +233,7 @@ impl<'a> PausedRunCopyGenerator<'a> {
         fault_pass: FaultKindSeverityFilter,
     ) -> Result<PausedRunCopyGenerator<'a>, SearchFailure> {
         let mut run = context.inputs.start_fault_free_run()?;
-        let classes = context.inputs.new_equivalence_classes(context.injection_count());
+        let classes = context.inputs.new_equivalence_classes(context.injection_count(), context.size);
         let at_start = run.scheduled_event_count();
         let changes = context.injection_points.changes.iter().enumerate();
         let due = changes
@@ -400,7 +404,7 @@ mod tests {
                     own.faults.push(context.fault_spec(placed));
                     let whole = sim::run(&own, 1, RunOptions::default()).unwrap().outcome;
                     let branch = fork
-                        .with_fault(&context.fault_spec(placed))
+                        .with_faults(&[context.fault_spec(placed)])
                         .complete(scenario, RunOptions::default())
                         .unwrap()
                         .outcome;

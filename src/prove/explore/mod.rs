@@ -7,6 +7,10 @@ pub mod instants;
 pub mod pairs;
 pub mod sampled;
 pub(super) mod screening;
+mod shared;
 pub mod shortcuts;
+pub(super) mod simulator;
 pub mod singles;
+#[cfg(test)]
+mod tests;
 pub(super) mod windows;

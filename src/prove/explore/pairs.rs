@@ -5,7 +5,7 @@
 //! fault causes. Each pair runs once, in time order. Unless all pairs are requested, only a few of each group of
 //! similar faults are injected.
 
-use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SimulateOrSkipDecision};
+use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SearchSize, SimulateOrSkipDecision};
 use super::forks::FaultSearchInputs;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
@@ -70,7 +70,8 @@ pub(in crate::prove) fn search_fault_pairs(
         InjectionCoverage::Every => None,
     };
     let search = FaultPairSearch { inputs, reference };
-    let (mut classes, mut run) = (inputs.new_equivalence_classes(u64::MAX), inputs.start_fault_free_run()?);
+    let (mut classes, mut run) =
+        (inputs.new_equivalence_classes(u64::MAX, SearchSize::Medium), inputs.start_fault_free_run()?);
     let (mut totals, mut batch_number, mut complete) = (RunAggregator::default(), 0, true);
     let (mut instants, mut firsts) = (0, 0);
     let (mut paused_runs, mut waiting) = (Vec::new(), Vec::new());
@@ -144,7 +145,7 @@ impl FaultPairSearch<'_> {
         let run_pairs = || {
             let mut run = paused_run.clone();
             run.add_fault(fault.clone(), Some(at));
-            let mut classes = self.inputs.new_equivalence_classes(u64::MAX);
+            let mut classes = self.inputs.new_equivalence_classes(u64::MAX, SearchSize::Medium);
             let simultaneous = faults_to_inject(&mut classes, &run, &first.phase);
             // Pair the first fault only with simultaneous faults of a higher index, so that no pair runs twice.
             for second in simultaneous.into_iter().filter(|index| *index > first.fault_index) {
@@ -181,7 +182,7 @@ impl FaultPairSearch<'_> {
             run.add_fault(second.clone(), Some(phase.at));
             run
         };
-        self.inputs.simulate_forked_run_with_faults(&make_fork, &[(first, first_at), (&second, phase.at)], reference)
+        self.inputs.simulator(reference).follow(ENUMERATED_SEED, &make_fork, &[(first, first_at), (&second, phase.at)])
     }
 }
 

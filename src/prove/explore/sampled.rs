@@ -4,19 +4,18 @@
 //! Each fault's kind, target and time within the fault-free upgrade are sampled uniformly. The result is conditional on
 //! that number of faults; the `weighing` module accounts for how likely each number is.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use super::simulator::FaultedRunSimulator;
 use crate::base::{Collect, DynSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
-use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
-use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, catch_run_failure, none_if_timed_out};
-use crate::prove::runs::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
-use crate::scenario::Scenario;
-use crate::sim::{RunOptions, Simulation};
+use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, none_if_timed_out};
+use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -25,6 +24,8 @@ pub use self::SamplingResult as Sampled;
 /// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed decides the verdict.
 const MAX_RANDOM_SEEDS_PER_RUN_BATCH: u64 = 256;
 const SEEDS_IN_FIRST_BATCH: u64 = 8;
+/// The most runs in [`Branches`]. An estimate of 100 MB.
+const MAX_KEPT_BRANCHES: u64 = 100_000;
 
 /// The result of sampling seeds with a fixed number of faults.
 #[derive(Clone, Debug)]
@@ -44,6 +45,36 @@ pub(in crate::prove) struct RandomFaultSamplingOptions<'a> {
     pub(in crate::prove) targets_by_kind: &'a [Vec<TargetedFault>],
     pub(in crate::prove) injection_period: (Time, Time),
     pub(in crate::prove) seed_count_range: RangeInclusive<u64>,
+    pub(in crate::prove) branches: &'a Branches,
+    /// While seeds run without faults, also simulates each seed's run with one fault, and keeps it in `branches`.
+    pub(in crate::prove) branch_simulator: Option<FaultedRunSimulator<'a>>,
+}
+
+/// Runs with one random fault, by seed, that were branched off that seed's run without faults. This saves simulating
+/// the time before the fault twice, and changes no result.
+#[derive(Default)]
+pub(in crate::prove) struct Branches(Mutex<BTreeMap<u64, RunSummaryResult>>);
+
+impl Branches {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, RunSummaryResult>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl RandomFaultSamplingOptions<'_> {
+    fn run(&self, seed: u64) -> RunSummaryResult {
+        let (earliest, latest) = self.injection_period;
+        let drawn = |count| sample_faults(seed, count, self.targets_by_kind, earliest, latest);
+        let faulted = self.branch_simulator.filter(|_| seed <= MAX_KEPT_BRANCHES);
+        if let Some((faulted, fault)) = faulted.and_then(|it| Some((it, drawn(1).pop()?))) {
+            let prefix = self.simulator.prefix(seed, fault.1)?;
+            let branch = faulted.branch(&prefix, &fault);
+            self.branches.lock().insert(seed, branch);
+            return self.simulator.finish(prefix.run, &[]);
+        }
+        let kept = (self.fault_count == 1).then(|| self.branches.lock().remove(&seed)).flatten();
+        kept.unwrap_or_else(|| self.simulator.run(seed, &drawn(self.fault_count)))
+    }
 }
 
 /// The state of seed sampling. It can be paused and resumed without changing the result.
@@ -74,9 +105,7 @@ impl SeedSampler {
             let before = self.run_counts;
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
                 let batch = (from..=to).collect_vec();
-                let (earliest, latest) = options.injection_period;
-                let drawn = |seed| sample_faults(seed, faults, options.targets_by_kind, earliest, latest);
-                let runs = runner.map_parallel(&batch, |&seed| options.simulator.run(seed, &drawn(seed)));
+                let runs = runner.map_parallel(&batch, |&seed| options.run(seed));
                 aggregate_until_sequential_test_decides(runs, before, least, options.failure_rate_test)
             });
             let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
@@ -130,37 +159,6 @@ fn aggregate_until_sequential_test_decides(
         }
     }
     Ok(sum.into_batch_result())
-}
-
-#[derive(Clone, Copy)]
-pub(in crate::prove) struct FaultedRunSimulator<'a> {
-    /// The scenario, with the pass criteria for the number of injected faults.
-    pub(in crate::prove) scenario: &'a Scenario,
-    /// Compares failing runs with runs that have the same faults but no upgrade. `None` for runs without faults.
-    pub(in crate::prove) classifier: Option<&'a HarmClassifier>,
-    pub(in crate::prove) stop: &'a AtomicBool,
-}
-
-impl FaultedRunSimulator<'_> {
-    pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunSummaryResult {
-        let FaultedRunSimulator { scenario, classifier, stop } = self;
-        if stop.load(Ordering::Relaxed) {
-            return Err(SearchFailure::Stopped);
-        }
-        let keys = || faults.iter().map(|(fault, _)| fault.keys(&scenario.spec)).collect_vec();
-        catch_run_failure(seed, keys, || {
-            let mut run = Simulation::new(scenario, seed, false)?;
-            for (fault, at) in faults {
-                run.add_fault(fault.clone(), Some(*at));
-            }
-            let finished = run.with_summary_statistics_only().complete(scenario, RunOptions::cancellable(stop))?;
-            let Some(classifier) = classifier else {
-                return Ok(RunSummary::of(&finished.outcome, &[], &scenario.spec));
-            };
-            let faults = faults.iter().map(|(fault, at)| (fault, *at)).collect_vec();
-            RunSummary::from_classified_outcome(finished.outcome, &faults, classifier, &scenario.spec, stop)
-        })
-    }
 }
 
 /// Samples the faults for a seed, in time order. Times are whole milliseconds.

@@ -22,7 +22,7 @@ pub(in crate::prove) const SEARCH_ALGORITHM_VERSION_WITH_SCREENING: u32 = 4;
 
 /// If fault-free runs average at least this many simulation events, a sample of faults is tried before the slow full
 /// search. At this size, the default number of seeds takes over a minute of CPU time. An estimate.
-const LARGE_CLUSTER_MIN_EVENTS_PER_RUN: u64 = 20_000;
+const LARGE_CLUSTER_MIN_EVENTS_PER_RUN: u64 = 12_000;
 
 /// About how many single-fault runs are sampled on a large cluster, to find a failure before the slow full search. They
 /// take under two CPU minutes on 30 nodes. An estimate.

@@ -2,7 +2,6 @@
 //! run. By default, most injections that are equivalent to others are skipped.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
@@ -10,6 +9,7 @@ use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{
     PausedRunAndFaultToInject, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
 };
+use super::shared;
 use super::shortcuts::{
     DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
 };
@@ -144,13 +144,6 @@ pub(super) fn run_injection_batch(
     injections: &[PausedRunAndFaultToInject<'_>],
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<RunTotals, SearchFailure> {
-    let simulate = |(fork, injection): &PausedRunAndFaultToInject<'_>| {
-        if context.inputs.stop.load(Ordering::Relaxed) {
-            return Err(SearchFailure::Stopped);
-        }
-        let fault = context.fault_spec(injection);
-        context.inputs.simulate_forked_run_with_faults(&|| fork.with_fault(&fault), &[(&fault, fork.at)], reference)
-    };
     let batch = runner.run_batch_if_time_left(name, |runner| {
         let (mut index_by_key, mut distinct) = (BTreeMap::new(), Vec::new());
         let indices = injections.iter().map(|&(fork, injection)| {
@@ -160,8 +153,16 @@ pub(super) fn run_injection_batch(
             })
         });
         let indices = indices.collect_vec();
-        let results = runner.map_parallel(&distinct, simulate);
-        aggregate_runs(indices.into_iter().map(|index| results[index].clone()))
+        let sets = shared::pack(context, &distinct, reference.is_some());
+        let simulate = |set: &Vec<usize>| {
+            let set = set.iter().map(|index| distinct[*index]).collect_vec();
+            shared::simulate(context, context.inputs.simulator(reference), &set)
+        };
+        let mut results = BTreeMap::new();
+        for (set, summaries) in sets.iter().zip(runner.map_parallel(&sets, simulate)) {
+            results.extend(set.iter().zip(summaries?));
+        }
+        aggregate_runs(indices.iter().map(|index| Ok(results[index].clone())))
     });
     Ok(batch?.tally)
 }

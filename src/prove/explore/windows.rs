@@ -4,7 +4,9 @@
 //! Instead, each kind is injected at evenly spread random times, each run with its own seed and target. The share of
 //! violating runs estimates the vulnerable share of the time.
 
-use super::sampled::FaultedRunSimulator;
+use std::collections::BTreeMap;
+
+use super::simulator::FaultedRunSimulator;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, Trigger};
@@ -75,26 +77,8 @@ fn sample_and_bisect_vulnerable_periods(
     let runs = even_share.max(MIN_RUNS_PER_FAULT_CATEGORY).min(options.max_runs_per_stratum);
     let total = runs * strata.len() as u64;
     for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
-        let targets = faults_matching_kind_and_node_role(options.targeted_faults, &stratum);
-        let mut sampled = FaultCategoryRuns { targets: targets.len() as u64, runs, ..FaultCategoryRuns::default() };
-        let name = format!("{}/{}", stratum.kind, if stratum.control_plane { "control-plane" } else { "other" });
-        let period_ms = windows.injection_period.as_nanos() / 1_000_000;
-        let one = |index: &u64| {
-            let mut draw =
-                Draws::new(index + 1, 1).at(0, Name::new(FAULT_TIMING_BATCH_PREFIX).with(Name::new(&name)), 0);
-            let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
-            let targeted = targets[draw.below(targets.len() as u64) as usize];
-            options.simulator.run(index + 1, &[(targeted.when(Trigger::At(at)), at)])
-        };
-        for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
-            runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, total);
-            let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
-            let batch_name = format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}");
-            let batch = runner
-                .run_batch_if_time_left(&batch_name, |runner| aggregate_runs(runner.map_parallel(&indices, one)))?;
-            totals.add_tally(&batch.tally);
-            sampled.violations.add(&batch.violations);
-        }
+        let sampled =
+            sample(options, &stratum, Round { name: "", runs, done, total }, windows.injection_period, totals, runner)?;
         windows.runs_by_fault_kind_and_node_role.insert(stratum, sampled);
     }
     let was_hit = |group: &&ViolationGroup| {
@@ -116,6 +100,66 @@ fn sample_and_bisect_vulnerable_periods(
         windows.searched_durations.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
     }
     Ok(())
+}
+
+/// Measures some fault kinds again with the numbers of runs in `wanted`, where those are higher. The new runs replace
+/// the first ones, so that the estimate does not depend on the result that asked for them.
+pub(crate) fn remeasure(
+    windows: &mut FaultVulnerabilityMeasurements,
+    wanted: &BTreeMap<FaultKindAndNodeRole, u64>,
+    options: &VulnerableWindowOptions<'_>,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<(), SearchFailure> {
+    let capped = |runs: &u64| options.max_runs_per_stratum.min(*runs);
+    let (mut done, total) = (0, wanted.values().map(capped).sum());
+    for (stratum, known) in &mut windows.runs_by_fault_kind_and_node_role {
+        let Some(runs) = wanted.get(stratum).map(capped).filter(|runs| *runs > known.runs) else { continue };
+        let (round, period) = (Round { name: "/budget", runs, done, total }, windows.injection_period);
+        *known = sample(options, stratum, round, period, &mut RunAggregator::default(), runner)?;
+        done += runs;
+    }
+    Ok(())
+}
+
+/// One sample of a fault kind, and its place in the progress of all samples.
+#[derive(Clone, Copy)]
+struct Round {
+    /// A suffix for the names of its batches and random draws.
+    name: &'static str,
+    runs: u64,
+    done: u64,
+    total: u64,
+}
+
+/// Injects the faults of `stratum` at random times, spread evenly over `period`.
+fn sample(
+    options: &VulnerableWindowOptions<'_>,
+    stratum: &FaultKindAndNodeRole,
+    round: Round,
+    period: Span,
+    totals: &mut RunAggregator,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<FaultCategoryRuns, SearchFailure> {
+    let (targets, runs) = (faults_matching_kind_and_node_role(options.targeted_faults, stratum), round.runs);
+    let mut sampled = FaultCategoryRuns { targets: targets.len() as u64, runs, ..FaultCategoryRuns::default() };
+    let role = if stratum.control_plane { "control-plane" } else { "other" };
+    let (name, period_ms) = (format!("{}/{role}{}", stratum.kind, round.name), period.as_nanos() / 1_000_000);
+    let one = |index: &u64| {
+        let mut draw = Draws::new(index + 1, 1).at(0, Name::new(FAULT_TIMING_BATCH_PREFIX).with(Name::new(&name)), 0);
+        let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
+        let targeted = targets[draw.below(targets.len() as u64) as usize];
+        options.simulator.run(index + 1, &[(targeted.when(Trigger::At(at)), at)])
+    };
+    for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
+        runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, round.done + from, round.total);
+        let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
+        let batch_name = format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}");
+        let batch =
+            runner.run_batch_if_time_left(&batch_name, |runner| aggregate_runs(runner.map_parallel(&indices, one)))?;
+        totals.add_tally(&batch.tally);
+        sampled.violations.add(&batch.violations);
+    }
+    Ok(sampled)
 }
 
 fn faults_matching_kind_and_node_role(

@@ -1,6 +1,6 @@
 //! Finds the cause of each flaw (avoidable harm from a fault) in its worst run, and tests the remedy for that cause.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
@@ -14,19 +14,22 @@ use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::progress;
-use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
+use crate::prove::remedies::{self, Remedy, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
 use crate::prove::rules::RootCause;
 use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_fixed_seed_run_failure};
 use crate::scenario::{self, Scenario};
+use crate::sim::scene::equivalence_classes;
 use crate::sim::{self, RunOptions};
+use crate::world::ids::AppId;
 
 /// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
-const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 32;
-/// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
-const MAX_FLAWS_TO_TEST_FIXES_FOR: usize = 4;
+const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 128;
 /// The most candidate fixes that are tested after a fault search. Each test repeats the search for one fault kind.
-const MAX_CANDIDATE_FIXES: usize = 6;
+const MAX_CANDIDATE_FIXES: usize = 12;
+/// A fix for a flaw that only random seeds showed is tested with this many times the proof's bound. The proof spread
+/// its seeds over about 20 fault kinds, so the test still injects the one kind four times as often.
+const FIX_TEST_BOUND_FACTOR: f64 = 5.0;
 /// The most suggested remedies that are combined into one fix. Another is added as long as the fault still does harm.
 const MAX_REMEDIES_COMBINED_IN_ONE_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
@@ -111,35 +114,50 @@ fn problem_explaining_flaw(
     Some(problem)
 }
 
-/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `exec` is given, a tested fix to the
-/// worst flaws.
+/// Adds the cause to each flaw, and groups the flaws that have one mechanism and one fix. If `exec` is given, tests
+/// each group's fix. `is_reduced` says that the search skipped equivalent injection points.
 pub(crate) fn add_causes_and_fixes(
     scenario: &Scenario,
     options: &ProveOptions,
     flaws: &mut [Risk],
     problems: &[Option<DiagnosedProblem>],
+    is_reduced: bool,
     exec: Option<&ExecOptions<'_>>,
 ) -> Result<(), SearchFailure> {
-    let mut tester = exec.map(|exec| FixTester {
-        scenario,
-        proof_options: options,
-        execution_options: exec,
-        remaining_risks_by_fix: BTreeMap::new(),
-        quorum_fix: None,
-    });
+    let index = ScenarioIndex::new(scenario);
+    let mut groups: Vec<(_, Vec<usize>)> = Vec::new();
     for (rank, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
         let Some(problem) = problem else { continue };
         let Some(rule) = problem.causes.first().map(|cause| cause.rule()) else { continue };
         (flaw.cause, flaw.explanation) = (Some(rule.id()), rule.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
-        let fix = match tester.as_mut().filter(|_| rank < MAX_FLAWS_TO_TEST_FIXES_FOR && flaw.faults == 1) {
-            Some(tester) => tester.find_fix(flaw, problem)?,
-            None => None,
-        };
-        let remedy =
-            || ScenarioIndex::new(scenario).remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
-        let description = || problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or_else(remedy);
-        flaw.fix = fix.or_else(|| Some(FlawFix { description: description(), set: Vec::new(), tested: false }));
+        let remedy = || index.remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
+        let description = problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or_else(remedy);
+        let harm = (flaw.example.invariant.clone(), flaw.example.measure, flaw.faults, flaw.control_plane);
+        let key = (harm, &problem.causes, description.clone(), flaw.runbook.clone());
+        flaw.fix = Some(FlawFix { description, set: Vec::new(), tested: false });
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, members)) => members.push(rank),
+            None => groups.push((key, vec![rank])),
+        }
+    }
+    let mut tester = exec.map(|exec| FixTester {
+        scenario,
+        proof_options: options,
+        execution_options: exec,
+        is_reduced,
+        remaining_risks_by_fix: BTreeMap::new(),
+        quorum_fix: None,
+    });
+    for (_, ranks) in groups {
+        let members = ranks.iter().filter_map(|rank| Some((&flaws[*rank], problems[*rank].as_ref()?))).collect_vec();
+        let tester = tester.as_mut().filter(|_| flaws[ranks[0]].faults == 1);
+        let fix = tester.map(|tester| tester.find_fix(&members)).transpose()?.flatten();
+        let group = (ranks.len() > 1).then(|| flaws[ranks[0]].id.clone());
+        for rank in ranks {
+            let flaw = &mut flaws[rank];
+            (flaw.fix, flaw.group) = (fix.clone().or(flaw.fix.take()), group.clone());
+        }
     }
     Ok(())
 }
@@ -158,6 +176,8 @@ struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
     proof_options: &'a ProveOptions,
     execution_options: &'a ExecOptions<'w>,
+    /// Whether the search skipped equivalent injection points, so that it tested few of a set of like workloads.
+    is_reduced: bool,
     /// The flaws (avoidable harm from faults) that remain with each tested fix. `None` if the changed scenario could
     /// not be tested with faults.
     remaining_risks_by_fix: BTreeMap<FixTestCacheKey, Option<Vec<Risk>>>,
@@ -166,54 +186,43 @@ struct FixTester<'a, 'w> {
 }
 
 impl FixTester<'_, '_> {
-    fn find_fix(&mut self, flaw: &Risk, problem: &DiagnosedProblem) -> Result<Option<FlawFix>, SearchFailure> {
+    /// Finds and tests one fix for a group of flaws, the worst of which is first.
+    fn find_fix(&mut self, group: &[(&Risk, &DiagnosedProblem)]) -> Result<Option<FlawFix>, SearchFailure> {
+        let Some(&(flaw, problem)) = group.first() else { return Ok(None) };
         let Some(kind) = fault_kind_of_worst_run(flaw, self.proof_options) else { return Ok(None) };
-        let document = scenario::document(self.scenario);
+        let (document, subjects) = (scenario::document(self.scenario), self.subjects(group));
+        let names = subjects.iter().flatten().map(|app| &self.scenario.spec.apps[*app].name).collect_set();
+        // A fix that only turns a total outage into dropped requests has not removed the harm.
+        let remains = |other: &Risk| {
+            let workload = &other.example.workload;
+            (&other.example.invariant, other.control_plane) == (&flaw.example.invariant, flaw.control_plane)
+                && (group.iter().any(|(flaw, _)| flaw.example.workload == *workload)
+                    || workload.as_ref().is_some_and(|name| names.contains(name)))
+        };
         // No workload change helps while etcd has no quorum. So for a control-plane fault, start from the changes that
         // were already found to keep the quorum.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
         for _ in 0..MAX_REMEDIES_COMBINED_IN_ONE_FIX {
-            let remedy = ScenarioIndex::new(&changed).remedy_for_causes(problem.subject.workload(), &problem.causes);
-            let mut candidates = std::iter::once(remedy.best_practices).chain(remedy.alternatives);
-            let Some(step) = candidates.find(|changes| !changes.is_empty()) else { break };
-            changes.retain(|old| step.iter().all(|new| new.path() != old.path()));
-            changes.extend(step);
+            let index = ScenarioIndex::new(&changed);
+            let remedies = subjects.iter().map(|app| index.remedy_for_causes(*app, &problem.causes)).collect_vec();
+            let step = remedies.iter().flat_map(Remedy::first_changes).collect_vec();
+            if step.is_empty() {
+                break;
+            }
+            for new in step {
+                changes.retain(|old| new.path() != old.path());
+                changes.push(new.clone());
+            }
             let set = changes.iter().map(SettingChange::to_cli_override).collect_vec();
             let parsed = scenario::parse_with(&self.scenario.name, &document, (&set, None), &self.scenario.own);
             let Ok(scenario) = parsed else { break };
             changed = scenario;
-            let key = FixTestCacheKey {
-                set_arguments: set.clone(),
-                fault_kind: kind.entry.name,
-                needs_sampling: flaw.needs_sampling,
-            };
-            if !self.remaining_risks_by_fix.contains_key(&key) {
-                let tested = self.remaining_risks_by_fix.len();
-                if tested == MAX_CANDIDATE_FIXES {
-                    break;
-                }
-                (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
-                let kinds = vec![kind];
-                let options = match flaw.needs_sampling {
-                    true => ProveOptions { kinds, ..self.proof_options.with_single_fault_and_no_static_checks() },
-                    false => ProveOptions { laws: self.proof_options.laws.clone(), ..quick_proof_options(kinds) },
-                };
-                let found = match search_faults_for_flaws_only(&changed, &options, self.execution_options) {
-                    Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
-                    proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
-                };
-                self.remaining_risks_by_fix.insert(key.clone(), found);
-            }
-            let Some(Some(remaining)) = self.remaining_risks_by_fix.get(&key) else { break };
-            // Treat two results as the same harm if they agree in invariant, workload and whether the fault hit the
-            // control plane. A fix that only turns a total outage into dropped requests has not removed the harm.
-            let is_same = |other: &Risk| {
-                (&other.example.invariant, &other.example.workload, other.control_plane)
-                    == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
-            };
-            if !remaining.iter().any(is_same) {
-                let description = remedies::summarize_changes(&changes);
+            let needs_sampling = group.iter().all(|(flaw, _)| flaw.needs_sampling);
+            let key = FixTestCacheKey { set_arguments: set.clone(), fault_kind: kind.entry.name, needs_sampling };
+            let Some(remaining) = self.remaining_flaws(key, &changed, kind)? else { break };
+            if !remaining.iter().any(remains) {
+                let description = describe(&changes, group.len());
                 if flaw.example.invariant == laws::ETCD_QUORUM {
                     self.quorum_fix = Some((changes, changed));
                 }
@@ -221,6 +230,53 @@ impl FixTester<'_, '_> {
             }
         }
         Ok(None)
+    }
+
+    /// The workloads to change, or `None` for the cluster. After a reduced search, these include the workloads that are
+    /// configured like a harmed one, because they have its flaw too.
+    fn subjects(&self, group: &[(&Risk, &DiagnosedProblem)]) -> BTreeSet<Option<AppId>> {
+        let mut subjects = group.iter().map(|(_, problem)| problem.subject.workload()).collect_set();
+        if self.is_reduced {
+            let classes = equivalence_classes(&self.scenario.spec);
+            let harmed = subjects.iter().flatten().map(|app| classes[*app]).collect_set();
+            subjects.extend(classes.entries().filter(|(_, class)| harmed.contains(*class)).map(|(app, _)| Some(app)));
+        }
+        subjects
+    }
+
+    /// The flaws that `kind` still causes in `changed`. `None` if that could not be tested, or no test is left.
+    fn remaining_flaws(
+        &mut self,
+        key: FixTestCacheKey,
+        changed: &Scenario,
+        kind: &'static FaultEntry,
+    ) -> Result<Option<&[Risk]>, SearchFailure> {
+        let tested = self.remaining_risks_by_fix.len();
+        if tested < MAX_CANDIDATE_FIXES && !self.remaining_risks_by_fix.contains_key(&key) {
+            (self.execution_options.progress)(progress::FIX_TEST_PROGRESS_LABEL, tested as u64, 0);
+            let (kinds, asked) = (vec![kind], self.proof_options);
+            let bound = (asked.bound * FIX_TEST_BOUND_FACTOR).min(f64::midpoint(asked.bound, 1.0));
+            let options = match key.needs_sampling {
+                true => ProveOptions { kinds, bound, ..asked.with_single_fault_and_no_static_checks() },
+                false => ProveOptions { laws: asked.laws.clone(), ..quick_proof_options(kinds) },
+            };
+            let found = match search_faults_for_flaws_only(changed, &options, self.execution_options) {
+                Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
+                proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
+            };
+            self.remaining_risks_by_fix.insert(key.clone(), found);
+        }
+        Ok(self.remaining_risks_by_fix.get(&key).and_then(Option::as_deref))
+    }
+}
+
+/// Names each kind of change once, and says so if the changes reach more workloads than the `flaws` that they fix.
+fn describe(changes: &[SettingChange], flaws: usize) -> String {
+    let mut seen = BTreeSet::new();
+    let summary = remedies::summarize_changes(changes.iter().filter(|change| seen.insert(&change.summary)));
+    match changes.iter().filter_map(SettingChange::workload).collect_set().len() {
+        workloads if workloads > flaws => format!("{summary}, for all {workloads} workloads with these settings"),
+        _ => summary,
     }
 }
 

@@ -134,18 +134,22 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
         })?;
     }
     proof.risks.add_workload_locations(scenario);
+    let is_reduced = proof.levels.iter().any(|level| level.reduced);
     let found = &mut proof.risks.flaws;
     let problems = run_to_completion_even_if_out_of_time(stop, over, |stop| {
         flaws::replay_and_diagnose_each_risk(&effective, options, found, stop)
     })?;
     let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = mode.depth == FaultAnalysisDepth::Fixes && !is_cut_short;
-    match flaws::add_causes_and_fixes(&effective, options, found, &problems, tests_fixes.then_some(&*exec)) {
+    match flaws::add_causes_and_fixes(&effective, options, found, &problems, is_reduced, tests_fixes.then_some(&*exec))
+    {
         Err(SearchFailure::Stopped) if over() => {
-            flaws::add_causes_and_fixes(&effective, options, found, &problems, None)?
+            flaws::add_causes_and_fixes(&effective, options, found, &problems, is_reduced, None)?
         }
         explained => explained?,
     }
+    // The summaries count the groups of flaws, which are known only now.
+    proof.levels = verdicts_by_fault_count(&proof);
     Ok(proof)
 }
 

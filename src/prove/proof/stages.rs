@@ -1,24 +1,27 @@
 //! Runs the stages of a search over seeds and faults: runs without faults, with one fault, with two faults and with
 //! random faults. Settings that were guessed because the manifests omit them are not varied here.
 
+use std::sync::atomic::AtomicBool;
+
 use super::summary::{summary_sentence, unfired_fault_hints};
-use crate::base::{Collect, Time};
+use crate::base::{Collect, Ratio, Time};
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::classify::{HarmClassifier, has_explicit_request_loss_window_limit};
 use crate::prove::assess::objective::{describe_pass_criteria, with_objective_for};
 use crate::prove::assess::outage;
-use crate::prove::assess::risk::{FailureRate, FaultVulnerabilityMeasurements, RiskPlotData, Risks};
+use crate::prove::assess::risk::{Budget, FailureRate, FaultVulnerabilityMeasurements, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
 use crate::prove::assess::weighing::{self, FailureProbability};
 use crate::prove::checks::{self, Note};
 use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultSearchContext};
-use crate::prove::explore::sampled::{FaultedRunSimulator, RandomFaultSamplingOptions, SeedSampler};
+use crate::prove::explore::sampled::{Branches, RandomFaultSamplingOptions, SeedSampler};
 use crate::prove::explore::screening::{self, FAULT_SCREENING_BATCH_NAME_PREFIX, SampleFaultsBeforeFullSearch};
 use crate::prove::explore::shortcuts::{
     DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
 };
+use crate::prove::explore::simulator::FaultedRunSimulator;
 use crate::prove::explore::{pairs, singles, windows};
 use crate::prove::minimize::counterexample::{self, Counterexample};
 use crate::prove::options::SearchOptions;
@@ -83,6 +86,18 @@ struct ScenarioAndClassifierForFaultCount {
     classifier: HarmClassifier,
 }
 
+impl ScenarioAndClassifierForFaultCount {
+    /// The simulator for runs with any seed. They stop once they have recovered, if `context` can tell.
+    fn simulator<'s>(
+        &'s self,
+        context: Option<&'s SingleFaultSearchContext<'_>>,
+        stop: &'s AtomicBool,
+    ) -> FaultedRunSimulator<'s> {
+        let reference = context.and_then(SingleFaultSearchContext::reference_for_any_seed);
+        FaultedRunSimulator { scenario: &self.scenario, classifier: Some(&self.classifier), reference, stop }
+    }
+}
+
 /// The state of a proof (a search over seeds and faults) in progress.
 struct ProofSearch<'a, 'w> {
     scenario: &'a Scenario,
@@ -96,10 +111,9 @@ struct ProofSearch<'a, 'w> {
     /// Whether the search ended early because an initial sample of single faults made the upgrade plan fail.
     stopped_after_screening: bool,
     stages: Vec<ProofStage>,
-    /// When the fault-free upgrade starts and ends, once that is known.
-    upgrade_period: Option<(Time, Time)>,
-    /// The drains, leader failovers and API server restarts of the fault-free upgrade, by label, for charts.
-    notable_periods: Vec<(&'static str, Vec<(Time, Time)>)>,
+    /// The injection points and the reference from the fault-free upgrade, once they are known.
+    context: Option<SingleFaultSearchContext<'a>>,
+    branches: Branches,
     windows: Option<FaultVulnerabilityMeasurements>,
     /// Why no fault could be injected, if one was requested.
     no_injection_reason: Option<&'static str>,
@@ -130,8 +144,8 @@ pub(in crate::prove) fn search_for_violation(
         was_screened: false,
         stopped_after_screening: false,
         stages: Vec::new(),
-        upgrade_period: None,
-        notable_periods: Vec::new(),
+        context: None,
+        branches: Branches::default(),
         windows: None,
         no_injection_reason: None,
         runner: BatchRunner::new(exec)?.with_shard(mode.options.part),
@@ -142,8 +156,10 @@ pub(in crate::prove) fn search_for_violation(
     }
     // A shard runs only part of the search, so the counterexample is built later, when the shards are merged.
     let needs_counterexample = mode.options.part.is_none() && mode.depth >= FaultAnalysisDepth::Counterexample;
-    let counterexample = if needs_counterexample { search.first_counterexample()? } else { None };
-    let mut proof = search.into_proof(notes, counterexample);
+    let risks = search.fault_risks();
+    let counterexample =
+        if needs_counterexample && !risks.are_accepted() { search.first_counterexample()? } else { None };
+    let mut proof = search.into_proof(notes, risks, counterexample);
     if proof.verdict == Verdict::Holds && !scenario.faults.is_empty() {
         proof.next = match unfired_fault_hints(scenario, stop) {
             Err(SearchFailure::Stopped) if is_out_of_time() => Vec::new(),
@@ -165,6 +181,7 @@ impl<'a> ProofSearch<'a, '_> {
             }
         } else if self.mode.screening == SampleFaultsBeforeFullSearch::Allowed
             && self.mode.options == SearchOptions::default()
+            && self.max_chance().is_none()
             && !has_fault_rate
         {
             self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
@@ -174,6 +191,10 @@ impl<'a> ProofSearch<'a, '_> {
             }
         }
         if !self.is_refuted() {
+            self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
+            if self.options.faults > 0 && !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time() {
+                self.find_injection_points()?;
+            }
             self.sample_seeds(&mut fault_free, 0, u64::MAX)?;
         }
         self.stages.insert(0, ProofStage::sampled(fault_free.into_sampling_result(0), 0, self.options.confidence));
@@ -194,7 +215,8 @@ impl<'a> ProofSearch<'a, '_> {
             if faults == 2 && !self.is_refuted() {
                 self.inject_fault_pairs()?;
             }
-            if self.is_refuted() && !has_fault_rate || self.runner.poll_is_out_of_time() {
+            let needs_sample = has_fault_rate || self.max_chance().is_some();
+            if self.is_refuted() && !needs_sample || self.runner.poll_is_out_of_time() {
                 return Ok(());
             }
             let mut sampling = SeedSampler::default();
@@ -225,6 +247,17 @@ impl<'a> ProofSearch<'a, '_> {
         Ok(())
     }
 
+    /// The risk budget, if it applies. Chances are measured for single faults, and only after a whole search.
+    fn max_chance(&self) -> Option<f64> {
+        let is_whole = !self.mode.options.fail_fast && self.mode.depth >= FaultAnalysisDepth::VulnerableWindows;
+        self.scenario.risk_budget.max_chance.filter(|_| self.options.faults == 1 && is_whole).map(Ratio::as_f64)
+    }
+
+    /// When the fault-free upgrade starts and ends, once that is known.
+    fn upgrade_period(&self) -> Option<(Time, Time)> {
+        self.context.as_ref().map(|context| context.injection_points.during)
+    }
+
     fn scenario_and_classifier_for(&self, fault_count: u32) -> Option<&'a ScenarioAndClassifierForFaultCount> {
         self.setups.get(fault_count.checked_sub(1)? as usize)
     }
@@ -238,19 +271,22 @@ impl<'a> ProofSearch<'a, '_> {
         FaultSearchInputs { scenario, classifier, targeted_faults, coverage: self.mode.options.reach, stop }
     }
 
-    /// Runs the fault-free upgrade to find when to inject single faults. `None` if the time budget ran out.
-    fn find_injection_points(&mut self) -> Result<Option<SingleFaultSearchContext<'a>>, SearchFailure> {
-        let context = SingleFaultSearchContext::from_fault_free_run(self.fault_search_inputs(1, self.targeted_faults));
-        none_if_timed_out(self.runner.fail_if_cancelled(context))
+    /// Runs the fault-free upgrade to find when to inject single faults, unless the time budget runs out first.
+    fn find_injection_points(&mut self) -> Result<(), SearchFailure> {
+        if self.context.is_none() {
+            let found =
+                SingleFaultSearchContext::from_fault_free_run(self.fault_search_inputs(1, self.targeted_faults));
+            self.context = none_if_timed_out(self.runner.fail_if_cancelled(found))?;
+        }
+        Ok(())
     }
 
     /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
     fn try_sample_of_single_faults(&mut self) -> Result<(), SearchFailure> {
         self.was_screened = true;
-        let Some(context) = self.find_injection_points()? else { return Ok(()) };
-        if let Some(found) = screening::find_failure_in_sampled_faults(&context, &mut self.runner)? {
-            self.upgrade_period = Some(context.injection_points.during);
-            self.notable_periods = context.notable_periods.clone();
+        self.find_injection_points()?;
+        let Some(context) = &self.context else { return Ok(()) };
+        if let Some(found) = screening::find_failure_in_sampled_faults(context, &mut self.runner)? {
             self.stopped_after_screening = true;
             self.stages.push(ProofStage::singles(found));
         }
@@ -259,10 +295,9 @@ impl<'a> ProofSearch<'a, '_> {
 
     /// Injects one fault per run, at each candidate time of the fault-free upgrade.
     fn inject_single_faults(&mut self) -> Result<(), SearchFailure> {
-        let Some(context) = self.find_injection_points()? else { return Ok(()) };
-        self.upgrade_period = Some(context.injection_points.during);
-        self.notable_periods = context.notable_periods.clone();
-        let found = singles::search_single_faults(&context, self.mode.options.fail_fast, &mut self.runner)?;
+        self.find_injection_points()?;
+        let Some(context) = &self.context else { return Ok(()) };
+        let found = singles::search_single_faults(context, self.mode.options.fail_fast, &mut self.runner)?;
         if found.complete && found.tally.runs == 0 {
             self.no_injection_reason = Some(match self.targeted_faults.is_empty() {
                 true => "none of the requested fault kinds has a target in this cluster",
@@ -301,36 +336,51 @@ impl<'a> ProofSearch<'a, '_> {
         fault_count: u32,
         last_seed: u64,
     ) -> Result<(), SearchFailure> {
-        let least = if self.options.faults_per_hour.is_some() { weighing::MIN_SEEDS } else { 0 };
+        let least = match (self.options.faults_per_hour, self.max_chance()) {
+            (Some(_), _) => weighing::MIN_SEEDS,
+            // Accepted flaws must not end the sample, which may still show others.
+            (None, Some(_)) if fault_count == 1 => {
+                libm::ceil(libm::log1p(-self.options.confidence) / libm::log1p(-self.options.bound)) as u64
+            }
+            (None, _) => 0,
+        };
+        let stop = self.runner.stop_flag();
+        let one_fault = self.setups.first().map(|setup| setup.simulator(self.context.as_ref(), stop));
+        let scenario = &with_objective_for(self.scenario, self.options, fault_count, &[]);
+        let classifier = self.scenario_and_classifier_for(fault_count).map(|setup| &setup.classifier);
+        // A shard does not run the same seeds in both stages, so it would waste the branches.
+        let branches = fault_count == 0 && self.mode.options.part.is_none() && last_seed == u64::MAX;
         let stage_options = RandomFaultSamplingOptions {
-            simulator: FaultedRunSimulator {
-                scenario: &with_objective_for(self.scenario, self.options, fault_count, &[]),
-                classifier: self.scenario_and_classifier_for(fault_count).map(|setup| &setup.classifier),
-                stop: self.runner.stop_flag(),
-            },
+            simulator: (one_fault.filter(|_| fault_count == 1)).unwrap_or(FaultedRunSimulator {
+                scenario,
+                classifier,
+                reference: None,
+                stop,
+            }),
             fault_count,
             failure_rate_test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
             targets_by_kind: &self.fault_targets_by_kind(),
-            injection_period: self.upgrade_period.unwrap_or_default(),
+            injection_period: self.upgrade_period().unwrap_or_default(),
             seed_count_range: least.min(self.options.seeds)..=self.options.seeds,
+            branches: &self.branches,
+            branch_simulator: one_fault.filter(|it| branches && it.reference.is_some()),
         };
         sampling.run_seeds_until_decided(&stage_options, last_seed, &mut self.runner)
     }
 
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
     fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
-        let (Some((_, end)), Some(setup)) = (self.upgrade_period, self.setups.first()) else { return Ok(()) };
+        let (Some((_, end)), Some(setup)) = (self.upgrade_period(), self.setups.first()) else { return Ok(()) };
         let is_cut_short = self.stopped_after_screening || self.mode.options.fail_fast && self.is_refuted();
         // Skip this in a shard, which sees only some violations. The harmful periods are measured when shards are
         // merged.
-        if self.mode.options.part.is_some() || is_cut_short || self.stages[0].tally.refuted > 0 {
+        if self.mode.options.part.is_some() || is_cut_short || self.is_refuted_without_faults() {
             return Ok(());
         }
         let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));
         let per_run = self.stages[0].tally.events / self.stages[0].tally.runs.max(1);
-        let stop = self.runner.stop_flag();
         let stage_options = windows::VulnerableWindowOptions {
-            simulator: FaultedRunSimulator { scenario: &setup.scenario, classifier: Some(&setup.classifier), stop },
+            simulator: setup.simulator(self.context.as_ref(), self.runner.stop_flag()),
             targeted_faults: self.targeted_faults,
             known_violations: &self.violations_so_far(),
             upgrade_end: end,
@@ -344,6 +394,11 @@ impl<'a> ProofSearch<'a, '_> {
             self.stages.insert(position, ProofStage::from_runs_with_one_randomly_timed_fault(tally, aimed));
         }
         self.windows = Some(windows);
+        let risks = self.fault_risks();
+        if let (Some(budget), Some(windows)) = (risks.budget.filter(Budget::is_open), &mut self.windows) {
+            let wanted = risks.runs_to_decide(budget.max_chance, self.scenario.strict, windows.injection_period);
+            none_if_timed_out(windows::remeasure(windows, &wanted, &stage_options, &mut self.runner))?;
+        }
         Ok(())
     }
 
@@ -391,17 +446,20 @@ impl<'a> ProofSearch<'a, '_> {
         let map = RiskPlotData {
             target_counts_by_kind: self.fault_targets_by_kind().iter().map(count_targets).collect_vec(),
             points: enumerated.marks.iter().chain(sampled).cloned().collect_vec(),
-            end: self.upgrade_period.unwrap_or_default().1,
-            notable_periods: self.notable_periods.clone(),
+            end: self.upgrade_period().unwrap_or_default().1,
+            notable_periods: self.context.as_ref().map(|it| it.notable_periods.clone()).unwrap_or_default(),
         };
         let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.options.confidence);
-        risks.assume(self.options.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
+        let mtbf = self.scenario.risk_budget.mtbf.map(|mtbf| FailureRate::MtbfS(mtbf.as_secs_f64()));
+        risks.assume(self.options.faults_per_hour.map(FailureRate::FaultsPerHour).or(mtbf).unwrap_or_default());
+        let is_whole = !self.is_refuted_without_faults() && !self.runner.has_timed_out();
+        risks.budget = self.max_chance().filter(|_| is_whole).map(|most| risks.weigh(most, self.scenario.strict));
         risks
     }
 
     /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
     fn failure_probability(&self) -> Option<FailureProbability> {
-        let (from, to) = self.upgrade_period?;
+        let (from, to) = self.upgrade_period()?;
         let rate = self.options.faults_per_hour?;
         let counts =
             |stage: &ProofStage| (stage.faults, TrialCounts { failed: stage.tally.refuted, runs: stage.tally.runs });
@@ -414,10 +472,15 @@ impl<'a> ProofSearch<'a, '_> {
         self.stages.iter().any(|stage| stage.tally.refuted > 0)
     }
 
-    fn into_proof(self, notes: Vec<Note>, counterexample: Option<Counterexample>) -> Proof {
+    fn is_refuted_without_faults(&self) -> bool {
+        self.stages.iter().any(|stage| stage.faults == 0 && stage.tally.refuted > 0)
+    }
+
+    fn into_proof(self, notes: Vec<Note>, risks: Risks, counterexample: Option<Counterexample>) -> Proof {
         let (scenario, options) = (self.scenario, self.options);
         let undecided = self.undecided_reasons();
-        let verdict = Evidence { violated: self.is_refuted(), incomplete: !undecided.is_empty() }.simulated();
+        let violated = self.is_refuted() && !risks.are_accepted();
+        let verdict = Evidence { violated, incomplete: !undecided.is_empty() }.simulated();
         let objectives = (0..=options.faults).map(|faults| PassCriteria {
             faults,
             own: faults == 0 || scenario.objective_with_faults.iter().any(|(number, _)| *number <= faults),
@@ -426,7 +489,7 @@ impl<'a> ProofSearch<'a, '_> {
                 faults > 0 && !has_explicit_request_loss_window_limit(scenario, faults),
             ),
         });
-        let (weighed, risks) = (self.failure_probability(), self.fault_risks());
+        let weighed = self.failure_probability();
         let violations = self.runner.batches.iter().map(|(name, batch)| (name.clone(), batch.violations.clone()));
         let mut digest = blake3::Hasher::new();
         for stage in &self.stages {

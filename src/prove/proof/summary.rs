@@ -52,6 +52,9 @@ pub(super) fn summary_sentence(
         (Verdict::Holds, _) if options.faults == 0 => {
             format!("no invariant was violated in {runs} runs without injected faults")
         }
+        (Verdict::Holds, _) if risks.are_accepted() => {
+            format!("the harm found in {runs} runs with up to {faults} is within the risk budget")
+        }
         (Verdict::Holds, _) if !risks.residual_risks.is_empty() => {
             let residual = format_count_with_noun(risks.residual_risks.len() as u32, "residual risk");
             format!("no flaw was found in {runs} runs with up to {faults}, but {residual}")
@@ -75,8 +78,9 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {
         None => stage.every > 1 || stage.alike.is_some_and(|alike| alike.left_out > 0),
     };
     let unsampled = !stages.iter().any(|stage| stage.method == SearchMethod::Sampled);
-    let evidence =
+    let mut evidence =
         stages.iter().fold(Evidence { violated: false, incomplete: unsampled }, |all, stage| all.and(stage.evidence()));
+    evidence.violated &= !proof.risks.are_accepted();
     let verdict = (!stages.is_empty()).then(|| evidence.verdict(&proof.caveats));
     let summary = match verdict {
         None if faults > proof.scope.faults => format!("not tested (use --faults {faults})"),
@@ -103,9 +107,10 @@ fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&ProofStag
 
 fn verdict_summary_for_fault_count(proof: &Proof, verdict: Verdict, faults: u32) -> String {
     let count = |risks: &[Risk]| risks.iter().filter(|risk| risk.faults == faults).count() as u32;
-    let (flaws, residual) = (count(&proof.risks.flaws), count(&proof.risks.residual_risks));
+    let (flaws, residual) = (count(&proof.risks.merged_flaws()), count(&proof.risks.residual_risks));
+    let flaw = if proof.risks.are_accepted() && flaws > 0 { "accepted flaw" } else { "flaw" };
     let found =
-        format!("{}, {}", format_count_with_noun(flaws, "flaw"), format_count_with_noun(residual, "residual risk"));
+        format!("{}, {}", format_count_with_noun(flaws, flaw), format_count_with_noun(residual, "residual risk"));
     match verdict {
         Verdict::Refuted if flaws == 0 && proof.caveats.strict => format!("{found}, which --strict rejects"),
         Verdict::Undecided => format!("{found}, but not proven"),

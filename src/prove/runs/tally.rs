@@ -206,6 +206,11 @@ impl RunSummary {
         self.violations.iter().any(|violation| violation.key == *key)
     }
 
+    /// Whether the run holds and has no residual risk.
+    pub(in crate::prove) fn is_ordinary(&self) -> bool {
+        self.verdict == Verdict::Holds && self.violations.is_empty()
+    }
+
     /// Whether the run shows the upgrade plan to be unsafe.
     pub fn refutes(&self) -> bool {
         self.verdict == Verdict::Refuted

@@ -192,8 +192,9 @@ impl Observation {
             format!("runs with {faults} were not tested, because fewer faults refute the plan{help}")
         }));
         let runs = tallies(true).map(|tally| tally.runs).sum();
-        let flaws = proof.risks.flaws.iter().map(|risk| (risk, true));
-        let risks = flaws.chain(proof.risks.residual_risks.iter().map(|risk| (risk, proof.caveats.strict)));
+        let counts = !proof.risks.are_accepted();
+        let flaws = proof.risks.flaws.iter().map(|risk| (risk, counts));
+        let risks = flaws.chain(proof.risks.residual_risks.iter().map(|risk| (risk, counts && proof.caveats.strict)));
         let risks = risks.map(|(risk, refutes)| (risk.id.clone(), Problem::of_risk(risk, refutes, runs))).collect_map();
         let [flaws, residual_risks] = [&proof.risks.flaws, &proof.risks.residual_risks].map(|risks| {
             let mut stored = StoredRisk::from_risks(risks);

@@ -120,7 +120,7 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
     let class = format!("{}.proof", proof.scenario.name);
     let stage = |stage: &crate::prove::report::ProofStage| {
         let name = format!("{} faults, {}", stage.faults, stage.method.name());
-        let refuted = if stage.tally.refuted > 0 { proof.finding.as_str() } else { "" };
+        let refuted = if stage.tally.refuted > 0 && !proof.risks.are_accepted() { proof.finding.as_str() } else { "" };
         let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
         let causes = found.map(|it| causal_chain_text(&[&it.plans_own.faults[..], &it.plans_own.chain].concat()));
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();

@@ -221,9 +221,10 @@ fn run_results(outcome: &Outcome) -> Vec<SarifResult<'_>> {
 }
 
 fn proof_results(proof: &Proof) -> Vec<SarifResult<'_>> {
-    let residual = if proof.caveats.strict { SarifLevel::Error } else { SarifLevel::Note };
+    let refuting = if proof.risks.are_accepted() { SarifLevel::Note } else { SarifLevel::Error };
+    let residual = if proof.caveats.strict { refuting } else { SarifLevel::Note };
     let mut entries = proof.findings.iter().map(SarifResult::from_finding).collect_vec();
-    entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_fault_risk(flaw, SarifLevel::Error)));
+    entries.extend(proof.risks.flaws.iter().map(|flaw| SarifResult::from_fault_risk(flaw, refuting)));
     entries.extend(proof.risks.residual_risks.iter().map(|risk| SarifResult::from_fault_risk(risk, residual)));
     if let Some(found) = &proof.counterexample
         && entries.iter().all(|entry| entry.level != SarifLevel::Error)

@@ -46,7 +46,27 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
         let label = format!("  {sign} {:<9} ", fault_count_label(level.faults));
         page.styled_line(tone, &label, &fault_count_result_summary(level));
     }
+    total_chance(proof).iter().for_each(|text| page.paragraph("  ", text));
     skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
+}
+
+/// The chance per upgrade of all flaws and residual risks, and how the risk budget judged it. `None` if not measured.
+pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
+    let total = proof.risks.total_chance?;
+    let odds = match total.chance_interval {
+        [0.0, high] => format!("at most {}", format_odds(high)),
+        _ => format_odds(total.chance),
+    };
+    let judged = proof.risks.budget.and_then(|budget| {
+        let ([low, high], most) = (budget.spent?.chance_interval, format_odds(budget.max_chance));
+        let what = if proof.caveats.strict { "at worst" } else { "flaws" };
+        Some(match (budget.accepted, budget.is_open()) {
+            (true, _) => format!("; {what} at most {}, within the budget of {most}", format_odds(high)),
+            (false, true) => format!("; {what} up to {}, not shown to be within {most}", format_odds(high)),
+            (false, false) => format!("; {what} at least {}, over the budget of {most}", format_odds(low)),
+        })
+    });
+    Some(format!("total chance per upgrade: {odds}{}", judged.unwrap_or_default()))
 }
 
 /// A note that says how many of the possible faults (by kind, target and time) or pairs of faults were simulated.
@@ -74,13 +94,15 @@ pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
 }
 
 pub(crate) fn print_avoidable_fault_risks(page: &mut Page, proof: &Proof) {
-    let flaws = &proof.risks.flaws;
+    let flaws = proof.risks.merged_flaws();
     if flaws.is_empty() {
         return;
     }
-    page.heading("FLAWS", "harm that the plan can avoid");
+    let accepted = if proof.risks.are_accepted() { "; within the risk budget" } else { "" };
+    page.heading("FLAWS", &format!("harm that the plan can avoid{accepted}"));
+    let (tone, sign) = if accepted.is_empty() { (ColorRole::Failure, "  ✗ ") } else { (ColorRole::Warning, "  ! ") };
     for (index, flaw) in flaws.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST).enumerate() {
-        page.styled_line(ColorRole::Failure, "  ✗ ", &flaw.title);
+        page.styled_line(tone, sign, &flaw.title);
         for (label, text) in
             plan_flaw_detail_paragraphs(flaw).iter().filter(|_| index < MAX_PLAN_FLAWS_DESCRIBED_IN_FULL)
         {
@@ -126,6 +148,7 @@ pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, Str
     let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect_vec());
     let all = [
         (FILE_LOCATION_LABEL, flaw.location.clone().unwrap_or_default()),
+        ("in", listed(&flaw.workloads)),
         ("line", flaw.runbook.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("why", flaw.explanation.clone()),
         ("faults", kinds),

@@ -1,7 +1,7 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
 use super::strategy::SelectedStrategy;
-use crate::base::{Collect, DynSort, Span};
+use crate::base::{Collect, DynSort, Ratio, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::printed::printed_string;
 use crate::config::quantity::MAX_DURATION;
@@ -111,6 +111,36 @@ static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = interval_setting(
 )
 .disabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
 
+/// Defines `objective.max_chance` and `objective.mtbf`. `[objective.faults.N]` has no such keys.
+pub(crate) static RISK_BUDGET_TABLE: TomlTableDefinition =
+    TomlTableDefinition::new(&define_table("risk", "The risk budget of a proof.", &[], &[NO_RISK_BUDGET_CITATION]))
+        .with_optional_keys(&[&OPTIONAL_MAX_CHANCE, &OPTIONAL_MTBF]);
+const NO_RISK_BUDGET_CITATION: &str = "rollproof's choice: any flaw refutes a plan unless you set a budget";
+static OPTIONAL_MAX_CHANCE: OptionalSetting = setting(
+    "max_chance",
+    SettingKind::Ratio,
+    "0.001",
+    "`prove` with one fault accepts flaws if their total chance per upgrade is below this, at its upper confidence \
+     limit. `none` accepts no flaw.",
+    NO_RISK_BUDGET_CITATION,
+)
+.disabled_by_default("none");
+static OPTIONAL_MTBF: OptionalSetting = interval_setting(
+    "mtbf",
+    "\"90d\"",
+    "Mean time between failures of each kind on each node or pod, from which `prove` computes chances. `default` means \
+     90 days.",
+    "rollproof's estimate of the failure rate of a cloud instance or a pod",
+)
+.disabled_by_default("default");
+
+/// The chance of a flaw that a proof accepts, and the failure rate from which chances are computed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RiskBudget {
+    pub(crate) max_chance: Option<Ratio>,
+    pub(crate) mtbf: Option<Span>,
+}
+
 /// If the upgrade runs only in recurring maintenance windows, the default limit on simulated time is extended to cover
 /// this many of them. Estimate: a week of daily windows.
 const MAINTENANCE_WINDOWS_TO_SIMULATE: u64 = 7;
@@ -158,6 +188,7 @@ pub(crate) struct PassCriteriaByFaultCount {
     pub(crate) by_fault_count: Vec<(u32, Objective)>,
     /// The longest time that an upgrade without faults may take and still pass.
     pub(crate) max_duration: Option<Span>,
+    pub(crate) risk_budget: RiskBudget,
 }
 
 /// The largest number of faults `N` for which `[objective.faults.N]` can set pass criteria.
@@ -167,15 +198,28 @@ pub(crate) const MAX_FAULT_COUNT_IN_PASS_CRITERIA: u32 = 9;
 pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
     let Some(mut reader) = item.table() else {
         let plain = build_fault_free_pass_criteria(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
-        return PassCriteriaByFaultCount { without_faults: plain, by_fault_count: Vec::new(), max_duration: None };
+        return PassCriteriaByFaultCount {
+            without_faults: plain,
+            by_fault_count: Vec::new(),
+            max_duration: None,
+            risk_budget: RiskBudget::default(),
+        };
     };
     let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
     let named = read_invariant_names(ctx, &reader.optional("laws"));
     let duration = TableValues::read(&UPGRADE_TIME_LIMIT_TABLE, &mut reader);
+    let risk = TableValues::read(&RISK_BUDGET_TABLE, &mut reader);
     let by_number = reader.optional("faults");
     reader.finish();
     let plain = build_fault_free_pass_criteria(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
+    let risk_budget = RiskBudget {
+        max_chance: risk.get_setting_if_enabled(OPTIONAL_MAX_CHANCE.key(), SettingValues::ratio),
+        mtbf: risk.get_setting_if_enabled(OPTIONAL_MTBF.key(), SettingValues::span),
+    };
+    if risk_budget.max_chance.is_some() || risk_budget.mtbf.is_some() {
+        ctx.resolved_toml.write_lines(&risk.to_toml_lines());
+    }
     let mut faults = Vec::new();
     for (key, item) in by_number.entries() {
         let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULT_COUNT_IN_PASS_CRITERIA).contains(number));
@@ -194,7 +238,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         faults.push((number, build_pass_criteria_for_fault_count(ctx, number, &fields, named, &plain)));
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
-    PassCriteriaByFaultCount { without_faults: plain, by_fault_count: faults, max_duration }
+    PassCriteriaByFaultCount { without_faults: plain, by_fault_count: faults, max_duration, risk_budget }
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {

@@ -1,0 +1,119 @@
+//! Simulates a run with faults, from its start or from a paused copy, and classifies its harm.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::base::{Collect, Time};
+use crate::fault::FaultSpec;
+use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::assess::control::InjectedFault;
+use crate::prove::runs::batch::{RunSummaryResult, SearchFailure, catch_run_failure};
+use crate::prove::runs::tally::RunSummary;
+use crate::scenario::Scenario;
+use crate::sim::{FaultFreeReference, Outcome, PauseReason, RunError, RunOptions, Simulation};
+
+#[derive(Clone, Copy)]
+pub(in crate::prove) struct FaultedRunSimulator<'a> {
+    /// The scenario, with the pass criteria for the number of injected faults.
+    pub(in crate::prove) scenario: &'a Scenario,
+    /// Compares failing runs with control runs. `None` for runs without faults.
+    pub(in crate::prove) classifier: Option<&'a HarmClassifier>,
+    /// With a reference, a run stops once the cluster has recovered.
+    pub(in crate::prove) reference: Option<&'a FaultFreeReference>,
+    pub(in crate::prove) stop: &'a AtomicBool,
+}
+
+/// A run without faults, paused just before the time of a fault.
+#[derive(Clone)]
+pub(super) struct Prefix {
+    pub(super) run: Simulation,
+    /// The number of events that were queued at the start, which orders the fault among simultaneous events.
+    initial_events: u64,
+}
+
+impl FaultedRunSimulator<'_> {
+    pub(in crate::prove) fn run(self, seed: u64, faults: &[(FaultSpec, Time)]) -> RunSummaryResult {
+        if let ([fault], Some(_)) = (faults, self.reference) {
+            return self.branch(&self.prefix(seed, fault.1)?, fault);
+        }
+        let mut run = self.prefix(seed, Time::ZERO)?.run;
+        faults.iter().for_each(|(fault, at)| run.add_fault(fault.clone(), Some(*at)));
+        self.finish(run, &faults.iter().map(|(fault, at)| (fault, *at)).collect_vec())
+    }
+
+    /// Simulates `seed` without faults, up to `until` or the end of the upgrade.
+    pub(super) fn prefix(self, seed: u64, until: Time) -> Result<Prefix, SearchFailure> {
+        self.catch(seed, &[], || {
+            let mut run = Simulation::new(self.scenario, seed, false)?.with_summary_statistics_only();
+            let initial_events = run.scheduled_event_count();
+            while let PauseReason::Phases(_) = run.advance(self.scenario, until)? {}
+            Ok(Prefix { run, initial_events })
+        })
+    }
+
+    /// Simulates a copy of `prefix` with one fault, which must not be due before the prefix ends.
+    pub(super) fn branch(self, prefix: &Prefix, (fault, at): &(FaultSpec, Time)) -> RunSummaryResult {
+        let fork = || {
+            let mut run = prefix.run.clone();
+            run.add_fault_with_backdated_queue_order(prefix.initial_events, fault.clone(), *at);
+            run
+        };
+        self.follow(prefix.run.seed(), &fork, &[(fault, *at)])
+    }
+
+    /// Simulates `run`, which has `faults`, to the end of the upgrade.
+    pub(super) fn finish(self, run: Simulation, faults: &[InjectedFault<'_>]) -> RunSummaryResult {
+        self.catch(run.seed(), faults, || {
+            self.summarize(run.complete(self.scenario, RunOptions::cancellable(self.stop))?.outcome, false, faults)
+        })
+    }
+
+    /// Simulates the run that `fork` returns, which has `faults`, until it has recovered.
+    pub(super) fn follow(
+        self,
+        seed: u64,
+        fork: &dyn Fn() -> Simulation,
+        faults: &[InjectedFault<'_>],
+    ) -> RunSummaryResult {
+        self.catch(seed, faults, || {
+            let (outcome, stopped_early) = self.outcome(fork)?;
+            self.summarize(outcome, stopped_early, faults)
+        })
+    }
+
+    /// The outcome of the run that `fork` returns, and whether it stopped early.
+    pub(super) fn outcome(self, fork: &dyn Fn() -> Simulation) -> Result<(Outcome, bool), RunError> {
+        let (fork, options) = (|| fork().with_summary_statistics_only(), RunOptions::cancellable(self.stop));
+        let recover = |reference| fork().run_until_cluster_recovers_from_fault(self.scenario, reference, options);
+        Ok(match self.reference.map(recover).transpose()?.flatten() {
+            Some((run, stopped_early)) => (run.outcome, stopped_early),
+            None => (fork().complete(self.scenario, options)?.outcome, false),
+        })
+    }
+
+    pub(super) fn summarize(
+        self,
+        outcome: Outcome,
+        stopped_early: bool,
+        faults: &[InjectedFault<'_>],
+    ) -> Result<RunSummary, RunError> {
+        let spec = &self.scenario.spec;
+        let summary = match self.classifier {
+            Some(classifier) => RunSummary::from_classified_outcome(outcome, faults, classifier, spec, self.stop)?,
+            None => RunSummary::of(&outcome, &[], spec),
+        };
+        Ok(if stopped_early { summary.mark_stopped_early() } else { summary })
+    }
+
+    /// Calls `run` unless the search was cancelled. An error or panic becomes a failure that names the seed and faults.
+    pub(super) fn catch<R>(
+        self,
+        seed: u64,
+        faults: &[InjectedFault<'_>],
+        run: impl FnOnce() -> Result<R, RunError>,
+    ) -> Result<R, SearchFailure> {
+        if self.stop.load(Ordering::Relaxed) {
+            return Err(SearchFailure::Stopped);
+        }
+        catch_run_failure(seed, || faults.iter().map(|(fault, _)| fault.keys(&self.scenario.spec)).collect_vec(), run)
+    }
+}

@@ -1,0 +1,68 @@
+//! Compares the shortcuts of a large search with the plain search, which runs every injection point alone to its end.
+
+use std::collections::BTreeSet;
+use std::fmt::Write;
+use std::sync::atomic::AtomicBool;
+
+use proptest::prelude::*;
+
+use super::alike::SearchSize;
+use super::forks::{FaultSearchInputs, SingleFaultSearchContext};
+use super::singles::search_single_faults;
+use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::assess::objective::with_objective_for;
+use crate::prove::assess::violations::HarmAvoidability;
+use crate::prove::placement::TargetedFault;
+use crate::prove::runs::batch::BatchRunner;
+use crate::prove::{ExecOptions, InjectionCoverage, NoJournal, ProveOptions, ask};
+use crate::scenario::{self, Scenario};
+
+/// Two like pools, and one workload for each number of `replicas`. The last workload is called by the first.
+fn cluster(strategy: &str, replicas: &[u32]) -> Scenario {
+    let mut text = format!(
+        "schema = 1\n[strategy]\nname = '{strategy}'\n[cluster]\nversion = {{ from = '1.33.4', to = '1.34.2' }}\n\
+         [[node_pool]]\nname = 'a'\ncount = 2\n[[node_pool]]\nname = 'b'\ncount = 2\n\
+         [[node_pool]]\nname = 'clients'\ncount = 1\nupgrade = false\nruns_apps = false\n"
+    );
+    for (app, count) in replicas.iter().enumerate() {
+        let from = if app + 1 == replicas.len() { "app:w0" } else { "pool:clients" };
+        let _ = write!(
+            text,
+            "[app.w{app}]\nreplicas = {count}\nreadiness = {{ period = '5s' }}\npre_stop = '60s'\ngrace = '90s'\n\
+             spread = 'hosts'\npdb = {{ max_unavailable = 1 }}\ntraffic.users = {{ from = '{from}', rps = 10 }}\n"
+        );
+    }
+    let scenario = scenario::parse("plan.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    with_objective_for(&scenario, &ProveOptions::default(), 1, &[])
+}
+
+/// The workloads in which this kind of fault causes a flaw, and the number of injection points that were simulated.
+fn flaws(scenario: &Scenario, kind: &str, coverage: InjectionCoverage) -> (BTreeSet<Option<String>>, u64) {
+    let targeted_faults = &TargetedFault::all(&ask::kinds(&[kind.to_owned()]).unwrap(), &scenario.spec);
+    let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
+    let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
+    let context = SingleFaultSearchContext::sized(inputs, |_, _| SearchSize::Large).unwrap();
+    let mut exec = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
+    let mut runner = BatchRunner::new(&mut exec).unwrap();
+    let runs = search_single_faults(&context, false, &mut runner).unwrap().tally.runs;
+    let found = runner.violations_of_batches(|_| true).groups.into_iter().map(|group| group.key);
+    (found.filter(|key| key.class == HarmAvoidability::Flaw).map(|key| key.workload).collect(), runs)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(6)))]
+
+    #[test]
+    fn the_fast_search_and_the_plain_one_find_the_same_flaws(
+        strategy in prop::sample::select(&["kubeadm", "gke-surge", "eks-managed"][..]),
+        kind in prop::sample::select(&["pod-crash", "pod-delete", "memory-kill", "kubelet-start-failure"][..]),
+        others in prop::collection::vec(2_u32..=3, 3),
+    ) {
+        let scenario = cluster(strategy, &[&others[..], &[2]].concat());
+        let (fast, few) = flaws(&scenario, kind, InjectionCoverage::Classes);
+        let (plain, many) = flaws(&scenario, kind, InjectionCoverage::Every);
+        prop_assert_eq!(&fast, &plain);
+        prop_assert!(few < many / 2, "{} of {}", few, many);
+        prop_assert!(kind != "pod-crash" || plain.contains(&Some("w3".to_owned())), "{:?}", plain);
+    }
+}

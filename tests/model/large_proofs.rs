@@ -1,0 +1,106 @@
+//! Proofs of clusters with many workloads: their shortcuts, the merging of flaws, and the risk budget.
+
+use std::fmt::Write;
+
+use rollproof::prove::certificate::CertificateFile;
+use rollproof::prove::{Proof, ProveOptions, ask, prove};
+use rollproof::report::json;
+use rollproof::scenario::Scenario;
+use rollproof::sim::outcome::Verdict;
+
+use crate::common::{exec_options, parse, run};
+
+const WORKLOADS: u32 = 20;
+
+/// An EKS cluster whose workloads all follow good practice. Each odd one is called by the one before it.
+fn sound_cluster(overrides: &[&str]) -> Scenario {
+    let mut text = "schema = 1\n[strategy]\nname = 'eks-managed'\n[cluster]\n\
+                    version = { from = '1.33.4', to = '1.34.2' }\ncontrol_plane.hidden = true\n\
+                    [[node_pool]]\nname = 'clients'\ncount = 1\nupgrade = false\nruns_apps = false\n"
+        .to_owned();
+    for pool in ["a", "b", "c"] {
+        let _ = write!(text, "[[node_pool]]\nname = '{pool}'\ncount = 3\nzones = 3\ncpu = 8000\n");
+    }
+    for app in 0..WORKLOADS {
+        let from = if app % 2 == 1 { format!("app:w{}", app - 1) } else { "pool:clients".to_owned() };
+        let _ = write!(
+            text,
+            "[app.w{app}]\nreplicas = 4\ncpu = 100\nmemory = 100\nreadiness = {{ period = '5s' }}\npre_stop = '60s'\n\
+             grace = '90s'\nspread = 'hosts'\npdb = {{ max_unavailable = 1 }}\n\
+             traffic.users = {{ from = '{from}', rps = 10 }}\n"
+        );
+    }
+    parse("sound.toml", &text, overrides)
+}
+
+fn options(kind: &str) -> ProveOptions {
+    let kinds = ask::kinds(&[kind.to_owned()]).unwrap_or_else(|unknown| panic!("{unknown}"));
+    ProveOptions { kinds, bound: 0.05, seeds: 200, statics: false, ..ProveOptions::default() }
+}
+
+fn proof(scenario: &Scenario, kind: &str, jobs: usize) -> Proof {
+    prove(scenario, &options(kind), &mut exec_options(jobs)).unwrap_or_else(|failed| panic!("{failed}"))
+}
+
+/// Measured with kube-proxy 1.34.3: after a cut of 120 s, it had the missed endpoints within 0.1 to 6.3 s.
+#[test]
+fn kube_proxy_catches_up_within_seconds_after_its_link_is_restored() {
+    let cut = "fault=[{kind='node-link-cut',target='clients-1',at='a-1:draining'}]";
+    for seed in 1..=4 {
+        let at_risk = run(&sound_cluster(&[cut]), seed).requests.exposed_s;
+        assert!((120.0..132.0).contains(&at_risk), "seed {seed}: {at_risk} s");
+    }
+}
+
+#[test]
+fn a_cut_link_is_no_flaw_of_a_sound_cluster() {
+    let proof = proof(&sound_cluster(&[]), "node-link-cut", 2);
+    assert_eq!(proof.verdict, Verdict::Holds, "{:#?}", proof.risks.flaws);
+    assert!(proof.levels[1].reduced && proof.stages[2].tally.followed > 0, "the search is a large one");
+}
+
+#[test]
+fn weak_workloads_among_sound_ones_are_named_and_share_one_tested_fix() {
+    let scenario = sound_cluster(&["app.w7.replicas=2", "app.w12.replicas=2"]);
+    let found = proof(&scenario, "pod-crash", 2);
+    let flaws = &found.risks.flaws;
+    let mut ids = flaws.iter().map(|flaw| &*flaw.id).filter(|id| id.starts_with("total-outage")).collect::<Vec<_>>();
+    ids.sort_unstable();
+    assert_eq!((found.verdict, ids), (Verdict::Refuted, vec!["total-outage/w12", "total-outage/w7"]));
+    assert_eq!((&flaws[0].group, &flaws[1].group), (&Some(flaws[0].id.clone()), &Some(flaws[0].id.clone())));
+    assert_eq!(flaws[0].worst.faults.len(), 1, "a shared run reports nothing");
+    let fix = flaws[0].fix.as_ref().unwrap();
+    let has = |change: &str| fix.set.iter().any(|it| it == change);
+    assert!(fix.tested && has("app.w7.replicas=3") && has("app.w12.replicas=3"), "{fix:?}");
+    let text = rollproof::report::prove_text::render(&found, &rollproof::report::text::Style::default());
+    assert_eq!(text.matches("a total outage after one fault").count(), 1, "{text}");
+    assert!(text.contains("2 workloads have") && text.contains("w12 and w7"), "{text}");
+    assert_eq!(json::render(&found), json::render(&proof(&scenario, "pod-crash", 1)));
+}
+
+#[test]
+fn a_risk_budget_accepts_flaws_only_if_their_upper_limit_is_below_it() {
+    let with = |budget: &[&str]| {
+        let scenario = sound_cluster(&[&["app.w7.replicas=2"], budget].concat());
+        (proof(&scenario, "pod-crash", 2), scenario)
+    };
+    let (loose, scenario) = with(&["objective.max_chance=0.05"]);
+    let budget = loose.risks.budget.unwrap();
+    assert_eq!((loose.verdict, loose.levels[1].verdict), (Verdict::Holds, Some(Verdict::Holds)));
+    assert!(budget.accepted && budget.spent.unwrap().chance_interval[1] < 0.05, "{budget:?}");
+    assert!(!loose.risks.flaws.is_empty() && loose.counterexample.is_none());
+    let stored = CertificateFile::new(&scenario, &options("pod-crash"), &loose).certificate;
+    assert_eq!(stored.question().unwrap().0.hash, scenario.hash, "the certificate has the budget");
+
+    for tight in [&["objective.max_chance=0.000001"][..], &["objective.max_chance=0.05", "objective.mtbf='1m'"]] {
+        let (proof, _) = with(tight);
+        assert_eq!((proof.verdict, proof.risks.budget.unwrap().accepted), (Verdict::Refuted, false), "{tight:?}");
+    }
+}
+
+#[test]
+fn a_risk_budget_never_accepts_a_failure_without_faults() {
+    let scenario = sound_cluster(&["app.w7.pre_stop='0s'", "objective.max_chance=0.9"]);
+    let proof = proof(&scenario, "pod-crash", 2);
+    assert_eq!((proof.verdict, proof.risks.budget), (Verdict::Refuted, None));
+}
