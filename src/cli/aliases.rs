@@ -2,15 +2,15 @@
 //!
 //! An alias is resolved as soon as it is read, so results, certificates and baselines contain only the real names.
 
-use SubcommandAcceptingAliases::{Guide, List, Show};
+use SubcommandAcceptingAliases::{List, Show};
 
 /// The command-line argument in which an alias is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SubcommandAcceptingAliases {
+enum SubcommandAcceptingAliases {
     List,
-    /// The NAME in `rollproof show NAME`, such as `pdb`. Its aliases also apply to the values of `--invariants`.
+    /// The NAME in `rollproof show NAME`, such as `pdb`. Its aliases also apply to the values of `--invariants`
+    /// and `--strategy`.
     Show,
-    Guide,
 }
 
 /// For each name that the command line accepts: the argument it belongs to, the canonical name and its aliases.
@@ -40,19 +40,38 @@ const CLI_NAME_ALIASES: &[(SubcommandAcceptingAliases, &str, &[&str])] = &[
     (Show, "registry-down", &["ErrImagePull", "ImagePullBackOff"]),
     (Show, "dns-down", &["dns", "CoreDNS"]),
     (Show, "kubectl-drain", &["drain"]),
-    (Show, "eks-managed", &["eks"]),
-    (Show, "gke-surge", &["gke"]),
-    (Show, "aks-rolling", &["aks"]),
+    (Show, "eks-managed", &["eks", "aws", "amazon-eks"]),
+    (Show, "gke-surge", &["gke", "gcp", "google"]),
+    (Show, "aks-rolling", &["aks", "azure"]),
     (Show, "cluster-api", &["capi"]),
     (Show, "karpenter-drift", &["karpenter"]),
     (Show, "openshift-mco", &["openshift"]),
-    (Guide, "first", &["getting-started", "quickstart", "tutorial"]),
-    (Guide, "import", &["manifests", "kustomize"]),
-    (Guide, "model", &["control-plane", "etcd", "hpa", "pdb", "PodDisruptionBudget", "preStop"]),
-    (Guide, "objective", &["objectives", "invariants", "laws", "slo"]),
-    (Guide, "faults", &["fault-injection", "chaos"]),
-    (Guide, "ci", &["baseline", "github-actions", "gitlab-ci"]),
-    (Guide, "scale", &["shard", "sharding"]),
+    (Show, "gke-autopilot", &["autopilot"]),
+    (Show, "eks-auto", &["eks-auto-mode"]),
+    (Show, "gardener-mcm", &["gardener"]),
+    (Show, "k0s-autopilot", &["k0s"]),
+    (Show, "talos-k8s", &["talos"]),
+    (Show, "no-exposure", &["time-at-risk"]),
+    (Show, "no-loss", &["lost-requests"]),
+];
+
+/// For scenario keys: the path of the table, in which `*` is any name, the key and its aliases.
+const KEY_ALIASES: &[(&[&str], &str, &[&str])] = &[
+    (&[], "app", &["workload"]),
+    (&[], "budget", &["pdb", "PodDisruptionBudget"]),
+    (&[], "node_pool", &["pool", "node_group"]),
+    (&["app", "*"], "traffic", &["clients"]),
+    (&["app", "*"], "pdb", &["PodDisruptionBudget"]),
+    (&["app", "*"], "pre_stop", &["pre_stop_hook"]),
+    (&["app", "*"], "grace", &["termination_grace_period"]),
+    (&["app", "*"], "spread", &["topology_spread", "anti_affinity"]),
+    (&["app", "*"], "max_exposed", &["max_time_at_risk"]),
+    (&["node_pool", "*"], "machine", &["instance"]),
+    (&["node_pool", "*"], "group", &["node_group"]),
+    (&["strategy"], "masters_at_once", &["control_plane_nodes_at_once"]),
+    (&["objective"], "laws", &["invariants"]),
+    (&["objective"], "max_exposed", &["max_time_at_risk"]),
+    (&["limits"], "horizon", &["time_limit"]),
 ];
 
 pub(super) fn list_category_aliases(name: &str) -> impl Iterator<Item = &'static str> {
@@ -62,16 +81,33 @@ pub(super) fn list_category_aliases(name: &str) -> impl Iterator<Item = &'static
 
 /// Finds the entry of `names` that `term` spells or is an alias of, ignoring case, hyphens, underscores and spaces. A
 /// real name wins over an alias, so an alias never hides a user's own scenario.
-pub(super) fn resolve_name_or_alias<'n>(
-    scope: SubcommandAcceptingAliases,
-    term: &str,
-    names: &[&'n str],
-) -> Option<&'n str> {
+pub(super) fn resolve<'n>(term: &str, names: &[&'n str]) -> Option<&'n str> {
     let wanted = normalize_cli_name(term);
     let matches = |name: &&str| normalize_cli_name(name) == wanted;
     let exact = |real: &str| names.iter().copied().find(|name| *name == real);
-    let aliased = || CLI_NAME_ALIASES.iter().find(|(of, _, aliases)| *of == scope && aliases.iter().any(matches));
+    let aliased = || CLI_NAME_ALIASES.iter().find(|(of, _, aliases)| *of == Show && aliases.iter().any(matches));
     exact(term).or_else(|| names.iter().copied().find(matches)).or_else(|| exact(aliased()?.1))
+}
+
+/// Replaces the aliases in the path of `PATH` or `PATH=VALUE`, as in `workload.web.preStop=10s`.
+pub(super) fn resolve_key_path(argument: &str) -> String {
+    let (path, value) = argument.split_at(argument.find('=').unwrap_or(argument.len()));
+    let mut is_quoted = false;
+    let is_separator = |c: char| {
+        is_quoted ^= matches!(c, '"' | '\'');
+        c == '.' && !is_quoted
+    };
+    let mut keys: Vec<&str> = Vec::new();
+    for key in path.split(is_separator) {
+        let is_here =
+            |table: &[&str]| table.len() == keys.len() && table.iter().zip(&keys).all(|(a, b)| *a == "*" || a == b);
+        let matches = |name: &&str| normalize_cli_name(name) == normalize_cli_name(key);
+        let row = KEY_ALIASES
+            .iter()
+            .find(|(table, real, aliases)| is_here(table) && (matches(real) || aliases.iter().any(matches)));
+        keys.push(row.map_or(key, |(_, real, _)| real));
+    }
+    keys.join(".") + value
 }
 
 pub(super) fn normalize_cli_name(term: &str) -> String {
@@ -84,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_canonical_name_wins_over_an_alias() {
-        assert_eq!(resolve_name_or_alias(Show, "PDB", &["budget", "pdb"]), Some("pdb"));
-        assert_eq!(resolve_name_or_alias(Show, "hpa", &["budget"]), None);
+        assert_eq!(resolve("PDB", &["budget", "pdb"]), Some("pdb"));
+        assert_eq!(resolve("hpa", &["budget"]), None);
     }
 }

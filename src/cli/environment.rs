@@ -13,7 +13,10 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
-use super::args::{Args, Command, KUBE_CONTEXT_ENV_VAR, SCENARIO_OVERRIDES_ENV_VAR, ScenarioArgs, on_off_flag_parser};
+use super::aliases;
+use super::args::{
+    Args, Command, KUBE_CONTEXT_ENV_VAR, SCENARIO_OVERRIDES_ENV_VAR, ScenarioArgs, help, on_off_flag_parser,
+};
 use crate::base::Collect;
 use crate::cli::input::source::input_is_scenario;
 
@@ -69,7 +72,9 @@ pub(crate) fn parse_cli_args() -> Result<ParsedCliArgs, UsageError> {
     let typed = first_pass.try_get_matches().map_err(|error| {
         let error = match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                let is_long = std::env::args_os().skip(1).any(|word| word == "--help" || word == "help");
                 let documented = map_args(clap_command_as_invoked(), &|arg| arg.hide_env_values(true));
+                let documented = if is_long { help::long(documented) } else { help::short(documented) };
                 documented.try_get_matches().err().unwrap_or(error)
             }
             _ => error,
@@ -179,7 +184,7 @@ fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {
         | Command::Lab(_)
         | Command::List(_)
         | Command::Show(_)
-        | Command::Guide { .. }
+        | Command::Guide(_)
         | Command::Schema { .. }
         | Command::Completions { .. }
         | Command::Man { .. } => None,
@@ -214,7 +219,7 @@ fn split_overrides(text: &str) -> Vec<String> {
         };
     }
     overrides.push(&text[start..]);
-    overrides.into_iter().map(str::trim).filter(|setting| !setting.is_empty()).map(str::to_owned).collect_vec()
+    overrides.into_iter().map(str::trim).filter(|it| !it.is_empty()).map(aliases::resolve_key_path).collect_vec()
 }
 
 #[cfg(test)]

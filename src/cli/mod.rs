@@ -19,8 +19,8 @@ use std::process::ExitCode;
 
 use args::{Args, Command, OutputFormat};
 use commands::{
-    advise, catalogue, check, compare, explain, fidelity, import, init, lab, manual, merge, prove, rare, run, shell,
-    verify,
+    advise, catalogue, check, compare, explain, fidelity, guide, import, init, lab, manual, merge, prove, rare, run,
+    shell, verify,
 };
 use environment::{ParsedCliArgs, UsageError};
 use exit::{Exit, Failure};
@@ -54,7 +54,7 @@ pub fn main() -> ExitCode {
         | Command::Lab(_)
         | Command::List(_)
         | Command::Show(_)
-        | Command::Guide { .. }
+        | Command::Guide(_)
         | Command::Schema { .. }
         | Command::Completions { .. }
         | Command::Man { .. } => None,
@@ -102,7 +102,7 @@ fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure>
         Command::Lab(asked) => lab::run_lab_command(args, asked, terminal),
         Command::List(list) => catalogue::run_list_command(args, list, terminal),
         Command::Show(show) => catalogue::run_show_command(args, show, terminal),
-        Command::Guide { page } => catalogue::print_guide_page(page.as_deref(), terminal),
+        Command::Guide(flags) => guide::run(flags, terminal),
         Command::Schema { of } => catalogue::print_schema(*of, terminal),
         Command::Completions { shell } => manual::print_completion_script(*shell, terminal),
         Command::Man { command } => manual::print_man_page(command.as_deref(), terminal),

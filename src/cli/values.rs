@@ -10,8 +10,9 @@ use rollproof::prove::Shard;
 use rollproof::prove::ask::RATE_MAX;
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
+use rollproof::strategy::catalog;
 
-use super::aliases::{self, SubcommandAcceptingAliases};
+use super::aliases;
 
 /// Maximum N in `--shard K/N`. `rollproof prove` never has enough batches of runs to keep this many processes busy.
 const MAX_SHARD_COUNT: u32 = 10_000;
@@ -45,7 +46,17 @@ fn valid_formats_message(names: impl Iterator<Item = &'static str>) -> String {
 /// can suggest the nearest one.
 pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
     let names = laws::CATALOG.iter().map(BuiltinInvariant::name).collect_vec();
-    Ok(aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Show, term, &names).unwrap_or(term).to_owned())
+    Ok(aliases::resolve(term, &names).unwrap_or(term).to_owned())
+}
+
+/// Like [`parse_invariant_name`], for a strategy.
+pub(super) fn parse_strategy_name(term: &str) -> Result<String, Infallible> {
+    let names = catalog::CATALOG.iter().map(|strategy| strategy.entry.name).collect_vec();
+    Ok(aliases::resolve(term, &names).unwrap_or(term).to_owned())
+}
+
+pub(super) fn parse_key_path(argument: &str) -> Result<String, Infallible> {
+    Ok(aliases::resolve_key_path(argument))
 }
 
 pub(super) fn job_count_parser() -> RangedI64ValueParser<u32> {

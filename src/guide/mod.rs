@@ -2,109 +2,132 @@
 //!
 //! Links between pages are relative file paths, so they work in `docs/` but not in the API reference.
 
+#[cfg(feature = "cli")]
+pub(crate) mod sections;
+
+// Backward compatibility: programs written for earlier releases use the name after `as`.
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub use self::{
+    advice as findings, advice as patches, contributing as architecture, facts as containers, facts as measure,
+    import as helm, import_reference as operators, installation as stability, labs as syllabus, labs as writing_labs,
+    model as networking, proofs as statistics, scale as performance, scenarios as editor, scenarios as faults,
+    scenarios as objective,
+};
+
 /// A page of the manual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// The page's name on the command line.
+    /// The page's name on the command line, which is its file name without `.md`.
     pub name: &'static str,
     /// A summary of the manual page in a few words.
     pub about: &'static str,
-    /// The page as Markdown, at most 80 columns wide outside code blocks.
+    /// The page as Markdown.
     pub text: &'static str,
 }
 
-/// Defines [`PAGES`], `GUIDE_PAGE_FILE_STEMS` and one module per page. The modules make the pages' Rust examples
-/// doctests.
+/// Defines [`PAGES`] and one module per page. The modules make the pages' Rust examples doctests.
 macro_rules! pages {
-    ($($(#[$attribute:meta])* $name:ident, $file:literal, $about:literal;)*) => {
+    ($($(#[$attribute:meta])* $module:ident, $folder:literal $name:literal, $about:literal;)*) => {
         /// All pages of the user manual, in reading order.
         pub static PAGES: &[Page] = &[$(
-            Page { name: stringify!($name), about: $about, text: include_str!(concat!("../../docs/", $file, ".md")) }
+            Page { name: $name, about: $about, text: include_str!(concat!("../../", $folder, $name, ".md")) }
         ),*];
-
-        /// The name of each guide page's Markdown file in `docs/`, without `.md`, in the order of [`PAGES`].
-        static GUIDE_PAGE_FILE_STEMS: &[&str] = &[$($file),*];
 
         $(
             $(#[$attribute])*
-            #[doc = include_str!(concat!("../../docs/", $file, ".md"))]
-            pub mod $name {}
+            #[doc = include_str!(concat!("../../", $folder, $name, ".md"))]
+            pub mod $module {}
         )*
     };
 }
 
 pages! {
-    installation, "installation", "binaries, kubectl plugin, image and GitHub Action";
-    first, "getting-started", "simulate, fix and prove a first upgrade";
-    import, "your-cluster", "check your manifests or a live cluster";
-    facts, "facts", "replace assumptions with what you know";
-    measure, "measuring", "measure how your server starts and stops";
-    operators, "operators", "databases, brokers and storage, and their profiles";
-    containers, "containers", "proxies, sidecars and init containers in one pod";
-    networking, "networking", "cluster DNS, Gateways and layer 2 addresses";
-    verdicts, "verdicts", "how to read a report";
-    findings, "findings", "problems by workload, and tested fixes";
-    preflight, "preflight", "failures that need no simulation";
-    patches, "patches", "turn advice into patches of your manifests";
-    helm, "helm", "check a chart, and get values and a post-renderer";
-    questions, "common-tasks", "common tasks, one command each";
-    scenarios, "scenarios", "the scenario file format";
-    strategies, "strategies", "upgrade tools and custom procedures";
-    runbooks, "runbooks", "simulate your own commands, from a file or a shell";
-    objective, "objectives", "limits and invariants that define success";
-    faults, "faults", "fault kinds, targets and timing";
-    editor, "editor-setup", "completion and validation in your editor";
-    proofs, "proofs", "search many seeds and faults for a violation";
-    compare, "comparing-strategies", "rank strategies or settings on the same seeds";
-    statistics, "statistics", "confidence bounds and rare events";
-    scale, "large-clusters", "shortcuts for large clusters, and sharding";
-    ci, "ci", "fail a CI job on a regression";
+    first, "docs/" "getting-started", "find, fix and prove a first upgrade";
+    questions, "docs/" "questions", "capacity, cost, windows and outages: a recipe for each";
+    installation, "docs/" "installation", "install or upgrade rollproof; what stays compatible";
+    import, "docs/" "your-cluster", "manifests, Helm, GitOps, Terraform or a live cluster";
+    facts, "docs/" "facts", "state or measure what manifests do not say";
+    verdicts, "docs/" "verdicts", "a report line by line: findings, gaps, assumptions";
+    advice, "docs/" "advice", "tested fixes, as patches or Helm values";
+    preflight, "docs/" "preflight", "failures that need no simulation";
+    compare, "docs/" "comparing-strategies", "rank strategies or settings on the same seeds";
+    proofs, "docs/" "proofs", "search seeds and faults; bounds and rare events";
+    scale, "docs/" "large-clusters", "run times, shortcuts and sharding";
+    ci, "docs/" "ci", "fail a CI job on a regression; the GitHub Action";
+    scenarios, "docs/" "scenarios", "the scenario file, objectives and faults";
+    strategies, "docs/" "strategies", "upgrade tools and custom procedures";
+    runbooks, "docs/" "runbooks", "simulate your own commands, from a file or a shell";
     #[cfg(any(not(doctest), feature = "proptest"))]
-    library, "library", "the Rust API and property tests";
-    labs, "labs", "exercises for students and teachers";
-    writing_labs, "writing-labs", "write your own lab as a folder of data";
-    syllabus, "syllabus", "three lessons that use the labs";
-    model, "model", "what is simulated, and what is not";
-    fidelity, "validation", "how the model compares with measurements";
-    performance, "performance", "run times and memory use";
-    stability, "compatibility", "what stays compatible between releases";
-    commands, "commands", "commands, exit codes and environment variables";
-    glossary, "glossary", "terms, and their names in keys and JSON";
-    architecture, "architecture", "the structure of the code, for contributors";
+    library, "docs/" "library", "the Rust API and property tests";
+    labs, "docs/" "labs", "exercises, a syllabus, and how to write a lab";
+    model, "docs/" "model", "what is simulated, and what is not";
+    fidelity, "docs/" "validation", "how the model compares with real Kubernetes";
+    commands, "docs/" "commands", "input, output files, exit codes and variables";
+    import_reference, "docs/" "import-reference", "what the import infers, gap ids, and product profiles";
+    #[doc(hidden)]
+    #[allow(rustdoc::all, reason = "the page names TOML tables in brackets")]
+    scenario_reference, "docs/" "scenario-reference", "every scenario key, with its default";
+    glossary, "docs/" "glossary", "terms, and their names in keys and JSON";
+    contributing, "" "CONTRIBUTING", "architecture, tests and releases";
 }
 
-/// Finds a page by its name (`first`) or by its file (`getting-started`, `getting-started.md` or
-/// `docs/getting-started.md`).
+/// Other names of pages and sections: a page with an optional `#anchor`, and its names.
+/// `tests/command/guide/command.rs` reads the rows from this file, so each row must stay on one line.
+const TOPICS: &[(&str, &[&str])] = &[
+    ("getting-started", &["first", "quickstart", "tutorial"]),
+    ("questions", &["common-tasks", "recipes", "faq"]),
+    ("installation#compatibility", &["compatibility", "stability"]),
+    ("your-cluster", &["import", "manifests", "kustomize"]),
+    ("your-cluster#helm", &["helm"]),
+    ("your-cluster#terraform", &["terraform"]),
+    ("facts#measuring-a-server", &["measure", "measuring"]),
+    ("facts#containers", &["containers"]),
+    ("verdicts#findings", &["findings"]),
+    ("advice#patches", &["patches"]),
+    ("comparing-strategies", &["compare"]),
+    ("proofs", &["statistics"]),
+    ("large-clusters", &["scale", "performance", "shard", "sharding"]),
+    ("ci", &["baseline", "github-actions", "gitlab-ci"]),
+    ("scenarios#editor-setup", &["editor", "editor-setup"]),
+    ("scenarios#objectives", &["objective", "objectives", "invariants", "laws", "slo"]),
+    ("scenarios#faults", &["faults", "fault-injection", "chaos"]),
+    ("import-reference#profiles", &["profiles", "operators"]),
+    ("labs#syllabus", &["syllabus"]),
+    ("labs#writing-a-lab", &["writing-labs"]),
+    ("model", &["control-plane", "etcd", "hpa", "pdb", "PodDisruptionBudget", "preStop"]),
+    ("model#networking", &["networking"]),
+    ("validation", &["fidelity"]),
+    ("commands#output-files", &["output", "output/README"]),
+    ("CONTRIBUTING#architecture", &["architecture"]),
+];
+
+/// Finds a page by its name (`getting-started`), its file (`docs/getting-started.md`) or a topic that it covers
+/// (`helm`). Case, `-` and `_` are ignored.
 pub fn find(name: &str) -> Option<&'static Page> {
-    let file = name.strip_prefix("docs/").unwrap_or(name);
-    let stem = file.strip_suffix(".md").unwrap_or(file);
-    PAGES
-        .iter()
-        .zip(GUIDE_PAGE_FILE_STEMS)
-        .find(|(page, file)| page.name == name || **file == stem)
-        .map(|(page, _)| page)
+    locate(name).map(|(page, _)| page)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// Resolves `PAGE`, `PAGE#ANCHOR` or a topic to the page and the anchor, which is empty for a whole page.
+pub(crate) fn locate(link: &str) -> Option<(&'static Page, &str)> {
+    let (file, anchor) = split_link(link);
+    let file = file.trim_start_matches("../").trim_start_matches("docs/");
+    let wanted = normalize(file.strip_suffix(".md").unwrap_or(file));
+    let topic = TOPICS.iter().find(|(_, names)| names.iter().any(|name| normalize(name) == wanted));
+    let (name, section) = topic.map(|(link, _)| split_link(link)).unzip();
+    let page = PAGES.iter().find(|page| name.map_or(normalize(page.name) == wanted, |name| page.name == name))?;
+    Some((page, if anchor.is_empty() { section.unwrap_or_default() } else { anchor }))
+}
 
-    #[test]
-    fn guide_page_names_of_earlier_releases_still_resolve() {
-        let released = "first import model verdicts questions statistics objective faults strategies editor ci scale \
-                        labs syllabus fidelity";
-        for name in released.split(' ') {
-            assert_eq!(find(name).map(|page| page.name), Some(name));
-        }
-    }
+/// Every name that [`find`] knows.
+#[cfg(feature = "cli")]
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    PAGES.iter().map(|page| page.name).chain(TOPICS.iter().flat_map(|(_, names)| names.iter().copied()))
+}
 
-    #[test]
-    fn a_guide_page_is_found_by_its_name_or_file_name() {
-        for (page, file) in PAGES.iter().zip(GUIDE_PAGE_FILE_STEMS) {
-            for name in [page.name, file, &format!("{file}.md"), &format!("docs/{file}.md")] {
-                assert_eq!(find(name).map(|found| found.name), Some(page.name), "{name}");
-            }
-        }
-        assert_eq!(find("missing.md"), None);
-    }
+fn split_link(link: &str) -> (&str, &str) {
+    link.split_once('#').unwrap_or((link, ""))
+}
+
+fn normalize(name: &str) -> String {
+    name.replace(['-', '_', ' '], "").to_lowercase()
 }

@@ -68,6 +68,24 @@ pub(crate) fn find_runbook(name: &str) -> Option<&'static BuiltinScenario> {
     BUILTIN_RUNBOOKS.iter().find(|runbook| runbook.name == name)
 }
 
+/// The built-in example that consists of manifests: the folder `scenarios/shop/`.
+#[cfg(feature = "cli")]
+pub(crate) mod shop {
+    pub(crate) const NAME: &str = "shop";
+    pub(crate) const ABOUT: &str = "Manifests of three Deployments, each with a common flaw";
+    /// The name and the text of each file.
+    pub(crate) const FILES: [(&str, &str); 3] = [
+        ("cart.yaml", include_str!("../../scenarios/shop/cart.yaml")),
+        ("search.yaml", include_str!("../../scenarios/shop/search.yaml")),
+        ("web.yaml", include_str!("../../scenarios/shop/web.yaml")),
+    ];
+
+    /// Whether an argument means the example. An existing path of that name takes precedence.
+    pub(crate) fn is_named_by(path: &std::path::Path) -> bool {
+        path.strip_prefix("scenarios").unwrap_or(path) == std::path::Path::new(NAME) && path.symlink_metadata().is_err()
+    }
+}
+
 /// Builds the list of built-in scenarios by embedding `scenarios/NAME.toml` for each name.
 macro_rules! files {
     ($($name:literal,)*) => {

@@ -2,6 +2,7 @@
 //!
 //! CONTRIBUTING.md describes how each kind of code block is treated.
 
+mod command;
 mod reference;
 
 use std::fs;
@@ -10,12 +11,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rayon::prelude::*;
-use rollproof::guide::{PAGES, find};
+use rollproof::guide::find;
 
 use crate::common::{TestDir, repository_root};
 use crate::measure::server;
-
-const README_TEXT: &str = include_str!("../../README.md");
 
 /// The `plans/upgrade.toml` scenario that the manual's examples refer to. It has no workers, so a proof is fast.
 const EXAMPLE_UPGRADE_SCENARIO_TOML: &str =
@@ -33,15 +32,18 @@ esac
 struct CodeBlock<'a> {
     language: &'a str,
     lines: Vec<&'a str>,
+    /// The index of the line after the opening fence.
+    start: usize,
 }
 
 fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     let (mut blocks, mut prose) = (Vec::new(), Vec::new());
-    let mut lines = text.lines();
-    while let Some(line) = lines.next() {
+    let mut lines = text.lines().enumerate();
+    while let Some((index, line)) = lines.next() {
         match line.strip_prefix("```") {
             Some(language) => {
-                blocks.push(CodeBlock { language, lines: lines.by_ref().take_while(|line| *line != "```").collect() });
+                let lines = lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```").collect();
+                blocks.push(CodeBlock { language, lines, start: index + 1 });
             }
             None => prose.push(line),
         }
@@ -49,12 +51,16 @@ fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     (blocks, prose)
 }
 
-fn readme_and_manual_pages() -> impl Iterator<Item = (&'static str, &'static str)> {
-    std::iter::once(("README", README_TEXT)).chain(PAGES.iter().map(|page| (page.name, page.text)))
+/// Reads a file of the repository. The embedded pages would need a build after each edit.
+fn read(path: &str) -> String {
+    fs::read_to_string(repository_root().join(path)).expect("the page is readable")
 }
 
-fn manual_page_text(name: &str) -> &'static str {
-    find(name).expect("the page exists").text
+/// The path and the text of the README and of each page in `docs/`.
+fn readme_and_manual_pages() -> Vec<(String, String)> {
+    let name = |file: PathBuf| format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
+    let paths = docs_markdown_files().into_iter().map(name).chain(["README.md".to_owned()]);
+    paths.map(|path| (path.clone(), read(&path))).collect()
 }
 
 /// A temporary directory outside the checkout, with the files that the manual expects its reader to have.
@@ -63,16 +69,12 @@ struct ExampleDir(TestDir);
 impl ExampleDir {
     fn new() -> ExampleDir {
         let workspace = ExampleDir(TestDir::new());
-        let (blocks, _) = split_markdown(manual_page_text("import"));
+        let page = read("docs/your-cluster.md");
+        let (blocks, _) = split_markdown(&page);
         let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
         let manifest = manifest.lines.join("\n") + "\n";
         workspace.0.write("manifests/web.yaml", &manifest);
         workspace.0.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
-        for name in ["web", "cart", "search"].map(|name| format!("scenarios/shop/{name}.yaml")) {
-            workspace
-                .0
-                .write(&name, fs::read_to_string(repository_root().join(&name)).expect("the example is readable"));
-        }
         // The kubectl stub comes first on PATH, so no example can reach a real cluster.
         let kubectl = workspace.0.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
         fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
@@ -104,7 +106,7 @@ impl ExampleDir {
     /// Runs the lines of a shell block and returns their combined stdout.
     fn run_block(&self, block: &CodeBlock<'_>) -> Result<String, String> {
         let mut stdout = String::new();
-        for line in &block.lines {
+        for line in block.lines.join("\n").replace("\\\n", "").lines() {
             let mut line = line.replace("cargo run --release --", "rollproof");
             if line.contains("--port 8080") {
                 line = line.replace("--port 8080", &format!("--port {}", server::free_port()));
@@ -139,17 +141,24 @@ fn ci_commands_in<'a>(block: &CodeBlock<'a>) -> Vec<&'a str> {
     block.lines.iter().filter_map(|line| line[start(line)?..].split('\'').next()).collect()
 }
 
-/// Runs the code blocks of a document in order, and stops at the first that fails.
-fn run_examples(text: &str) -> Result<(), String> {
+/// Runs the code blocks of a document in order, and stops at the first that fails. Returns the document with the real
+/// output in each `text` block that is not an excerpt.
+fn run_examples(text: &str) -> Result<String, String> {
     let workspace = ExampleDir::new();
     let mut stdout = String::new();
+    let mut lines: Vec<String> = text.lines().map(|line| format!("{line}\n")).collect();
     for block in split_markdown(text).0 {
         match block.language {
             "sh" | "bash" | "console" => stdout = workspace.run_block(&block)?,
-            "text" => {
-                if let Some(line) = block.lines.iter().find(|line| line.trim() != "..." && !stdout.contains(**line)) {
+            "text" if block.lines.contains(&"...") => {
+                if let Some(line) = block.lines.iter().find(|line| **line != "..." && !stdout.contains(**line)) {
                     return Err(format!("`{line}` is not in the output:\n{stdout}"));
                 }
+            }
+            "text" if stdout.trim().is_empty() => return Err(format!("line {}: there is no output", block.start)),
+            "text" => {
+                lines[block.start..][..block.lines.len()].fill(String::new());
+                lines[block.start - 1] += &format!("{}\n", stdout.trim_end());
             }
             "toml" | "yaml" | "groovy" | "shell-script" => {
                 let name = block.lines.first().and_then(|line| line.strip_prefix("# "));
@@ -164,18 +173,43 @@ fn run_examples(text: &str) -> Result<(), String> {
             other => return Err(format!("this test does not know how to check a `{other}` block")),
         }
     }
-    Ok(())
+    Ok(lines.concat())
 }
 
 fn assert_no_failures(failures: &[String]) {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
+/// `BLESS=1` rewrites the quoted output instead of comparing it. `PAGE=NAME` selects the pages whose path has NAME.
 #[test]
 fn examples_exit_and_print_as_documented() {
-    let failure = |(name, text)| run_examples(text).err().map(|why| format!("{name}: {why}"));
-    let failures: Vec<String> = readme_and_manual_pages().par_bridge().filter_map(failure).collect();
-    assert_no_failures(&failures);
+    let selected = std::env::var("PAGE").unwrap_or_default();
+    let mut pages = readme_and_manual_pages();
+    pages.retain(|(path, _)| path.contains(&selected));
+    assert!(!pages.is_empty(), "PAGE={selected} selects no page");
+    let check = |path: &str, text: &str| {
+        let real = run_examples(text)?;
+        match text.lines().zip(real.lines()).enumerate().find(|(_, (quoted, real))| quoted != real) {
+            None => Ok(()),
+            Some(_) if std::env::var_os("BLESS").is_some() => {
+                fs::write(repository_root().join(path), &real).map_err(|error| error.to_string())
+            }
+            Some((index, (quoted, real))) => {
+                Err(format!("line {} is out of date; run this test with BLESS=1\n-{quoted}\n+{real}", index + 1))
+            }
+        }
+    };
+    let failure = |(path, text): &(String, String)| check(path, text).err().map(|why| format!("{path}: {why}"));
+    assert_no_failures(&pages.par_iter().filter_map(failure).collect::<Vec<_>>());
+}
+
+#[test]
+fn quoted_output_is_replaced_by_the_whole_real_output() {
+    let page = |output: &str| format!("```sh\necho a \\\n  b\necho c\n```\n\n```text\n{output}```\n\nProse.\n");
+    for quoted in ["", "a b\n", "a b\nc\n", "a b\nc\nd\n"] {
+        assert_eq!(run_examples(&page(quoted)), Ok(page("a b\nc\n")));
+    }
+    assert_eq!(run_examples(&page("...\nc\n")), Ok(page("...\nc\n")));
 }
 
 #[test]
@@ -183,7 +217,8 @@ fn a_wrong_example_in_the_manual_is_reported() {
     for (text, error) in [
         ("```console\nrollproof run missing.toml\n```", "expected exit code 0"),
         ("```bash\nrollproof guide   # exit 1\n```", "expected exit code 1"),
-        ("```sh\nrollproof guide\n```\n```text\nno such line\n```", "is not in the output"),
+        ("```sh\nrollproof guide\n```\n```text\n...\nno such line\n```", "is not in the output"),
+        ("```sh\ntrue\n```\n```text\nline\n```", "there is no output"),
         ("```yaml\n- run: rollproof prove missing.toml\n```", "expected exit code 0"),
         ("```shell\nrollproof guide\n```", "`shell` block"),
     ] {
@@ -197,11 +232,12 @@ fn commands_quoted_in_the_manuals_prose_are_valid() {
     let workspace = ExampleDir::new();
     let mut failures = Vec::new();
     for (name, text) in readme_and_manual_pages() {
-        let prose = split_markdown(text).1.join(" ");
+        let prose = split_markdown(&text).1.join(" ");
         for code in prose.split('`').skip(1).step_by(2) {
             let Some(arguments) = code.strip_prefix("rollproof ") else { continue };
             let is_lookup = matches!(arguments.split(' ').next(), Some("list" | "show" | "guide" | "schema" | "help"));
-            let command = if is_lookup { code.replace(" COMMAND", " run") } else { format!("{code} --help") };
+            let example = code.replace(" COMMAND", " run").replace(" NAME", " kops").replace(" PAGE", " ci");
+            let command = if is_lookup { example } else { format!("{code} --help") };
             failures.extend(workspace.run(&command, 0).err().map(|why| format!("{name}: {why}")));
         }
     }
@@ -250,20 +286,17 @@ fn relative_links_resolve() {
 
 #[test]
 fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
-    for file in docs_markdown_files() {
-        let name = format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
-        assert!(README_TEXT.contains(&format!("]({name})")), "the README does not link to {name}");
-        // `rollproof guide` has every page of the manual except the scenario reference, which is too wide for it.
-        assert!(
-            name == reference::SCENARIO_REFERENCE_PATH || find(&name).is_some(),
-            "src/guide/mod.rs does not list {name}"
-        );
+    let readme = read("README.md");
+    for (name, text) in readme_and_manual_pages().iter().filter(|(name, _)| name != "README.md") {
+        assert!(readme.contains(&format!("]({name})")), "the README does not link to {name}");
+        let title = find(name).and_then(|page| page.text.lines().next());
+        assert_eq!(title, text.lines().next(), "src/guide/mod.rs does not list {name}");
     }
 }
 
 #[test]
 fn the_syllabus_lists_each_lab_with_its_chapter_and_duration() {
-    let text = manual_page_text("syllabus");
+    let text = read("docs/labs.md");
     let list = ExampleDir::new().run("rollproof lab -o json", 0).expect("the labs are listed");
     let labs: Vec<serde_json::Value> = serde_json::from_str(&list).expect("the list is JSON");
     for lab in &labs {
@@ -278,31 +311,24 @@ fn the_syllabus_lists_each_lab_with_its_chapter_and_duration() {
 }
 
 #[test]
-fn the_readmes_first_screen_has_the_run_and_test_commands() {
-    let screen: Vec<&str> = README_TEXT.lines().take(24).collect();
+fn the_readme_is_short_and_its_first_screen_has_the_run_and_test_commands() {
+    let readme = read("README.md");
+    assert!(readme.lines().count() <= 130, "{} lines", readme.lines().count());
+    let screen: Vec<&str> = readme.lines().take(24).collect();
     assert!(screen.iter().all(|line| line.chars().count() <= 80), "{screen:?}");
     let screen = screen.join("\n");
     let commands: Vec<&str> = split_markdown(&screen).0.into_iter().flat_map(|block| block.lines).collect();
-    assert_eq!(commands.first(), Some(&"cargo run --release -- run scenarios/book-ch18.toml --seed 1"));
+    assert!(commands.iter().any(|command| command.starts_with("cargo run --release -- run ")), "{commands:?}");
     assert!(commands.contains(&"cargo test --all-features"), "{commands:?}");
 }
 
 #[test]
-fn guide_pages_fit_the_terminal_width() {
-    for page in PAGES {
-        for line in split_markdown(page.text).1 {
-            assert!(line.chars().count() <= 80, "{}: {line}", page.name);
-        }
+fn written_pages_fit_80_columns() {
+    let is_written = |path: &str| path.starts_with("docs/") && path != reference::SCENARIO_REFERENCE_PATH;
+    let mut failures = Vec::new();
+    for (path, text) in readme_and_manual_pages().iter().filter(|(path, _)| is_written(path)) {
+        let wide = split_markdown(text).1.into_iter().filter(|line| line.chars().count() > 80);
+        failures.extend(wide.map(|line| format!("{path}: {line}")));
     }
-}
-
-#[test]
-fn the_guide_command_lists_prints_and_suggests_pages() {
-    let workspace = ExampleDir::new();
-    let list = workspace.run("rollproof guide", 0).expect("the pages are listed");
-    assert!(PAGES.iter().all(|page| list.contains(page.about)), "{list}");
-    assert_eq!(workspace.run("rollproof guide model", 0).as_deref(), Ok(manual_page_text("model")));
-    assert_eq!(workspace.run("rollproof guide validation.md", 0).as_deref(), Ok(manual_page_text("fidelity")));
-    let error = workspace.run("rollproof guide verdict 2>&1", 2).expect("an unknown page is a usage error");
-    assert!(error.contains("`verdicts`"), "{error}");
+    assert_no_failures(&failures);
 }

@@ -87,7 +87,10 @@ fn help_section_lines<'h>(help: &'h str, heading: &str) -> Vec<&'h str> {
 
 fn command_and_subcommands(workspace: &WorkingDir, command: &str) -> Vec<String> {
     let help = workspace.stdout(&format!("{command} -h"), &[]);
-    let rows = help_section_lines(&help, "Commands:").into_iter().filter(|line| !line.starts_with("   "));
+    let is_list =
+        |line: &&str| line.ends_with(':') && *line != "Examples:" && command.is_empty() || *line == "Commands:";
+    let rows = help.lines().filter(is_list).flat_map(|heading| help_section_lines(&help, heading));
+    let rows = rows.filter(|line| !line.starts_with("   "));
     let names = rows.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
     let below = names.flat_map(|name| command_and_subcommands(workspace, format!("{command} {name}").trim()));
     std::iter::once(command.to_owned()).chain(below).collect()
@@ -126,8 +129,9 @@ fn every_help_fits_80_columns_and_has_examples_that_parse() {
         for line in helps.iter().flat_map(|help| help.lines()) {
             assert!(line.chars().count() <= 80, "{command}: {line}");
         }
-        let shown = example_arguments(&helps[0]);
-        assert_eq!(shown, example_arguments(&helps[1]), "{command}");
+        assert!(helps[0].lines().count() <= if command.is_empty() { 40 } else { 50 }, "{}", helps[0]);
+        let mut shown: Vec<&str> = helps.iter().flat_map(|help| example_arguments(help)).collect();
+        shown.retain(|example| !example.ends_with("-h") && !example.ends_with("--help"));
         assert!(shown.iter().any(|example| example.starts_with(&command)), "{command} has no example");
         for example in shown {
             assert!(is_valid_command_line(&workspace, example), "rollproof {example}");
@@ -136,8 +140,65 @@ fn every_help_fits_80_columns_and_has_examples_that_parse() {
 }
 
 #[test]
+fn the_help_lists_every_command_and_starts_with_the_main_ones() {
+    let dir = WorkingDir::new();
+    let mut listed = command_and_subcommands(&dir, "");
+    assert_eq!(listed[1..5], ["run", "advise", "compare", "prove"]);
+    listed.push("help".to_owned());
+    let script = dir.stdout("completions bash", &[]);
+    for command in script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')')) {
+        assert!(listed.iter().any(|name| name == command), "`{command}` is in no group of the help");
+    }
+    assert_eq!(dir.run("", &[]).assert_code(2).stderr, dir.stdout("-h", &[]));
+    assert!(dir.stdout("--help", &[]).contains("--color"));
+}
+
+#[test]
+fn short_help_has_only_the_usual_options() {
+    let dir = WorkingDir::new();
+    let (short, long) = (dir.stdout("prove -h", &[]), dir.stdout("help prove", &[]));
+    assert!(short.contains("--kinds") && !short.contains("--shard") && !short.contains("[env:"), "{short}");
+    assert!(long.contains("--shard"), "{long}");
+}
+
+#[test]
+fn provider_names_and_usual_terms_mean_the_real_names() {
+    let dir = WorkingDir::new();
+    for (alias, real) in [
+        ("--strategy AKS", "--strategy aks-rolling"),
+        ("--strategy eks", "--strategy eks-managed"),
+        ("--set workload.web.preStop=7s", "--set app.web.pre_stop=7s"),
+        ("--set workload.*.clients.users.rps=3", "--set app.web.traffic.users.rps=3"),
+        ("--set pool.workers.count=3", "--set node_pool.workers.count=3"),
+    ] {
+        let resolved = |flags: &str| dir.stdout(&format!("check plan.toml --resolved {flags}"), &[]);
+        assert_eq!(resolved(alias), resolved(real), "{alias}");
+    }
+    // A name that the user chose is never an alias.
+    let named = dir.stdout("check plan.toml --resolved", &[("SET", "workload.clients.replicas=1")]);
+    assert!(named.contains("app.clients"), "{named}");
+    assert_eq!(
+        dir.stdout("import web.yaml --strategy gke", &[]),
+        dir.stdout("import web.yaml --strategy gke-surge", &[])
+    );
+}
+
+#[test]
+fn the_shop_example_is_built_in_unless_a_path_has_its_name() {
+    let dir = WorkingDir::new();
+    let built_in = dir.stdout("import shop", &[]);
+    dir.run("run shop --seed 1 --no-out", &[]).assert_code(1).assert_stdout_has("shop/search.yaml");
+    assert!(dir.stdout("list scenarios", &[]).contains("\n  shop "));
+    dir.run("init --from shop", &[]).assert_code(0);
+    assert_eq!(dir.stdout("import shop", &[]), built_in);
+    dir.run("init --from shop", &[]).assert_error(2, "already exists");
+    std::fs::remove_file(dir.0.join("shop/search.yaml")).unwrap();
+    assert!(built_in.contains("app.search") && !dir.stdout("import shop", &[]).contains("app.search"));
+}
+
+#[test]
 fn long_option_lists_are_grouped_under_headings() {
-    let help = WorkingDir::new().stdout("prove -h", &[]);
+    let help = WorkingDir::new().stdout("prove --help", &[]);
     for (heading, option) in [
         ("Scenario options:", "--set"),
         ("Fault injection options:", "--kinds"),
@@ -377,7 +438,7 @@ fn every_alias_resolves_to_its_own_existing_name() {
     // Parse the CLI's private `ALIASES` table from its source file. A row is `(Show, "NAME", &["ALIAS", ...]),`.
     let (_, table) = include_str!("../../src/cli/aliases.rs").split_once("ALIASES: &[").unwrap();
     let rows: Vec<&str> = table.lines().skip(1).take_while(|line| *line != "];").collect();
-    assert!(rows.len() > 30, "{rows:?}");
+    assert!(rows.len() > 25, "{rows:?}");
     let dir = WorkingDir::new();
     for row in rows {
         let command = row.trim().strip_prefix('(').unwrap().split_once(", ").unwrap().0.to_lowercase();

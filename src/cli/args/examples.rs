@@ -1,15 +1,20 @@
 //! Text shown at the end of each command's help. Lines must fit 80 columns, because clap would wrap a longer command.
 //! `tests/command/options.rs` checks that every example parses.
 
+/// With the list of commands, this must fit into 40 lines.
+pub(super) const ROOT_SHORT_HELP_EXAMPLES: &str = "\
+Examples:
+  rollproof run shop --to 1.36 --strategy eks
+  rollproof run -h
+  rollproof --help";
+
 pub(super) const ROOT_HELP_EXAMPLES: &str = "\
 Examples:
-  # Create a scenario, simulate it once, then test it with injected faults
-  rollproof init
-  rollproof run upgrade.toml
-  rollproof prove upgrade.toml
+  # Find what an upgrade would break in the built-in example
+  rollproof run shop --to 1.36 --strategy eks
 
-  # Simulate an upgrade of your own Kubernetes manifests
-  rollproof run manifests/
+  # Write tested fixes for your own manifests
+  rollproof advise manifests/ --patch fixes
 
   # Simulate an upgrade of a live cluster, read with kubectl
   rollproof run --context prod
@@ -39,34 +44,22 @@ Examples:
 
 pub(super) const RUN_HELP_EXAMPLES: &str = "\
 Examples:
-  # Simulate a built-in scenario
-  rollproof run no-prestop
-
-  # Simulate an upgrade of your own manifests on GKE
-  rollproof run manifests/ --strategy gke-surge --to 1.34
+  # Simulate an upgrade of the built-in example on EKS
+  rollproof run shop --to 1.36 --strategy eks
 
   # Simulate an upgrade of a live cluster, read with kubectl
   rollproof run --context prod
 
-  # Render a kustomization or a Helm chart first
-  rollproof run overlays/prod --render
-
   # In CI, fail only on a finding that is new or worse
-  rollproof run manifests/ --baseline baseline.json --write markdown
-
-  # Change a setting and use another random seed
-  rollproof run upgrade.toml --set app.web.replicas=4 --seed 7";
+  rollproof run manifests/ --baseline baseline.json --write markdown";
 
 pub(super) const PROVE_HELP_EXAMPLES: &str = "\
 Examples:
   # Check the scenario's objective, with up to one injected fault
   rollproof prove upgrade.toml
 
-  # Check only PodDisruptionBudgets and etcd quorum, with up to two faults
-  rollproof prove upgrade.toml --invariants pdb,etcd-quorum --faults 2
-
-  # Check a live cluster, read with kubectl
-  rollproof prove --context prod
+  # Test an outage of each zone at each step of the upgrade
+  rollproof prove manifests/ --kinds zone-outage
 
   # In CI, fail only on a regression
   rollproof prove upgrade.toml --baseline baseline.json --write junit";
@@ -234,7 +227,11 @@ Examples:
 pub(super) const GUIDE_HELP_EXAMPLES: &str = "\
 Examples:
   # Read the getting-started page
-  rollproof guide first";
+  rollproof guide getting-started
+
+  # Find the sections about a subject, and read one
+  rollproof guide --search zone outage
+  rollproof guide facts#sigterm";
 
 pub(super) const SCHEMA_HELP_EXAMPLES: &str = "\
 Examples:

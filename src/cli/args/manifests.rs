@@ -20,13 +20,16 @@ fn parse_namespace(name: &str) -> Result<String, &'static str> {
 /// Sources of manifests other than plain files.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct ManifestInputArgs {
-    /// Read the live cluster of this kubeconfig context with kubectl (read-only, never Secrets), in addition to any
-    /// manifests
+    /// Read the live cluster of this kubeconfig context with kubectl
+    ///
+    /// Read-only, and never Secrets. Manifests on the command line are added to the cluster's objects.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     #[arg(env = KUBE_CONTEXT_ENV_VAR, help_heading = INPUT_HELP_HEADING)]
     pub(crate) context: Option<String>,
 
-    /// Render each directory that is a kustomization or a Helm chart with your kustomize or helm; never enables plugins
+    /// Render kustomizations and Helm charts first
+    ///
+    /// Runs your kustomize or helm on each such directory, and never enables plugins.
     #[arg(long, env = "ROLLPROOF_RENDER", value_parser = on_off_flag_parser(), help_heading = INPUT_HELP_HEADING)]
     pub(crate) render: bool,
 
@@ -43,7 +46,7 @@ pub(crate) struct ManifestInputArgs {
     #[arg(long, env = "ROLLPROOF_FACTS", value_name = "FILE", help_heading = INPUT_HELP_HEADING)]
     pub(crate) facts: Option<PathBuf>,
 
-    /// TOML file that describes an operator or another product in the manifests (see `rollproof guide operators`); can
+    /// TOML file that describes an operator or another product in the manifests (see `rollproof guide profiles`); can
     /// be repeated
     #[arg(long = "profile", env = "ROLLPROOF_PROFILE", value_name = "FILE", help_heading = INPUT_HELP_HEADING)]
     pub(crate) profiles: Vec<PathBuf>,

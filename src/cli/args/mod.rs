@@ -1,6 +1,7 @@
 //! Command-line arguments. Doc comments in this module and its children are the help text.
 
 mod examples;
+pub(super) mod help;
 mod lab;
 mod manifests;
 mod measure;
@@ -14,7 +15,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use rollproof::import::{GlobPattern, Selector};
 use rollproof::sim::MODEL_VERSION;
 
-use super::aliases;
+use super::{aliases, values};
 pub(crate) use lab::{LabAction, LabArgs, LabStartSubcommandArgs};
 pub(crate) use manifests::ManifestInputArgs;
 pub(crate) use measure::MeasureArgs;
@@ -62,66 +63,64 @@ pub(crate) struct Args {
     pub(crate) verbose: bool,
 }
 
+// A new command also needs a place in `help::COMMAND_GROUPS`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Create a starter scenario file that describes a cluster and its upgrade
-    #[command(after_help = examples::INIT_HELP_EXAMPLES)]
-    Init(InitArgs),
-    /// Simulate one upgrade and report its timeline, lost requests and verdict
+    /// Find what an upgrade would break, and why
     #[command(after_help = examples::RUN_HELP_EXAMPLES)]
     Run(RunArgs),
-    /// Prove or refute zero downtime over many random seeds and injected faults
-    #[command(after_help = examples::PROVE_HELP_EXAMPLES)]
-    Prove(ProveArgs),
-    /// Find and test the fewest configuration changes that make an upgrade safe
+    /// Find and test fixes, and write them as patches
     #[command(after_help = examples::ADVISE_HELP_EXAMPLES)]
     Advise(AdviseArgs),
-    /// Compare upgrade strategies, or values of one setting, on the same random seeds
+    /// Rank upgrade strategies, or values of a setting
     #[command(after_help = examples::COMPARE_HELP_EXAMPLES)]
     Compare(CompareArgs),
-    /// Type kubectl, kubeadm and kops commands against a simulated cluster
-    #[command(after_help = examples::SHELL_HELP_EXAMPLES)]
-    Shell(ShellArgs),
-    /// Estimate the probability of a rare failure, such as losing etcd quorum
-    #[command(after_help = examples::RARE_SUBCOMMAND_HELP_EXAMPLES)]
-    Rare(RareFailureEstimationArgs),
-    /// Combine the shards written by `prove --shard` or `compare --shard`
-    #[command(after_help = examples::MERGE_HELP_EXAMPLES)]
-    Merge(MergeArgs),
-    /// Verify a proof certificate by repeating all or some of its simulation runs
-    #[command(after_help = examples::VERIFY_HELP_EXAMPLES)]
-    Verify(VerifyCertificateArgs),
-    /// Show the chain of events behind a failure found by `run` or `prove`
-    #[command(after_help = examples::EXPLAIN_HELP_EXAMPLES)]
-    Explain(ExplainArgs),
-    /// Compare the simulator's predictions with measurements from real clusters
-    #[command(after_help = examples::FIDELITY_HELP_EXAMPLES)]
-    Fidelity(CompareWithRealClusterArgs),
-    /// Validate a scenario and report risky settings without simulating the upgrade
-    #[command(after_help = examples::CHECK_HELP_EXAMPLES)]
-    Check(ValidateScenarioArgs),
-    /// Generate a scenario from manifests, kubectl output, or kOps, Cluster API or eksctl files
+    /// Test a plan on many random seeds and with injected faults
+    #[command(after_help = examples::PROVE_HELP_EXAMPLES)]
+    Prove(ProveArgs),
+    /// Convert manifests or a live cluster to a scenario file
     #[command(after_help = examples::IMPORT_HELP_EXAMPLES)]
     Import(ImportArgs),
-    /// Run your server to measure its start-up time and its reaction to SIGTERM
+    /// Run your server to measure how it starts and stops
     #[command(after_help = examples::MEASURE_HELP_EXAMPLES)]
     Measure(MeasureArgs),
-    /// Work through hands-on exercises about Kubernetes upgrades
+    /// Create a starter scenario file, or copy an example
+    #[command(after_help = examples::INIT_HELP_EXAMPLES)]
+    Init(InitArgs),
+    /// Validate a scenario and list risky settings, without simulating
+    #[command(after_help = examples::CHECK_HELP_EXAMPLES)]
+    Check(ValidateScenarioArgs),
+    /// Show the chain of events behind a saved failure
+    #[command(after_help = examples::EXPLAIN_HELP_EXAMPLES)]
+    Explain(ExplainArgs),
+    /// Repeat the runs of a proof certificate
+    #[command(after_help = examples::VERIFY_HELP_EXAMPLES)]
+    Verify(VerifyCertificateArgs),
+    /// Combine the shards of `prove --shard` or `compare --shard`
+    #[command(after_help = examples::MERGE_HELP_EXAMPLES)]
+    Merge(MergeArgs),
+    /// Estimate the probability of a rare failure
+    #[command(after_help = examples::RARE_SUBCOMMAND_HELP_EXAMPLES)]
+    Rare(RareFailureEstimationArgs),
+    /// Compare the simulator with measurements of real clusters
+    #[command(after_help = examples::FIDELITY_HELP_EXAMPLES)]
+    Fidelity(CompareWithRealClusterArgs),
+    /// Read or search the manual
+    #[command(after_help = examples::GUIDE_HELP_EXAMPLES)]
+    Guide(GuideArgs),
+    /// Work through exercises about Kubernetes upgrades
     #[command(after_help = examples::LAB_HELP_EXAMPLES)]
     Lab(LabArgs),
-    /// List the built-in upgrade strategies, scenarios, faults, invariants and more
+    /// Type kubectl, kubeadm and kops commands in a simulated cluster
+    #[command(after_help = examples::SHELL_HELP_EXAMPLES)]
+    Shell(ShellArgs),
+    /// List the built-in strategies, scenarios, faults and rules
     #[command(after_help = examples::LIST_HELP_EXAMPLES)]
     List(ListArgs),
-    /// Describe an upgrade strategy, scenario, fault, invariant or rule
+    /// Describe a strategy, scenario, fault, invariant or rule
     #[command(after_help = examples::SHOW_HELP_EXAMPLES)]
     Show(ShowArgs),
-    /// Print a page of the user guide, or list its pages
-    #[command(after_help = examples::GUIDE_HELP_EXAMPLES)]
-    Guide {
-        /// Name of the guide page [default: list the pages]
-        page: Option<String>,
-    },
-    /// Print the JSON Schema for scenario files or run results
+    /// Print the JSON Schema of scenario files or run results
     #[command(after_help = examples::SCHEMA_HELP_EXAMPLES)]
     Schema {
         /// Which JSON Schema to print
@@ -135,7 +134,7 @@ pub(crate) enum Command {
         #[arg(value_enum)]
         shell: clap_complete::Shell,
     },
-    /// Print the man page for rollproof or one of its commands
+    /// Print a man page
     #[command(after_help = examples::MAN_HELP_EXAMPLES)]
     Man {
         /// Command to print the man page for, such as `run`
@@ -143,11 +142,24 @@ pub(crate) enum Command {
     },
 }
 
+/// Command-line arguments of `rollproof guide`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct GuideArgs {
+    /// A page, its file name, a topic such as `helm`, or PAGE#SECTION [default: list the pages]
+    ///
+    /// A terminal gets the page formatted, in $PAGER or less; set PAGER= to turn that off. A pipe gets Markdown.
+    pub(crate) page: Option<String>,
+
+    /// List the sections that contain all of these words; exits 1 if none does
+    #[arg(short, long, value_name = "WORD", num_args = 1.., conflicts_with = "page")]
+    pub(crate) search: Vec<String>,
+}
+
 /// Command-line arguments of `rollproof init`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct InitArgs {
-    /// Scenario file to create (must not exist), or `-` for stdout
-    #[arg(default_value = "upgrade.toml")]
+    /// Scenario file to create (must not exist), or `-` for stdout; for `--from shop`, a directory
+    #[arg(default_value = "upgrade.toml", default_value_if("from", "shop", "shop"))]
     pub(crate) file: PathBuf,
 
     /// Copy this built-in scenario (see `rollproof list scenarios`)
@@ -170,8 +182,9 @@ pub(crate) struct ImportArgs {
     #[arg(long)]
     pub(crate) strict: bool,
 
-    /// Print the kubectl command that exports the needed objects from a live cluster; with --context, the command
-    /// includes that cluster's custom resources
+    /// Print the kubectl command that exports the needed objects from a live cluster
+    ///
+    /// With --context, the command includes that cluster's custom resources
     #[arg(long)]
     pub(crate) print_command: bool,
 
@@ -184,6 +197,7 @@ pub(crate) struct ImportArgs {
 
     /// Upgrade strategy (see `rollproof list strategies`) [default: detected from the input]
     #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO_HELP_HEADING)]
+    #[arg(value_parser = values::parse_strategy_name)]
     pub(crate) strategy: Option<String>,
 
     /// Import only these namespaces (comma-separated)

@@ -27,8 +27,9 @@ const OUTPUT_FILE_HELP_HEADING: &str = "Output file options";
 #[command(mut_arg("values", |arg| arg.short('f')))]
 #[command(mut_arg("default_namespace", |arg| arg.short('n').visible_alias("namespace")))]
 pub(crate) struct ScenarioArgs {
-    /// Scenario file, built-in scenario name, Kubernetes manifest file or directory, or `-` for stdin; optional with
-    /// --context
+    /// Manifest file or directory, scenario file, built-in example such as `shop`, or `-` for stdin
+    ///
+    /// Optional with --context.
     #[arg(required_unless_present = "context")]
     pub(crate) scenario: Option<PathBuf>,
 
@@ -39,19 +40,25 @@ pub(crate) struct ScenarioArgs {
     #[command(flatten)]
     pub(crate) sources: ManifestInputArgs,
 
-    /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
-    /// version]
+    /// Kubernetes version to upgrade to, such as 1.36
+    ///
+    /// The default is the scenario's, or for manifests the next minor version.
     #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) to: Option<String>,
 
-    /// Override a scenario key with a TOML value; can be repeated. ROLLPROOF_SET takes several overrides, separated by
-    /// newlines or by `;` outside quotes, and is applied before any --set flags
+    /// Override a key, as in app.web.replicas=4; can be repeated
+    ///
+    /// The value is TOML. ROLLPROOF_SET takes several overrides, separated by newlines or by `;` outside quotes, and is
+    /// applied before any --set flags.
     #[arg(long = "set", env = SCENARIO_OVERRIDES_ENV_VAR, value_name = "PATH=VALUE")]
-    #[arg(help_heading = SCENARIO_HELP_HEADING)]
+    #[arg(value_parser = values::parse_key_path, help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) overrides: Vec<String>,
 
-    /// Use this upgrade strategy instead of the scenario's (see `rollproof list strategies`)
+    /// Upgrade tool, such as eks, gke, aks or kubeadm
+    ///
+    /// Replaces the strategy of the input. `rollproof list strategies` has all names.
     #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = SCENARIO_HELP_HEADING)]
+    #[arg(value_parser = values::parse_strategy_name)]
     pub(crate) strategy: Option<String>,
 
     /// Simulate the kubectl, kubeadm and kops commands in this file instead of the scenario's strategy; they are never
@@ -67,8 +74,9 @@ pub(crate) struct ScenarioArgs {
     )]
     pub(crate) load: Option<f64>,
 
-    /// Accept a finding or a gap (input that cannot be simulated) by its id or a pattern, such as 'outage:dev/*'. It
-    /// stays listed, but does not affect the verdict; repeatable
+    /// Accept a finding or a gap, such as 'outage:dev/*'
+    ///
+    /// It stays listed, but does not affect the verdict. A gap is input that cannot be simulated. Can be repeated.
     #[arg(long, env = "ROLLPROOF_ACCEPT", value_name = "ID", value_delimiter = ',')]
     #[arg(help_heading = VERDICT_HELP_HEADING)]
     pub(crate) accept: Vec<String>,
@@ -124,7 +132,9 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) gate: GateArgs,
 
-    /// Make only the run with this random seed, such as to replay a finding; one run is a sample, and can miss problems
+    /// Make only the run with this random seed
+    ///
+    /// Use it to replay a finding. One run is a sample, and can miss problems.
     #[arg(long, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) seed: Option<u64>,
 
@@ -265,6 +275,7 @@ pub(crate) struct AdviseArgs {
 
     /// Do not suggest changes to this scenario key or table, such as app.web.replicas or strategy; can be repeated
     #[arg(long, value_name = "PATH", help_heading = SEARCH_HELP_HEADING)]
+    #[arg(value_parser = values::parse_key_path)]
     pub(crate) keep: Vec<String>,
 
     /// With 1, also search for changes that remove the flaws that `rollproof prove` finds with one injected fault
@@ -304,11 +315,15 @@ pub(crate) struct CompareArgs {
 
     /// Upgrade strategies to compare (comma-separated)
     #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPARISON_HELP_HEADING)]
+    #[arg(value_parser = values::parse_strategy_name)]
     pub(crate) strategies: Vec<String>,
 
-    /// Scenario key and the values to compare, such as app.web.replicas=2,4 or 'app.*.pre_stop=0s,10s'; can be
-    /// repeated. Every combination of values, strategies and the scenario's variants is simulated, up to 256
+    /// Scenario key and the values to compare, such as app.web.replicas=2,4
+    ///
+    /// Can be repeated, and takes wildcards, as in 'app.*.pre_stop=0s,10s'. Every combination of values, strategies and
+    /// the scenario's variants is simulated, up to 256.
     #[arg(long, value_name = "PATH=A,B", help_heading = COMPARISON_HELP_HEADING)]
+    #[arg(value_parser = values::parse_key_path)]
     pub(crate) vary: Vec<String>,
 
     /// Number of random seeds; every variant runs with the same seeds

@@ -1,4 +1,4 @@
-//! `rollproof list`, `show`, `guide` and `schema`: the built-in reference documentation.
+//! `rollproof list`, `show` and `schema`: the built-in reference documentation.
 
 use crate::base::Collect;
 use rollproof::config::{CatalogEntry, manual_within, nearest};
@@ -10,10 +10,10 @@ use rollproof::report::look::DEFAULT_COLUMNS;
 use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped;
 use rollproof::strategy::{beside, catalog, delivery};
-use rollproof::{fault, guide, scenario};
+use rollproof::{fault, scenario};
 use serde_json::json;
 
-use crate::cli::aliases::{self, SubcommandAcceptingAliases};
+use crate::cli::aliases;
 use crate::cli::args::{Args, ListArgs, ListCategory, OutputFormat, SchemaKind, ShowArgs};
 use crate::cli::commands::{rules, scenarios};
 use crate::cli::exit::{Exit, Failure, unknown_name_help};
@@ -147,7 +147,7 @@ pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Term
     // `rollproof list` omits scenarios in subdirectories, so also look up the requested name as a scenario.
     entries.extend(scenarios::find_scenario_entry(&show.name, columns));
     let names = entries.iter().map(|entry| entry.name.as_str()).collect_vec();
-    let name = aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Show, &show.name, &names);
+    let name = aliases::resolve(&show.name, &names);
     let other = entries.iter().find(|entry| Some(entry.name.as_str()) == name);
     let found = rules::find(name.unwrap_or(&show.name));
     let of_rules = found.iter().map(|rule| ListEntry::from_rule(rule, columns)).collect_vec();
@@ -195,28 +195,6 @@ fn print_alias_note(term: &str, name: &str, terminal: &Terminal) {
     if term != name {
         terminal.print_note(&format!("note: showing `{}`, the closest match for `{}`", escaped(name), escaped(term)));
     }
-}
-
-pub(crate) fn print_guide_page(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let names = guide::PAGES.iter().map(|page| page.name).collect_vec();
-    let text = match page {
-        None => {
-            let line = |page: &guide::Page| format!("  {:<12} {}\n", page.name, page.about);
-            guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
-        }
-        Some(name) => {
-            let resolved_alias = aliases::resolve_name_or_alias(SubcommandAcceptingAliases::Guide, name, &names);
-            let Some(page) = guide::find(name).or_else(|| guide::find(resolved_alias?)) else {
-                let suggestion = nearest(name, names).map(|meant| format!("did you mean `{meant}`?"));
-                let help = suggestion.as_deref().unwrap_or("run `rollproof guide` to list the pages");
-                return Err(Failure::unknown_name("guide page", name, help));
-            };
-            print_alias_note(name, page.name, terminal);
-            page.text.to_owned()
-        }
-    };
-    terminal.print(&text)?;
-    Ok(Exit::Success)
 }
 
 pub(crate) fn print_schema(schema_kind: SchemaKind, terminal: &mut Terminal) -> Result<Exit, Failure> {

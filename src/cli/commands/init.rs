@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
-use rollproof::scenario::shipped;
+use rollproof::scenario::shipped::{self, shop};
 
 use crate::cli::args::InitArgs;
 use crate::cli::exit::{Exit, Failure, escaped_path, unknown_name_help};
@@ -19,6 +19,7 @@ const STARTER_SCENARIO_TOML: &str = include_str!("first.toml");
 pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let text = match &options.from {
         None => STARTER_SCENARIO_TOML,
+        Some(name) if name == shop::NAME => return copy_shop(&options.file, terminal),
         Some(name) => shipped::find(name).map(|builtin| builtin.text).ok_or_else(|| {
             let help = unknown_name_help(shipped::closest_name(name), "rollproof list scenarios");
             Failure::unknown_name("built-in scenario", name, &help)
@@ -29,10 +30,25 @@ pub(crate) fn run_init_command(options: &InitArgs, terminal: &mut Terminal) -> R
         return Ok(Exit::Success);
     }
     create_file(&options.file, text)?;
-    let run = ["rollproof", "run", &options.file.to_string_lossy()].map(str::to_owned);
-    terminal.print_written_path(&options.file);
-    terminal.print_note(&format!("next:    {}", escaped(&reproduce(&run))));
+    print_next_step(&options.file, terminal);
     Ok(Exit::Success)
+}
+
+fn copy_shop(folder: &Path, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    if folder == Path::new("-") {
+        terminal.print(&shop::FILES.map(|(_, text)| text).join("---\n"))?;
+        return Ok(Exit::Success);
+    }
+    check_not_exists(folder)?;
+    shop::FILES.iter().try_for_each(|(name, text)| create_file(&folder.join(name), text))?;
+    print_next_step(folder, terminal);
+    Ok(Exit::Success)
+}
+
+fn print_next_step(written: &Path, terminal: &Terminal) {
+    let run = ["rollproof", "run", &written.to_string_lossy()].map(str::to_owned);
+    terminal.print_written_path(written);
+    terminal.print_note(&format!("next:    {}", escaped(&reproduce(&run))));
 }
 
 pub(crate) fn check_not_exists(file: &Path) -> Result<(), Failure> {

@@ -6,6 +6,7 @@ pub(super) mod check;
 pub(super) mod compare;
 pub(super) mod explain;
 pub(super) mod fidelity;
+pub(super) mod guide;
 pub(super) mod import;
 pub(super) mod init;
 pub(super) mod lab;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::base::Collect;
 use rollproof::report::safe::{escaped, wrapped};
-use rollproof::scenario::shipped;
+use rollproof::scenario::shipped::{self, shop};
 
 use crate::cli::commands::catalogue::{ListEntry, format_entries};
 use crate::cli::input::source::ScenarioSource;
@@ -34,6 +34,7 @@ pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
 
 fn scenario_names() -> BTreeSet<String> {
     let mut names = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
+    names.insert(shop::NAME.to_owned());
     for entry in file_names(Path::new("scenarios")) {
         names.extend(scenario_name_from_file_name(&entry));
         let inside = file_names(Path::new(&format!("scenarios/{entry}")));
@@ -55,15 +56,12 @@ fn scenario_name_from_file_name(file_name: &str) -> Option<String> {
 
 /// The summary and manual of the named scenario, or `None` if there is no such scenario.
 pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntry> {
-    let (text, heading, usage) = match ScenarioSource::by_name(name)? {
+    let Some(source) = ScenarioSource::by_name(name) else { return (name == shop::NAME).then(shop_entry) };
+    let (text, heading, usage) = match source {
         ScenarioSource::File(path) => {
             (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new())
         }
-        ScenarioSource::BuiltIn(builtin) => {
-            let name = builtin.name;
-            let usage = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
-            (builtin.text.to_owned(), name.to_owned(), usage)
-        }
+        ScenarioSource::BuiltIn(builtin) => (builtin.text.to_owned(), builtin.name.to_owned(), usage(builtin.name)),
         ScenarioSource::Stdin(_) | ScenarioSource::Manifests(_) => return None,
     };
     let summary = escaped(&shipped::about(&text)?).into_owned();
@@ -73,6 +71,15 @@ pub(crate) fn find_scenario_entry(name: &str, columns: usize) -> Option<ListEntr
         .unwrap_or_else(|| format!("{summary}\n"));
     let manual = format!("{}\n\n{description}{usage}", escaped(&heading));
     Some(ListEntry { name: escaped(name).into_owned(), summary, manual_text: manual })
+}
+
+fn shop_entry() -> ListEntry {
+    let manual_text = format!("{}\n\n{}\n{}", shop::NAME, shop::ABOUT, usage(shop::NAME));
+    ListEntry { name: shop::NAME.to_owned(), summary: shop::ABOUT.to_owned(), manual_text }
+}
+
+fn usage(name: &str) -> String {
+    format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n")
 }
 
 /// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use crate::base::Collect;
 use rollproof::import::{Input, InputFiles, UnusableInput};
 use rollproof::report::safe::escaped;
+use rollproof::scenario::shipped::shop;
 
 use crate::cli::args::ManifestInputArgs;
 use crate::cli::exit::Failure;
@@ -18,6 +19,9 @@ pub(crate) fn manifest_import_input_from_args(paths: Vec<PathBuf>, sources: &Man
     input.facts.clone_from(&sources.facts);
     input.profiles.clone_from(&sources.profiles);
     input.default_namespace.clone_from(&sources.default_namespace);
+    if let Some(folder) = input.paths.iter().find(|path| shop::is_named_by(path)) {
+        input.embedded = shop::FILES.map(|(name, text)| (folder.join(name), text)).into();
+    }
     input
 }
 

@@ -213,7 +213,10 @@ fn target_version_override(to: &str) -> Result<String, Failure> {
 
 /// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
 fn input_is_manifests(scenario_args: &ScenarioArgs) -> bool {
-    let is_manifests = |path: &PathBuf| path.is_dir() || file_contains_manifests(path);
+    let is_manifests = |path: &PathBuf| {
+        let is_example = shipped::shop::is_named_by(path) && !input_is_scenario(scenario_args);
+        is_example || path.is_dir() || file_contains_manifests(path)
+    };
     scenario_args.sources.context.is_some()
         || !scenario_args.more.is_empty()
         || input_paths(scenario_args).any(is_manifests)

@@ -115,7 +115,7 @@ fn operator_pdb_gap(
         "{} allows no eviction, so it blocks a drain unless the operator of {owner} reacts, which is not simulated",
         pdb.display_name()
     );
-    let fix = "check how the operator handles a drain, or describe it in a profile (`rollproof guide operators`)";
+    let fix = "check how the operator handles a drain, or describe it in a profile (`rollproof guide profiles`)";
     Some(UnsimulatedInput::for_object(UnsimulatedInputKind::OperatorPods, pdb, message, fix))
 }
 

@@ -14,7 +14,7 @@ const PROFILE_SCHEMA_VERSION: u32 = 1;
 const PROFILE: FileKind = FileKind {
     name: "a profile",
     tables: &["workload", "creates", "mesh", "gateway", "l2"],
-    help: "pass a TOML file as described in `rollproof guide operators`",
+    help: "pass a TOML file as described in `rollproof guide profiles`",
 };
 
 /// Parses a profile (a TOML description of third-party software) from the file `id`. The result is valid only if no

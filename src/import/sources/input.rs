@@ -46,6 +46,8 @@ pub struct Input {
     pub values: Vec<PathBuf>,
     /// The release name for the one chart among `paths`.
     pub release_name: Option<String>,
+    /// Manifests in memory, each with its path. Their directory among `paths` is not opened.
+    pub(crate) embedded: Vec<(PathBuf, &'static str)>,
 }
 
 impl Input {
@@ -60,10 +62,14 @@ impl Input {
         for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
             match self.render.then(|| HelmOrKustomizeDir::detect(path)).flatten() {
                 Some(directory) => renderable.push(directory),
+                None if self.embedded.iter().any(|(file, _)| file.parent() == Some(path)) => {}
                 None => plain.push(path.clone()),
             }
         }
         let mut files = InputFiles::read_without_cross_file_checks(&plain, stdin, &self.exclude);
+        for (file, text) in &self.embedded {
+            files.parse_file_contents(file.display().to_string(), text.as_bytes().to_vec(), false);
+        }
         if self.render {
             self.render_into(&mut files, renderable, stop);
         }
@@ -162,7 +168,7 @@ impl InputFiles {
     }
 
     /// Adds a product profile, which describes an operator or a replicated application (see `rollproof guide
-    /// operators`). `text` is the contents of a profile file, and `name` is its file name in messages.
+    /// profiles`). `text` is the contents of a profile file, and `name` is its file name in messages.
     ///
     /// # Errors
     /// Lists every unknown key and invalid value.

@@ -31,7 +31,7 @@ rules! {
     PdbBypassed "pdb-bypassed" Violation {
         explanation: "Pods are deleted in violation of their PodDisruptionBudget.",
         fix: "drain nodes through the Eviction API, and give replacement pods time and capacity",
-        source: "rollproof guide objective, \"Invariants\"",
+        source: "rollproof guide scenarios, \"Invariants\"",
         remedy: Fix::Workload(|index, app| index.bypassed_pdb_remedy(app)),
     }
     AllPodsOnOneNode "same-node" Outage {

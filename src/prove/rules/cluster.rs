@@ -61,7 +61,7 @@ rules! {
     SubnetFull "subnet-full" Blocks {
         explanation: "The upgrade adds nodes before it removes any, and they get no IP addresses.",
         fix: "enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes",
-        source: "rollproof guide import, \"Subnets\"",
+        source: "rollproof guide import-reference, \"Subnets\"",
         signal: Violation(|index, reason| {
             let subnet = index.scenario.ext.layout.exhausted_subnet_named_in_error(&reason.message);
             reason.law == laws::COMPLETION && subnet.is_some()
@@ -71,7 +71,7 @@ rules! {
     UpgradeStopped "upgrade-stopped" Blocks {
         explanation: "The upgrade tool cannot continue.",
         fix: "resolve the error that the finding quotes, then run the upgrade again",
-        source: "rollproof guide objective, \"Completion\"",
+        source: "rollproof guide scenarios, \"Completion\"",
         signal: Violation(|_, reason| reason.law == laws::COMPLETION),
         remedy: Fix::Cluster(|index| index.stopped_upgrade_remedy()),
     }
@@ -79,14 +79,14 @@ rules! {
         explanation: "The upgrade does not fit into its window.",
         fix: "upgrade more nodes at a time, shorten long grace periods and PodDisruptionBudget waits, or raise \
               objective.max_duration",
-        source: "rollproof guide objective, \"Completion\"",
+        source: "rollproof guide scenarios, \"Completion\"",
         signal: Violation(|_, reason| reason.law == DURATION),
         remedy: Fix::Cluster(|index| index.late_upgrade_remedy()),
     }
     OtherInvariant "invariant" Violation {
         explanation: "The scenario's objective requires this invariant.",
         fix: "change the upgrade plan, or allow this in [objective]",
-        source: "rollproof guide objective, \"Invariants\"",
+        source: "rollproof guide scenarios, \"Invariants\"",
     }
 }
 

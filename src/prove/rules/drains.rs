@@ -86,7 +86,7 @@ rules! {
     ManualEviction "manual-eviction" Blocks {
         explanation: "The simulation assumes that you move the pods by hand, one at a time.",
         fix: "relax the PodDisruptionBudget or delete the pods when their node is drained",
-        source: "rollproof guide findings, \"Accepting a finding\"",
+        source: "rollproof guide verdicts, \"Accepting a finding\"",
     }
 }
 

@@ -13,7 +13,7 @@ use crate::world::spec::{
 
 pub(super) const BLOCKS: &str = "blocks every drain of its node";
 const AT_RISK: &str = "can lose its quorum";
-const QUORUM: &str = "rollproof guide operators, \"Quorum\"";
+const QUORUM: &str = "rollproof guide model, \"Quorum\"";
 
 rules! {
     EvictionDenied "eviction-denied" Blocks {
@@ -74,7 +74,7 @@ rules! {
     LeaderChange "leader-change" Errors {
         explanation: "Requests fail while another member takes over from the leader.",
         fix: "make clients retry until a new leader serves, or plan for a short outage and accept it",
-        source: "rollproof guide operators, \"Leader\"",
+        source: "rollproof guide model, \"Leader\"",
         remedy: Fix::Application(|index, _, application| index.leader_change_remedy(application)),
     }
     NoSpareAppMember "no-spare-app-member" Outage {
@@ -143,7 +143,7 @@ fn eviction_webhooks(index: &ScenarioIndex<'_>) -> Vec<Hit> {
             None => webhook.rules.iter().any(|rule| rule.resource == "pods/eviction").then(|| {
                 Hit::new(
                     format!("webhook `{name}` intercepts evictions, and is simulated as admitting all of them"),
-                    "if it denies some, describe that in its `evictions` table; see `rollproof guide operators`",
+                    "if it denies some, describe that in its `evictions` table; see `rollproof guide profiles`",
                 )
             }),
         }

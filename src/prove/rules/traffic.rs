@@ -135,7 +135,7 @@ rules! {
     NoClients "no-clients" {
         explanation: "The scenario has workloads but no client traffic, so request loss is not tested.",
         fix: "give each workload that serves requests a `traffic` table",
-        source: "rollproof guide import, \"Workloads without clients\"",
+        source: "rollproof guide import-reference, \"Workloads without clients\"",
         checks: &[("no-clients", Scenario(no_clients))],
     }
 }

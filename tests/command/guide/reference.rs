@@ -208,7 +208,7 @@ impl<'a> ScenarioReferenceWriter<'a> {
             let Some((suffix, schema)) = nested_table_suffix_and_schema(&properties[&row.key]) else { continue };
             let path = format!("{path}.{}{suffix}", row.key).trim_start_matches('.').to_owned();
             if path == FAULT_OBJECTIVES_TABLE_PATH {
-                row.kind = "[table](objectives.md#with-faults)".to_owned();
+                row.kind = "[table](scenarios.md#with-faults)".to_owned();
                 continue;
             }
             let keys = schema.get("properties").unwrap_or(schema);

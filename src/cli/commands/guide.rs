@@ -1,0 +1,67 @@
+//! `rollproof guide`: lists, prints and searches the manual.
+
+use std::io::{self, IsTerminal};
+
+use rollproof::config::nearest;
+use rollproof::report::safe::{escaped, fit};
+
+use crate::base::Collect;
+use crate::cli::args::GuideArgs;
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::terminal::Terminal;
+use crate::cli::output::{markdown, pager};
+use crate::guide::{self, PAGES, sections};
+
+pub(crate) fn run(flags: &GuideArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let look = terminal.color_and_width();
+    let is_terminal = io::stdout().is_terminal();
+    let text = match &flags.page {
+        Some(link) if is_terminal || look.color => markdown::render(read(link)?, look.clamped_columns(), look.color),
+        Some(link) => read(link)?.to_owned(),
+        None if flags.search.is_empty() => contents(),
+        None => search_results(&flags.search, look.clamped_columns()),
+    };
+    if text.is_empty() {
+        terminal.print_note(&format!("no section of the manual contains `{}`", escaped(&flags.search.join(" "))));
+        return Ok(Exit::CheckFailed);
+    }
+    if !(is_terminal && pager::show(&text)) {
+        terminal.print(&text)?;
+    }
+    Ok(Exit::Success)
+}
+
+fn contents() -> String {
+    let width = PAGES.iter().map(|page| page.name.len()).max().unwrap_or_default();
+    let rows = PAGES.iter().map(|page| format!("  {:<width$}  {}\n", page.name, page.about)).collect_vec();
+    rows.concat() + "\nRead a page with `rollproof guide PAGE`, or `rollproof guide --search WORD...`.\n"
+}
+
+/// The Markdown of a page or a section.
+fn read(link: &str) -> Result<&'static str, Failure> {
+    let Some((page, anchor)) = guide::locate(link) else {
+        let help = match nearest(link, guide::names()) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => "run `rollproof guide` to list the pages, or add --search to look for the word".to_owned(),
+        };
+        return Err(Failure::unknown_name("guide page", link, &help));
+    };
+    if anchor.is_empty() {
+        return Ok(page.text);
+    }
+    sections::text(page, anchor).ok_or_else(|| {
+        let sections = sections::of(page);
+        let help = match nearest(anchor, sections.iter().map(|section| section.anchor.as_str())) {
+            Some(meant) => format!("did you mean `{}#{meant}`?", page.name),
+            None => format!("run `rollproof guide {}` to read the whole page", page.name),
+        };
+        Failure::unknown_name("section", anchor, &help)
+    })
+}
+
+fn search_results(words: &[String], columns: usize) -> String {
+    let entry = |(line, section): (&str, sections::Section)| {
+        format!("{}\n    {}\n", section.link(), fit(line.trim_start_matches(['#', ' ']), columns - 4))
+    };
+    sections::search(words).into_iter().map(entry).collect_vec().concat()
+}
