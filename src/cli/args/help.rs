@@ -16,7 +16,10 @@ const COMMAND_GROUPS: [(&str, &[&str]); 5] = [
 ];
 
 /// The long options that `-h` lists for every command that has them.
-const USUAL_OPTIONS: [&str; 7] = ["context", "render", "from", "to", "strategy", "set", "full"];
+const USUAL_OPTIONS: [&str; 6] = ["context", "render", "from", "to", "strategy", "set"];
+
+/// The global options that `-h` lists.
+const USUAL_GLOBAL_OPTIONS: [&str; 2] = ["output", "full"];
 
 /// The other long options that `-h` lists, by command. A command without a row lists all of its own.
 const USUAL_OPTIONS_BY_COMMAND: [(&str, &[&str]); 9] = [
@@ -41,7 +44,9 @@ pub(crate) fn long(root: Command) -> Command {
 
 /// The command as `-h` prints it. It is good only for printing help.
 pub(crate) fn short(root: Command) -> Command {
-    let root = root.mut_args(|arg| shorten(arg, &|long| long == "output")).mut_subcommands(with_usual_options);
+    let root = root
+        .mut_args(|arg| shorten(arg, &|long| USUAL_GLOBAL_OPTIONS.contains(&long)))
+        .mut_subcommands(with_usual_options);
     with_grouped_commands(root).after_help(examples::ROOT_SHORT_HELP_EXAMPLES)
 }
 
