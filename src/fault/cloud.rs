@@ -147,7 +147,7 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
              round-robin over their `zones`: the first node is in zone-1, the second in zone-2, and so on. Only \
              existing instances are affected; an instance launched in the zone during the outage boots normally. A \
              managed control plane that spans three zones stays available, and only its leaders in the zone fail over. \
-             The fault ends when power is restored.",
+             Nodes that only host simulated clients are spared. The fault ends when power is restored.",
         settings: &[],
         sources: &[
             "Kubernetes documentation, \"Running in multiple zones\"",

@@ -2,8 +2,7 @@
 
 use crate::base::Collect;
 use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger};
-use crate::world::ids::PoolId;
-use crate::world::spec::{ClientPlacement, Spec};
+use crate::world::spec::Spec;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TargetedFault as Aimed;
@@ -32,12 +31,8 @@ impl TargetedFault {
         kinds: &[&'static FaultEntry],
         spec: &Spec,
     ) -> Vec<TargetedFault> {
-        let measures = |pool: PoolId| {
-            let of = &spec.pools[pool];
-            !of.runs_apps && !of.upgrade && spec.groups.iter().any(|group| group.place == ClientPlacement::Pool(pool))
-        };
         let is_instrument = |fault: &TargetedFault| match fault.target {
-            FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => measures(pool),
+            FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => spec.only_hosts_clients(pool),
             _ => false,
         };
         TargetedFault::all(kinds, spec).into_iter().filter(|fault| !is_instrument(fault)).collect_vec()

@@ -498,3 +498,10 @@ fn overriding_one_key_of_a_preset_keeps_the_preset() {
         crate::common::assert_contains(rollproof::scenario::resolved(&scenario), &format!("preset = \"{preset}\""));
     }
 }
+
+#[test]
+fn a_zone_outage_does_not_hide_its_losses_by_stopping_the_simulated_clients() {
+    let outage = "[[fault]]\nkind = 'zone-outage'\ntarget = 'zone-1'\nat = '10s'\n";
+    let outcome = crate::common::run(&scenario_with_overrides("kubeadm", outage, &["node_pool.workers.zones=3"]), 1);
+    assert!(outcome.requests.lost > 100 && outcome.requests.exposed_s > 30.0, "{:?}", outcome.requests);
+}

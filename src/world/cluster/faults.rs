@@ -168,9 +168,11 @@ impl World {
     }
 
     /// Calls `action`, in id order, on each non-terminated instance in `zone` whose power state equals `powered`.
+    /// Spares the nodes that only host simulated clients, which stand for clients anywhere.
     fn for_each_instance_in_zone(&mut self, zone: ZoneId, powered: bool, action: impl Fn(&mut World, NodeId)) {
         let here = |(node, instance): (NodeId, &Instance)| {
-            let inside = instance.zone == zone && instance.running;
+            let is_spared = instance.pool.is_some_and(|pool| self.spec.only_hosts_clients(pool));
+            let inside = instance.zone == zone && instance.running && !is_spared;
             (inside && self.net.host(node).powered == powered).then_some(node)
         };
         let nodes: Vec<NodeId> = self.cloud.instances().entries().filter_map(here).collect();

@@ -91,6 +91,12 @@ impl Spec {
         let matches = |webhook: &WebhookSpec| webhook.rules.iter().any(|rule| rule.matches(operation, resource));
         self.webhooks.iter().any(|webhook| webhook.fails && matches(webhook))
     }
+    /// Whether the pool's nodes only send the simulated requests. Failing them would hide losses instead of causing any.
+    pub(crate) fn only_hosts_clients(&self, pool: PoolId) -> bool {
+        let has_pods = self.apps.iter().any(|app| !app.is_daemon() && self.suits(app, Some(pool)));
+        let has_clients = self.groups.iter().any(|group| group.place == ClientPlacement::Pool(pool));
+        !self.pools[pool].runs_apps && !self.pools[pool].upgrade && has_clients && !has_pods
+    }
     /// Whether a workload's pods may run in `pool` (`None` is the control plane).
     pub fn suits(&self, app: &AppSpec, pool: Option<PoolId>) -> bool {
         app.suits(pool, pool.map_or(self.control_plane.schedulable, |pool| self.pools[pool].runs_apps))
