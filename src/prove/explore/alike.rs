@@ -31,8 +31,8 @@ const RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP: u64 = 64;
 const MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH: u64 = 40_000;
 /// A search with more injection points than this is large. An estimate.
 const LARGE_SEARCH_INJECTIONS: u64 = 400_000;
-/// A search is also large if a run has this many events, as in a cluster of about ten workloads. An estimate.
-const LARGE_SEARCH_EVENTS_PER_RUN: u64 = 12_000;
+/// A search is also large if a run has this many events, as in a cluster of 10 to 20 workloads. An estimate.
+const LARGE_SEARCH_EVENTS_PER_RUN: u64 = 8_000;
 
 /// Pools of at least this many nodes are alike: one node can be drained and another fail, and a third still serves.
 const MAX_DISTINCT_POOL_SIZE: u32 = 3;

@@ -23,11 +23,11 @@ pub(in crate::prove) struct FaultedRunSimulator<'a> {
 }
 
 /// A run without faults, paused just before the time of a fault.
-#[derive(Clone)]
 pub(super) struct Prefix {
     pub(super) run: Simulation,
-    /// The number of events that were queued at the start, which orders the fault among simultaneous events.
-    initial_events: u64,
+    /// The number of events that were queued at the start, which orders the fault among simultaneous events. `None` if
+    /// the upgrade ended before the time of the fault.
+    initial_events: Option<u64>,
 }
 
 impl FaultedRunSimulator<'_> {
@@ -45,16 +45,24 @@ impl FaultedRunSimulator<'_> {
         self.catch(seed, &[], || {
             let mut run = Simulation::new(self.scenario, seed, false)?.with_summary_statistics_only();
             let initial_events = run.scheduled_event_count();
-            while let PauseReason::Phases(_) = run.advance(self.scenario, until)? {}
-            Ok(Prefix { run, initial_events })
+            loop {
+                match run.advance(self.scenario, until)? {
+                    PauseReason::Phases(_) => {}
+                    PauseReason::Moment => return Ok(Prefix { run, initial_events: Some(initial_events) }),
+                    PauseReason::Ended => return Ok(Prefix { run, initial_events: None }),
+                }
+            }
         })
     }
 
-    /// Simulates a copy of `prefix` with one fault, which must not be due before the prefix ends.
+    /// Simulates a copy of `prefix` with one fault, which must be due at the time for which `prefix` was made.
     pub(super) fn branch(self, prefix: &Prefix, (fault, at): &(FaultSpec, Time)) -> RunSummaryResult {
         let fork = || {
             let mut run = prefix.run.clone();
-            run.add_fault_with_backdated_queue_order(prefix.initial_events, fault.clone(), *at);
+            match prefix.initial_events {
+                Some(queued) => run.add_fault_with_backdated_queue_order(queued, fault.clone(), *at),
+                None => run.add_fault(fault.clone(), Some(*at)),
+            }
             run
         };
         self.follow(prefix.run.seed(), &fork, &[(fault, *at)])
