@@ -275,8 +275,8 @@ impl<'a> ReadContext<'a> {
         }
         let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
         plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
-        // Check the etcd upgrade only if the control plane is self-hosted. Otherwise the provider upgrades etcd.
-        if !plane.managed {
+        // A provider upgrades the etcd of a managed control plane, and an assumed version deserves no warning.
+        if !plane.managed && cluster.source_locations.has_etcd_version {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
         if versions.len() > 1 && !strategy.is_runbook_strategy() {

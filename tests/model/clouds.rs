@@ -174,7 +174,9 @@ fn the_subnet_of_a_cluster_api_aks_cluster_is_imported() {
 fn etcd_3_7_needs_3_6_11_first() {
     let text = scenario_toml("kubeadm", "count = 1", "").replace("1.32.9", "1.36.2").replace("1.33.5", "1.37.0");
     let warnings = |overrides| format!("{:?}", try_parse("test.toml", &text, overrides).unwrap().warnings);
-    assert!(warnings(&[]).contains("to 3.7.0 is not supported") && !warnings(&[]).contains("newer than"));
+    let stated = warnings(&["cluster.etcd.version.from=3.6.8"]);
+    assert!(stated.contains("to 3.7.0 is not supported") && !stated.contains("newer than"));
+    assert!(!warnings(&[]).contains("is not supported"), "an assumed version gets no warning");
     assert!(!warnings(&["cluster.etcd.version.from=3.6.11"]).contains("is not supported"));
 }
 

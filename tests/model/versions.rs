@@ -316,8 +316,8 @@ fn failing_the_readiness_probe_at_shutdown_loses_requests_with_local_traffic_pol
 
 #[test]
 fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
-    let scenario =
-        upgrade_scenario("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
+    let rest = "[app.web]\n[strategy]\nname = 'kops'\nhops = 'each-minor'\n[cluster.etcd]\nversion.from = '3.5.21'\n";
+    let scenario = upgrade_scenario("1.33.1", "1.35.1", rest);
     let told: Vec<&str> = scenario.warnings.messages().collect();
     assert!(told.iter().any(|said| said.contains("upgrading etcd from 3.5.21 to 3.6")), "{told:?}");
     let found = checks::all(&scenario);

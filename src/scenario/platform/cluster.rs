@@ -46,6 +46,8 @@ pub(crate) struct ClusterTomlKeyLocations {
     pub(crate) replicas: InputLocation,
     pub(crate) target_version: InputLocation,
     pub(crate) has_valid_versions: bool,
+    /// Whether the scenario gives an etcd version. Otherwise both follow from the Kubernetes versions.
+    pub(crate) has_etcd_version: bool,
 }
 
 /// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
@@ -63,7 +65,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     if ctx.is_kops && from.at_least(1, 23) {
         ctx.shutdown_grace = KOPS_NODE_SHUTDOWN_GRACE_PERIOD;
     }
-    let etcd = read_etcd(ctx, &cluster.optional("etcd"), from, to);
+    let (etcd, has_etcd_version) = read_etcd(ctx, &cluster.optional("etcd"), from, to);
     let plane = read_control_plane(ctx, &cluster.optional("control_plane"), from, to, etcd);
     let (control_plane, nodes, replicas) = plane;
     let timings = TableValues::read_or_defaults(&CLUSTER_TIMINGS_TABLE, &cluster.optional("timings"));
@@ -86,7 +88,12 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
         stress,
         instance_quota: quota,
         timings: build_component_latencies(&timings),
-        source_locations: ClusterTomlKeyLocations { replicas, target_version: target, has_valid_versions: versions },
+        source_locations: ClusterTomlKeyLocations {
+            replicas,
+            target_version: target,
+            has_valid_versions: versions,
+            has_etcd_version,
+        },
     }
 }
 
@@ -112,7 +119,9 @@ fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Ver
     (from, to, place, given)
 }
 
-fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Version) -> EtcdSpec {
+/// Also returns whether the table gives a version.
+fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Version) -> (EtcdSpec, bool) {
+    let mut has_version = false;
     let (mut etcd_from, mut etcd_to) = (of_kubernetes(from), of_kubernetes(to));
     let mut lines = [("from", etcd_from), ("to", etcd_to)]
         .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_CITATION}"));
@@ -123,7 +132,7 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
             if let Some(mut version) = reader.optional("version").table() {
                 for (index, (key, slot)) in [("from", &mut etcd_from), ("to", &mut etcd_to)].into_iter().enumerate() {
                     if let Some(given) = version.optional(key).version() {
-                        *slot = given;
+                        (*slot, has_version) = (given, true);
                         lines[index] = format!("version.{key} = \"{given}\"");
                     }
                 }
@@ -153,7 +162,7 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         let help = "set `cluster.etcd.election` to ten times `cluster.etcd.heartbeat`, as etcd's defaults do";
         ctx.problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     }
-    spec
+    (spec, has_version)
 }
 
 /// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
