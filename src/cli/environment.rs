@@ -19,11 +19,13 @@ use crate::cli::input::source::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
-const ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS: [(&str, &str); 9] = [
+const ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS: [(&str, &str); 11] = [
     ("seed", "runs"),
     ("runs", "seed"),
     ("quiet", "verbose"),
     ("verbose", "quiet"),
+    ("quiet", "full"),
+    ("full", "quiet"),
     ("write", "no_out"),
     ("no_out", "write"),
     ("no_out", "out"),

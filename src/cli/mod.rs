@@ -32,7 +32,7 @@ pub fn main() -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => return print_usage(&error).into(),
     };
-    let mut terminal = Terminal::new(args.color, args.quiet);
+    let mut terminal = Terminal::new(&args);
     if !scenario_variables.is_empty() {
         terminal.print_note(&format!("note: the scenario is changed by {}", scenario_variables.join(", ")));
     }

@@ -16,6 +16,7 @@ use super::output::toml_output::render_scenario;
 use super::sources::files::{InputFiles, SkippedFile};
 use super::workload::Workload;
 use crate::base::Collect;
+use crate::base::words::counted;
 use crate::config::escaped;
 use crate::import::syntax::file_names::FileNames;
 
@@ -116,6 +117,21 @@ impl Imported {
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.
     pub fn line(&self) -> String {
         let ValueOriginCounts { taken, guessed, lost } = self.counts;
+        let values = format!(": {} read, {guessed} assumed, {lost} not simulated", counted(taken as u64, "value"));
+        self.line_with(&values)
+    }
+
+    /// Like [`Imported::line`], without the counts of values. Says if the nodes are not in the input.
+    #[cfg(feature = "cli")]
+    pub(crate) fn short_line(&self) -> String {
+        let assumed = if self.tables.iter().any(super::assumed::has_estimated_count) { " (assumed)" } else { "" };
+        self.line_with(&match self.counts.lost {
+            0 => assumed.to_owned(),
+            lost => format!("{assumed}, {} not simulated", counted(lost as u64, "field")),
+        })
+    }
+
+    fn line_with(&self, values: &str) -> String {
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
         let skipped = match self.skipped.len() {
             0 => String::new(),
@@ -130,11 +146,10 @@ impl Imported {
             file => format!("; facts from {}", escaped(file)),
         };
         format!(
-            "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated{gaps}{skipped}{facts}",
+            "{} as {} on {}{values}{gaps}{skipped}{facts}",
             many(self.objects, "object"),
             many(self.apps, "workload"),
             many(self.machines as usize, "node"),
-            many(taken, "value"),
         )
     }
 

@@ -28,6 +28,7 @@ mod sections;
 mod terminal;
 #[cfg(all(test, feature = "cli"))]
 mod tests;
+#[cfg(feature = "cli")]
 mod title;
 
 #[cfg(feature = "cli")]

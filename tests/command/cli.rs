@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
 
 use crate::common::{TestDir, repository_root};
-use crate::harness::{CommandOutput, output_of, read_tree, rollproof, run_in};
+use crate::harness::{CommandOutput, output_of, read_tree, reproduce_arguments, rollproof, run_in};
 
 fn run_rollproof(arguments: &[&str]) -> CommandOutput {
     output_of(&mut rollproof(arguments))
@@ -67,9 +67,8 @@ fn missing_scenario_exits_2_and_names_the_file() {
 fn shipped_scenario_is_found_by_name_from_any_directory() {
     let folder = TestDir::new();
     for name in ["flaws/no-pre-stop", "no-pre-stop", "scenarios/flaws/no-pre-stop.toml"] {
-        let said = folder.run_args(&["run", name, "--set", "app.web.replicas=2"]).assert_code(1).stdout;
-        let again = format!("reproduce: rollproof run {name} --set app.web.replicas=2\n");
-        assert!(said.replace("\\\n", "").ends_with(&again), "{said}");
+        let said = folder.run_args(&["run", name, "--set", "app.web.replicas=2", "--full"]).assert_code(1).stdout;
+        assert_eq!(reproduce_arguments(&said), format!("run {name} --set app.web.replicas=2"));
     }
     folder.run("check no-prestp").assert_error(2, "did you mean `no-prestop`?");
 }
@@ -118,9 +117,9 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
 #[test]
 fn scenario_from_stdin_is_saved_for_the_reproduce_command() {
     let folder = TestDir::new();
-    let page = folder.run_with_stdin("run - --set app.web.replicas=2", MINIMAL_SCENARIO).assert_code(0).stdout;
-    let (_, again) = page.split_once("reproduce: rollproof ").expect("the report has a reproduce command");
-    let words: Vec<&str> = again.split([' ', '\n']).filter(|word| !matches!(*word, "" | "\\")).collect();
+    let page = folder.run_with_stdin("run - --set app.web.replicas=2 --full", MINIMAL_SCENARIO).assert_code(0).stdout;
+    let again = reproduce_arguments(&page);
+    let words: Vec<&str> = again.split_whitespace().collect();
     assert!(words[1].ends_with("scenario.toml"), "{again}");
     let second = folder.run_args(&words).assert_code(0).assert_stdout_has("stdin: strategy kops-1.15").stdout;
     assert_eq!(page.lines().next(), second.lines().next());

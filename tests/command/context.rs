@@ -203,7 +203,7 @@ fn an_upgrade_to_the_version_of_the_control_plane_starts_from_that_of_the_nodes(
 fn files_are_added_to_the_cluster_and_the_rerun_command_names_both() {
     let sandbox = FakeClusterDir::new();
     sandbox.append_to_file("work/cart.json", &deployment_json("cart").to_string());
-    let run = sandbox.run("run cart.json --context prod --no-out");
+    let run = sandbox.run("run cart.json --context prod --no-out --full");
     assert!(run.stderr.contains("as 3 workloads"), "{}", run.stderr);
     assert!(run.stderr.contains("`rollproof import cart.json --context prod`"), "{}", run.stderr);
     assert!(run.stdout.contains("rollproof run cart.json --context prod\n"), "{}", run.stdout);
@@ -325,7 +325,7 @@ fn render_option_runs_kustomize_kubectl_or_helm_without_extra_flags() {
     for (subcommand, name) in [("build", "a"), ("kustomize", "b"), ("template", "c")] {
         sandbox.append_to_file(&format!("cluster/{subcommand}.out"), &deployment_json(name).to_string());
     }
-    let run = sandbox.run("run overlay --render --no-out");
+    let run = sandbox.run("run overlay --render --no-out --full");
     assert!(run.stdout.contains("rollproof run overlay --render\n"), "{}{}", run.stdout, run.stderr);
     assert_eq!(sandbox.take_calls(), ["kubectl kustomize ./overlay"]);
     sandbox.run("import --render -- -chart").assert_refused("helm was not found on PATH");

@@ -164,8 +164,8 @@ fn shell_completions_and_man_pages_cover_the_subcommands() {
 #[test]
 fn no_out_flag_writes_no_files() {
     let home = TestDir::with_files(&[("plan.toml", SINGLE_REPLICA)]);
-    let CommandOutput { stdout: shown, stderr: said, .. } = home.run("run plan.toml --no-out").assert_code(1);
-    assert!(shown.ends_with("\nreproduce: rollproof run plan.toml\n") && said.is_empty(), "{shown}{said}");
+    let CommandOutput { stdout: shown, stderr: said, .. } = home.run("run plan.toml --no-out --full").assert_code(1);
+    assert!(shown.contains("\nreproduce: rollproof run plan.toml\n") && said.is_empty(), "{shown}{said}");
     assert_eq!(fs::read_dir(home.path()).expect("the item exists").count(), 1);
 }
 
@@ -226,8 +226,8 @@ fn scenario_without_traffic_warns_that_request_loss_is_untested() {
     let home = TestDir::with_files(&[("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"))]);
     home.run("run plan.toml --no-out")
         .assert_code(0)
-        .assert_stdout_has("→ The scenario sends no requests, so this run cannot detect request loss.");
-    let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out"];
+        .assert_says("NEXT The scenario sends no requests, so this run cannot detect request loss.");
+    let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out", "--full"];
     home.run_args(&asked)
         .assert_code(0)
         .assert_stdout_has("→ The scenario sends no requests, so request loss was not tested")

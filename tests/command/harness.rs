@@ -132,6 +132,13 @@ pub fn collapse_whitespace(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+/// The arguments of the `reproduce:` command in a full report.
+#[track_caller]
+pub fn reproduce_arguments(report: &str) -> String {
+    let (_, rest) = report.split_once("\nreproduce: rollproof ").expect("the report has a reproduce command");
+    rest.replace("\\\n", "").lines().next().unwrap_or_default().to_owned()
+}
+
 /// Returns the alphabetically first subdirectory, such as the result of the only run under `output/SCENARIO`.
 #[track_caller]
 pub fn first_subdirectory(dir: &Path) -> PathBuf {

@@ -69,7 +69,7 @@ fn finding_locations(output: &CommandOutput) -> Vec<String> {
 fn values_release_name_and_namespace_reach_helm_and_the_printed_commands() {
     let dir = shop();
     let options = "--render --values prod.yaml --values a,b.yaml --release-name eu --default-namespace shop";
-    run(&dir, "run deploy/chart --render -f prod.yaml -f a,b.yaml --release-name eu -n shop --no-out")
+    run(&dir, "run deploy/chart --render -f prod.yaml -f a,b.yaml --release-name eu -n shop --no-out --full")
         .assert_code(1)
         .assert_stderr_has(&format!("rollproof import deploy/chart {options}"))
         .assert_stdout_has("--release-name eu")
@@ -167,7 +167,7 @@ fn a_value_is_advised_only_if_it_changes_nothing_but_the_fix() {
 #[test]
 fn piped_output_of_helm_gets_a_post_renderer() {
     let dir = shop();
-    dir.run_with_stdin("advise - --seeds 1 --patch fixes", workload("shop", "web"))
+    dir.run_with_stdin("advise - --seeds 1 --patch fixes --full", workload("shop", "web"))
         .assert_stdout_has("--post-renderer=./fixes/post-renderer/run.sh");
     assert!(dir.join("fixes/post-renderer/plugin.yaml").exists() && !dir.join("fixes/values.yaml").exists());
 }
@@ -185,8 +185,10 @@ fn a_cluster_definition_is_left_out_of_the_steps_to_apply_a_patch() {
     dir.write("rendered.yaml", &web);
     dir.write("prefixed/kustomization.yaml", "namePrefix: prod-\n");
     std::os::unix::fs::symlink(dir.join("bin/helm"), dir.join("bin/kustomize")).unwrap();
-    run(&dir, "advise kind.yaml web.yaml --seeds 1 --patch a").assert_stdout_has("create --resources web.yaml\n");
-    run(&dir, "advise kind.yaml prefixed --render --seeds 1 --patch b").assert_stdout_has("mkdir prefixed-patched");
+    run(&dir, "advise kind.yaml web.yaml --seeds 1 --patch a --full")
+        .assert_stdout_has("create --resources web.yaml\n");
+    run(&dir, "advise kind.yaml prefixed --render --seeds 1 --patch b --full")
+        .assert_stdout_has("mkdir prefixed-patched");
 }
 
 #[test]

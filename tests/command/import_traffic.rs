@@ -70,7 +70,7 @@ fn a_failed_upgrade_names_its_target_and_omits_the_pool_of_the_simulated_clients
     let node = "---\n{apiVersion: v1, kind: Node, metadata: {name: main-1}, status: {allocatable: {cpu: '4', \
         memory: 16Gi}, conditions: [{type: Ready, status: 'True'}], nodeInfo: {kubeletVersion: v1.33.0}}}\n";
     let dir = TestDir::with_files(&[("all.yaml", &(manifests + node))]);
-    let output = dir.run("run all.yaml --no-out --seed 1 --to 1.35 --strategy eks-managed").assert_code(1);
+    let output = dir.run("run all.yaml --no-out --seed 1 --to 1.35 --strategy eks-managed --full").assert_code(1);
     let output = output.assert_says("1.33.0 to 1.35.0").assert_says("1 node not upgraded");
     assert!(!output.stdout.contains("\n  clients "), "{}", output.stdout);
 }

@@ -45,6 +45,7 @@ mod runbooks;
 mod safe_fixes;
 mod sarif;
 mod scope;
+mod screen;
 mod shards;
 mod sigterm;
 mod unused_input;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::common::TestDir;
-use crate::harness::{CommandOutput, first_subdirectory, output_with_stdin};
+use crate::harness::{CommandOutput, first_subdirectory, output_with_stdin, reproduce_arguments};
 
 const SCENARIO_TOML: &str = r#"schema = 1
 [cluster]
@@ -266,10 +266,9 @@ fn an_invalid_env_var_is_named_in_the_error() {
 fn the_reproduce_command_includes_values_from_the_environment() {
     let workspace = WorkingDir::new();
     let variables = [("TO", "1.33.4"), ("SET", "app.web.replicas=3"), ("LOAD", "2"), ("SEED", "7")];
-    let report = workspace.stdout("run plan.toml --no-out", &variables);
-    let (_, command) = report.split_once("reproduce:").unwrap();
-    let command = command.replace(['\\', '\''], "").replacen("rollproof", "", 1);
-    assert_eq!(workspace.stdout(&format!("{command} --no-out"), &[]), report, "{command}");
+    let report = workspace.stdout("run plan.toml --no-out --full", &variables);
+    let command = reproduce_arguments(&report).replace('\'', "");
+    assert_eq!(workspace.stdout(&format!("{command} --no-out --full"), &[]), report, "{command}");
 }
 
 #[test]

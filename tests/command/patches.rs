@@ -83,7 +83,7 @@ fn suggested_apply_commands_match_the_kind_of_input() {
             "kubectl patch deployment/web -n shop --patch-file \\\n      fixes/deployment-web.yaml\n",
         ),
     ] {
-        let (code, text) = run_advise(files, &format!("{input} --patch fixes"));
+        let (code, text) = run_advise(files, &format!("{input} --patch fixes --full"));
         assert!(code == Some(0) && text.contains(command) && text.contains("restarts the pods"), "{text}");
     }
 }

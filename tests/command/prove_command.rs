@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::common::TestDir;
-use crate::harness::{first_subdirectory, read_tree};
+use crate::harness::{first_subdirectory, read_tree, reproduce_arguments};
 use crate::shards::UNNAMED_SCENARIO_TOML;
 
 fn dir_with_control_plane_scenario() -> TestDir {
@@ -36,12 +36,11 @@ fn prove_exit_code_reflects_the_verdict_or_error() {
 #[test]
 fn a_failed_proof_can_be_replayed_verified_and_explained() {
     let folder = dir_with_control_plane_scenario();
-    let page = folder.run(&format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop")).stdout;
+    let page = folder.run(&format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop --full")).stdout;
     assert!(page.starts_with("✗ REFUTED: masters"), "{page}");
     assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
-    let (_, words) = page.split_once("reproduce: ").expect("the report has a reproduce command");
-    let words = words.replace("\\\n", "").replace("rollproof ", "");
-    assert_eq!(folder.run(words.trim()).code, Some(1), "{words}");
+    let words = reproduce_arguments(&page);
+    assert_eq!(folder.run(&words).code, Some(1), "{words}");
     let home = words.split(' ').nth(1).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
     let home = home.to_string_lossy();
     folder.run(&format!("verify {home}/certificate.json --every 2")).assert_code(0);
@@ -53,12 +52,11 @@ fn a_failed_proof_can_be_replayed_verified_and_explained() {
 #[test]
 fn failure_probability_is_reported_and_its_certificate_verifies() {
     let folder = dir_with_control_plane_scenario();
-    let asked = "prove masters.toml --kinds etcd-member-stop --bound 0.05 --seeds 200 --faults-per-hour 0.5";
+    let asked = "prove masters.toml --kinds etcd-member-stop --bound 0.05 --seeds 200 --faults-per-hour 0.5 --full";
     let page = folder.run(asked).stdout;
     assert!(page.contains("\nFAILURE PROBABILITY  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
-    let (_, words) = page.split_once("reproduce: ").expect("one fault refutes the plan");
-    let words = words.replace("\\\n", "");
-    let home = words.split(' ').nth(2).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
+    let words = reproduce_arguments(&page);
+    let home = words.split(' ').nth(1).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
     folder.run(&format!("verify {}/certificate.json", home.to_string_lossy())).assert_code(0);
     for wrong in [asked.replace("0.5", "-1"), format!("{asked} --faults 0")] {
         assert_eq!(folder.run(&wrong).code, Some(2), "{wrong}");
@@ -174,7 +172,7 @@ fn comparisons_with_different_inputs_get_separate_folders() {
 #[test]
 fn two_plans_are_compared_on_the_same_seeds() {
     let folder = dir_with_control_plane_scenario();
-    let vary = "compare masters.toml --vary cluster.control_plane.replicas=3,5 --seeds 8";
+    let vary = "compare masters.toml --vary cluster.control_plane.replicas=3,5 --seeds 8 --full";
     let found = folder.run(vary);
     let page = found.assert_code(0).stdout;
     assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
@@ -207,5 +205,5 @@ fn merged_proof_shards_equal_an_unsharded_proof() {
 
 #[test]
 fn a_fail_fast_proof_does_not_call_its_counterexample_minimized() {
-    TestDir::new().run("prove no-prestop --faults 0 --fail-fast").assert_code(1).assert_says("not minimized");
+    TestDir::new().run("prove no-prestop --faults 0 --fail-fast --full").assert_code(1).assert_says("not minimized");
 }

@@ -69,7 +69,7 @@ fn a_saved_shell_session_gives_the_same_results_as_running_its_runbook() {
     // The drain of an unknown node is not saved, because the runbook would then fail as untested.
     let typed = "kubectl drain workers-9\nkubectl get node workers-9\nkubectl cordon workers-2\nundo\n\
                  fault node-power-off workers-1 lasting=1m\nsleep 5m\nsave saved.sh\n";
-    let shell = folder.run_with_stdin("shell book-ch18 --to 1.14.10 --seed 3", typed);
+    let shell = folder.run_with_stdin("shell book-ch18 --to 1.14.10 --seed 3 --full", typed);
     let run = folder.run("run book-ch18 --to 1.14.10 --seed 3 --runbook saved.sh -o json").json();
     let exit_codes: Vec<&Json> =
         run["upgrade"]["commands"].as_array().unwrap().iter().map(|c| &c["exit_code"]).collect();

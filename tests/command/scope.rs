@@ -194,7 +194,9 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
     assert_eq!(start_up["affected"], json!(["bare"]));
     assert_eq!(start_up["option"], "--set app.bare.start_up=TIME");
     assert_eq!(assumptions(&ran, "request-rate")[0]["flips_verdict"], false);
-    input.run(&["run", "--seed", "1", "--no-out"], &no_pauses).assert_says("Check this with `rollproof measure`.");
+    input
+        .run(&["run", "--seed", "1", "--no-out", "--full"], &no_pauses)
+        .assert_says("Check this with `rollproof measure`.");
 }
 
 #[test]
@@ -207,7 +209,7 @@ fn start_up_times_that_the_liveness_probe_would_kill_are_not_tried_as_assumption
 #[test]
 fn strict_fails_on_an_assumption_until_its_value_is_set() {
     let input = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("web")));
-    let ran = input.run(&["run"], &["--no-out", "--strict"]).assert_code(3);
+    let ran = input.run(&["run"], &["--no-out", "--strict", "--full"]).assert_code(3);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
     ran.assert_says(assumed).assert_says("assumed: strategy eks-managed");
     // A value that is set on the command line no longer counts as assumed, even if it equals the assumed value.
@@ -264,7 +266,7 @@ fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assump
         traffic.users = { from = "outside", rps = 10 }
     "#;
     let input = InputDir::new("plan.toml", plan);
-    let ran = input.run(&["run"], &[]);
+    let ran = input.run(&["run"], &["--full"]);
     let assumed = "ASSUMED The load balancer of workload `web` has connection";
     ran.assert_code(0).assert_says(assumed);
     input.dir.run_args(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()]).assert_code(0);

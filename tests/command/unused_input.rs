@@ -84,7 +84,8 @@ fn facts_cannot_require_more_copies_in_sync_than_exist() {
 fn the_default_namespace_can_be_given() {
     let dir = web_with(&[]);
     dir.run("import app --default-namespace shop").assert_stdout_has("object = \"Deployment shop/web\"");
-    dir.run("check app --default-namespace shop").assert_stderr_has("rollproof import app --default-namespace shop");
+    dir.run("check app --default-namespace shop --full")
+        .assert_stderr_has("rollproof import app --default-namespace shop");
     dir.run("import app --default-namespace Shop/a").assert_code(2);
 }
 

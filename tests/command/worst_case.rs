@@ -50,7 +50,7 @@ fn each_finding_has_a_command_that_replays_it() {
 #[test]
 fn a_result_that_describes_a_later_run_keeps_its_folder_and_can_be_explained() {
     let home = with_manifests(&app("web", 2, "100m", None));
-    home.run("run app.yaml --strategy gke-surge --seeds 3 --out out")
+    home.run("run app.yaml --strategy gke-surge --seeds 3 --out out --full")
         .assert_code(1)
         .assert_says("only if replicas share a node. Replay: --seed 2 --set cluster.placement=packed")
         .assert_says("sections below describe seed 2 with cluster.placement=packed:");
@@ -82,7 +82,7 @@ fn the_number_of_threads_changes_no_byte() {
 #[test]
 fn a_finding_from_the_unblocked_run_says_so() {
     let home = with_manifests(&(app("search", 2, "100m", Some("minAvailable: 2")) + &app("cart", 1, "100m", None)));
-    home.run("run app.yaml --seed 1 --no-out")
+    home.run("run app.yaml --seed 1 --no-out --full")
         .assert_says("Seen once nothing blocks the drains")
         .assert_says("seed 1, with its drain blockers:");
 }
@@ -110,7 +110,7 @@ fn advice_does_not_hold_unless_its_proof_with_one_fault_does() {
 fn a_workload_that_holds_without_a_pdb_is_named_under_the_verdict() {
     let home = with_manifests(&(app("web", 2, "100m", None) + &app("cart", 2, "100m", PROTECTED)));
     let ran = home.run("run app.yaml --strategy gke-surge --seed 1 --no-out").assert_code(0);
-    ran.assert_says("protected only by timing, not by a PodDisruptionBudget: shop/web assumed");
+    ran.assert_says("protected only by timing, not by a PodDisruptionBudget: shop/web ASSUMED");
 }
 
 #[test]

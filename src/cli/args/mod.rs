@@ -56,6 +56,11 @@ pub(crate) struct Args {
     #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL_HELP_HEADING)]
     pub(crate) quiet: bool,
 
+    /// Print the whole report instead of one screen
+    #[arg(long, global = true, conflicts_with = "quiet", value_parser = on_off_flag_parser())]
+    #[arg(env = "ROLLPROOF_FULL", help_heading = GLOBAL_HELP_HEADING)]
+    pub(crate) full: bool,
+
     /// Print more detail about the run on stderr
     #[arg(short, long, global = true, value_parser = on_off_flag_parser())]
     #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL_HELP_HEADING)]

@@ -1,11 +1,13 @@
 //! `rollproof advise`: finds and tests the fewest changes that make a scenario meet its pass criteria.
 
+use std::path::Path;
+
 use rollproof::Scenario;
 use rollproof::prove::advise::{Advice, AdviseOptions, SHORT_RUN, quick_advice};
 use rollproof::prove::patch::PatchVerdicts;
 use rollproof::prove::{ExecOptions, NoJournal};
+use rollproof::report::look::Detail;
 use rollproof::report::patch_text::{self, WrittenPatch};
-use rollproof::report::text::Style;
 use rollproof::report::{advise_text, fixed_scenario};
 use serde::Serialize;
 
@@ -17,7 +19,7 @@ use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::result;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::files::read_text;
+use crate::cli::storage::files::{OutputDir, read_text};
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.
@@ -90,7 +92,7 @@ fn write_fixes_and_print_advice(
     mut delivery: Option<WrittenPatch<'_>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let written = write_patch_dir_and_scenario_with_fixes(options, source, &advice, delivery.as_mut(), terminal);
+    let scenario_text = options.apply.as_ref().map(|file| (file, scenario_toml_with_fixes_applied(source, &advice)));
     let mut result = advice.clone();
     if let Some(WrittenPatch { patch, verified: Some(PatchVerdicts { patch_only, with_manual, .. }), .. }) = &delivery {
         let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
@@ -98,42 +100,43 @@ fn write_fixes_and_print_advice(
         let delivered = if options.patch.is_some() { Some(patch_only) } else { complete };
         delivered.into_iter().for_each(|trial| trial.correct(&mut result));
     }
-    let page = |terminal: &Terminal| {
-        let style = terminal.color_and_width();
-        let page =
-            advise_text::render_within(&advice, &Style { color: style.color, command: Vec::new() }, style.columns);
-        let Some(delivery) = delivery.as_ref().filter(|_| !advice.changes.is_empty()) else { return page };
-        patch_text::headline(delivery, advice.verdict, style) + &page + &patch_text::render(delivery, style)
+    let folder = options.patch.as_deref().zip(delivery.as_mut());
+    let written = folder.map_or(Ok(()), |(folder, it)| write_patch(folder, it, &advice, &options.input, terminal));
+    // The scenario comes second, because it may be inside the patch folder.
+    let written = written.and_then(|()| {
+        let Some((file, text)) = &scenario_text else { return Ok(()) };
+        init::create_file(file, text).map(|()| terminal.print_written_path(file))
+    });
+    let applied = options.apply.as_ref().filter(|_| written.is_ok()).map(|file| file.to_string_lossy());
+    let page = |on: &Terminal| {
+        advise_text::screen(&advice, delivery.as_ref(), applied.as_deref(), on.color_and_width(), on.detail())
     };
     let json = AdviceJsonOutput { advice: &result, patch: delivery.as_ref() };
     result::print_result(args, terminal, &json, page, written)?;
     Ok(result.verdict.into())
 }
 
-/// Writes the `--patch` directory, then the `--apply` scenario file, which may be inside that directory.
-fn write_patch_dir_and_scenario_with_fixes(
-    options: &AdviseArgs,
-    source: &ScenarioSource,
+/// Writes the `--patch` folder with the full report, and records it in `delivery`.
+fn write_patch(
+    folder: &Path,
+    delivery: &mut WrittenPatch<'_>,
     advice: &Advice,
-    delivery: Option<&mut WrittenPatch<'_>>,
+    input: &ScenarioArgs,
     terminal: &Terminal,
 ) -> Result<(), Failure> {
-    if let Some((folder, delivery)) = options.patch.as_ref().zip(delivery) {
-        let files = delivery.patch.files_to_write();
-        delivery.is_empty = files.is_empty();
-        if files.is_empty() {
-            terminal.print_note("note: there is nothing to patch, so --patch wrote no folder");
-        } else {
-            patch::write_folder_atomically(folder, &files)?;
-            delivery.folder = Some(folder.to_string_lossy().into_owned());
-            delivery.apply = patch::instructions_to_apply_patch(delivery.patch, folder, &options.input);
-            terminal.print_written_path(folder);
-        }
+    let files = delivery.patch.files_to_write();
+    delivery.is_empty = files.is_empty();
+    if files.is_empty() {
+        terminal.print_note("note: there is nothing to patch, so --patch wrote no folder");
+        return Ok(());
     }
-    if let Some(file) = &options.apply {
-        init::create_file(file, &scenario_toml_with_fixes_applied(source, advice))?;
-        terminal.print_written_path(file);
-    }
+    patch::write_folder_atomically(folder, &files)?;
+    delivery.folder = Some(folder.to_string_lossy().into_owned());
+    // The instructions resolve the folder's path, so the report can only be added once the folder exists.
+    delivery.apply = patch::instructions_to_apply_patch(delivery.patch, folder, input);
+    let report = advise_text::screen(advice, Some(delivery), None, false.into(), Detail::Full);
+    OutputDir::from_path_unchecked(folder).write(patch_text::REPORT_FILE, report.as_bytes())?;
+    terminal.print_written_path(folder);
     Ok(())
 }
 

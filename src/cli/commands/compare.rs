@@ -76,7 +76,7 @@ pub(crate) fn run_compare_command(
         flags.write.iter().for_each(|format| terminal.print_written_path(&folder.path().join(format.file)));
         Ok(())
     });
-    let page = |on: &Terminal| compare_text::within(&comparison, on.color_and_width().columns, on.uses_color());
+    let page = |on: &Terminal| compare_text::screen(&comparison, on.color_and_width(), on.detail());
     result::print_result(args, terminal, &comparison, page, written)?;
     Ok(comparison.verdict().into())
 }

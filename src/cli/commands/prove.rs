@@ -97,7 +97,7 @@ pub(crate) fn run_prove_command(
         save_proof_and_get_replay_command(&folder, &scenario, &prove_options, options, &proof, terminal)
     });
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
-    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.color_and_width().columns);
+    let page = |on: &Terminal| prove_text::screen(&proof, &style, on.color_and_width().columns, on.detail());
     result::print_result(args, terminal, &proof, page, written.map(drop))?;
     result::conclude(args, terminal, proof.verdict, proof.gate.as_ref())
 }

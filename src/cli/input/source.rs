@@ -8,6 +8,7 @@ use crate::base::Collect;
 use rollproof::import::{self, Imported, InputFiles, Options, import, is_manifests};
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
+use rollproof::report::look::Detail;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped::{self, BuiltinScenario};
 use rollproof::scenario::{self, RunbookFile, Scenario};
@@ -116,14 +117,18 @@ impl ScenarioSource {
         words.extend(scenario_args.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
         let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
-        let (line, warnings) = (imported.line(), warnings.collect_vec());
+        let warnings = warnings.collect_vec();
         warnings.iter().take(MAX_PRINTED_IMPORT_WARNINGS).for_each(|warning| terminal.print_note(&warning.to_string()));
         let more = match warnings.len().saturating_sub(MAX_PRINTED_IMPORT_WARNINGS) {
             0 => String::new(),
             count => format!("{} and ", counted(count as u64, "more warning")),
         };
-        let command = escaped(&command);
-        terminal.print_note(&format!("imported: {line}\n  run `{command}` to see {more}the source of each value"));
+        let is_full = terminal.detail() == Detail::Full;
+        let line = if is_full { imported.line() } else { imported.short_line() };
+        terminal.print_wrapped_note(&format!("imported: {line}"));
+        if is_full || !more.is_empty() {
+            terminal.print_note(&format!("  run `{}` to see {more}the source of each value", escaped(&command)));
+        }
         Ok(ScenarioSource::Manifests(Box::new(ImportedManifests { files, options, imported })))
     }
 

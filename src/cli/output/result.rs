@@ -3,7 +3,7 @@
 
 use rollproof::report::formats::{Format, RenderedResult, ResultOrigin, reproduce, sarif};
 use rollproof::report::look::TerminalStyle;
-use rollproof::report::text::{self, ReportDestination, Style};
+use rollproof::report::text::{self, Style};
 use rollproof::report::{gate_text, json};
 use rollproof::sim::FinishedRun;
 use rollproof::sim::outcome::Verdict;
@@ -58,7 +58,7 @@ pub(crate) fn conclude(
 /// Renders the text report of a run for this terminal. `command` reproduces the run.
 pub(crate) fn render_run_report(terminal: &Terminal, run: &FinishedRun, command: Vec<String>) -> String {
     let TerminalStyle { color, columns } = terminal.color_and_width();
-    text::render_for(&run.outcome, run.trace.as_ref(), &Style { color, command }, ReportDestination::Window(columns))
+    text::screen(&run.outcome, run.trace.as_ref(), &Style { color, command }, columns, terminal.detail())
 }
 
 /// Writes the files of `--write` to a folder that already has the copy of the scenario. `command` repeats the result.

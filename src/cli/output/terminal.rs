@@ -5,10 +5,10 @@ use std::path::Path;
 
 use anstream::{AutoStream, ColorChoice};
 use rollproof::Scenario;
-use rollproof::report::look::{DEFAULT_COLUMNS, TerminalStyle};
+use rollproof::report::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use rollproof::report::safe::wrap_verbatim;
 
-use crate::cli::args::ColorMode;
+use crate::cli::args::{Args, ColorMode};
 use crate::cli::exit::{Failure, escaped_path};
 use crate::cli::interrupt::Interrupt;
 
@@ -17,14 +17,15 @@ pub(crate) struct Terminal {
     stdout: PipeTolerantWriter<io::Stdout>,
     color: bool,
     quiet: bool,
+    detail: Detail,
     interrupt: Interrupt,
 }
 
 impl Terminal {
     /// Sets up the standard streams and installs the Ctrl-C handler.
-    pub(crate) fn new(color: ColorMode, is_quiet: bool) -> Terminal {
+    pub(crate) fn new(args: &Args) -> Terminal {
         let stdout = io::stdout();
-        let color = match color {
+        let color = match args.color {
             ColorMode::Always => true,
             ColorMode::Never => false,
             // `AutoStream::choice` reads NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a
@@ -32,7 +33,8 @@ impl Terminal {
             ColorMode::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
         };
         let stdout = PipeTolerantWriter { out: stdout, closed: false };
-        Terminal { stdout, color, quiet: is_quiet, interrupt: Interrupt::install() }
+        let detail = if args.full { Detail::Full } else { Detail::Short };
+        Terminal { stdout, color, quiet: args.quiet, detail, interrupt: Interrupt::install() }
     }
 
     pub(crate) const fn ctrl_c_flag(&self) -> &Interrupt {
@@ -41,6 +43,10 @@ impl Terminal {
 
     pub(crate) const fn uses_color(&self) -> bool {
         self.color
+    }
+
+    pub(crate) const fn detail(&self) -> Detail {
+        self.detail
     }
 
     /// Whether to draw progress indicators: stderr is a terminal and `--quiet` is off.
@@ -81,6 +87,11 @@ impl Terminal {
         }
     }
 
+    /// Like [`Terminal::print_note`], but wraps one line of prose.
+    pub(crate) fn print_wrapped_note(&self, line: &str) {
+        self.print_note(&wrap_verbatim(line, self.color_and_width().clamped_columns()).join("\n"));
+    }
+
     pub(crate) fn print_warnings(&self, scenario: &Scenario) {
         if !scenario.warnings.is_empty() {
             self.print_note(&format!("{:#}", scenario.warnings));
@@ -101,7 +112,8 @@ fn verdict_lines_of_report(report_text: &str) -> &str {
 
 /// Measures the terminal's width by having clap wrap a help text, because the standard library cannot query it.
 fn terminal_width() -> usize {
-    let words = "a ".repeat(500);
+    // The first line has an even length and the others an odd one, so that one of them fills the width.
+    let words = format!("a{}", "a ".repeat(500));
     let help =
         clap::Command::new("columns").max_term_width(0).about(words).help_template("{about}").render_help().to_string();
     help.lines().map(str::len).max().unwrap_or_default()

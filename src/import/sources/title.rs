@@ -23,8 +23,12 @@ impl Input {
         };
         let paths = self.paths.iter().filter(is_manifest).filter_map(resolve).collect_vec();
         let shared = paths.first()?.ancestors().find(|shared| paths.iter().all(|path| path.starts_with(shared)))?;
-        // A pipe, such as `<(helm template)`, has no meaningful name.
-        let name = if shared.is_file() { shared.file_stem() } else { shared.file_name().filter(|_| shared.is_dir()) };
+        let name = match shared.metadata() {
+            Ok(found) if found.is_file() => shared.file_stem(),
+            // A pipe, such as `<(helm template)`, has no meaningful name.
+            Ok(found) if !found.is_dir() => None,
+            Ok(_) | Err(_) => shared.file_name(),
+        };
         Some(name?.to_string_lossy().into_owned())
     }
 }

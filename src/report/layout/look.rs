@@ -1,4 +1,4 @@
-//! Terminal settings for text reports: colour and width.
+//! Terminal settings for text reports: colour, width and amount of detail.
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::TerminalStyle as Look;
@@ -28,4 +28,13 @@ impl From<bool> for TerminalStyle {
     fn from(color: bool) -> TerminalStyle {
         TerminalStyle { color, columns: DEFAULT_COLUMNS }
     }
+}
+
+/// How much of a report is printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// The verdict, what is wrong, what limits the verdict, and one next step.
+    Short,
+    /// Everything, as in `report.txt`.
+    Full,
 }

@@ -1,13 +1,20 @@
 //! Builds a text report with a maximum line width and optional colour.
 //!
 //! Long lines are wrapped, never truncated, because the end of a verdict matters as much as its start.
+//!
+//! The short and the full report come from the same code, which asks [`Page::is_full`] before it prints a detail.
 
 use anstyle::{AnsiColor, Style as Ink};
 
 use super::command::shell_quoted_lines;
-use super::look::TerminalStyle;
-use crate::report::safe::{columns, escaped, wrap_verbatim, wrapped};
+use super::look::{Detail, TerminalStyle};
+use crate::report::safe::{columns, escaped, fit, wrap_verbatim, wrapped};
 use crate::sim::outcome::Verdict;
+
+/// The lines that a terminal of 24 rows shows above the next prompt.
+const SCREEN_LINES: usize = 23;
+/// The fewest spaces between a title and the text at the right edge.
+const MIN_ASIDE_GAP: usize = 2;
 
 /// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +23,7 @@ pub(crate) enum ColorRole {
     Failure,
     Warning,
     Heading,
+    Accent,
     Dim,
 }
 
@@ -26,6 +34,7 @@ impl ColorRole {
             ColorRole::Failure => AnsiColor::Red.on_default().bold(),
             ColorRole::Warning => AnsiColor::Yellow.on_default().bold(),
             ColorRole::Heading => Ink::new().bold(),
+            ColorRole::Accent => AnsiColor::Cyan.on_default(),
             ColorRole::Dim => Ink::new().dimmed(),
         }
     }
@@ -45,6 +54,9 @@ pub(crate) struct Page {
     text: String,
     color: bool,
     columns: usize,
+    detail: Detail,
+    /// The colour, label and remaining text of the first verdict.
+    verdict: Option<(ColorRole, String, String)>,
 }
 
 impl Page {
@@ -56,7 +68,16 @@ impl Page {
 
     /// Creates an empty page that is exactly `columns` wide.
     pub(crate) const fn with_width(columns: usize, color: bool) -> Page {
-        Page { text: String::new(), color, columns }
+        Page { text: String::new(), color, columns, detail: Detail::Full, verdict: None }
+    }
+
+    /// Sets the amount of detail. A new page is full.
+    pub(crate) fn with_detail(self, detail: Detail) -> Page {
+        Page { detail, ..self }
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.detail == Detail::Full
     }
 
     pub(crate) const fn columns(&self) -> usize {
@@ -100,6 +121,57 @@ impl Page {
         self.push_trimmed_lines(parts);
     }
 
+    /// Like [`Page::styled_line`], and remembers the first such line for [`Page::finish_for_screen`].
+    pub(crate) fn verdict(&mut self, tone: ColorRole, head: &str, rest: &str) {
+        self.verdict.get_or_insert_with(|| (tone, head.to_owned(), rest.to_owned()));
+        self.styled_line(tone, head, rest);
+    }
+
+    /// Appends a line of pieces, each with its colour. The caller must have escaped them, and they must fit the page.
+    pub(crate) fn spans(&mut self, spans: &[(Option<ColorRole>, String)]) {
+        for (tone, text) in spans {
+            let ink = tone.filter(|_| self.color).map(ColorRole::ansi_style).unwrap_or_default();
+            self.text.push_str(&format!("{ink}{text}{ink:#}"));
+        }
+        self.text.truncate(self.text.trim_end_matches(' ').len());
+        self.text.push('\n');
+    }
+
+    /// Like [`Page::styled_paragraph`], with `aside` at the right edge of the last line, or on a further line if it
+    /// does not fit there.
+    pub(crate) fn title(&mut self, tone: ColorRole, label: &str, title: &str, aside: Option<&str>) {
+        let (margin, room) = (columns(label), self.columns.saturating_sub(columns(label)));
+        let mut lines = wrapped(title, room);
+        if let Some((aside, last)) = aside.zip(lines.last_mut()) {
+            match room.checked_sub(columns(last) + columns(&escaped(aside))).filter(|gap| *gap >= MIN_ASIDE_GAP) {
+                Some(gap) => *last += &format!("{}{aside}", " ".repeat(gap)),
+                None => lines.extend(wrapped(aside, room)),
+            }
+        }
+        let mut lines = lines.into_iter();
+        self.styled_line(tone, label, &lines.next().unwrap_or_default());
+        lines.for_each(|line| self.line(&format!("{}{line}", " ".repeat(margin))));
+    }
+
+    /// Appends the one next step of a short report. `more` says where the rest of the report is.
+    pub(crate) fn next_step(&mut self, step: &str, more: &str) {
+        self.blank_line();
+        self.title(ColorRole::Heading, "NEXT    ", step, Some(more));
+    }
+
+    /// Appends what to do next. A short report has only the last step, which `command` carries out if it has words.
+    pub(crate) fn next_steps(&mut self, steps: &[String], command: &[String]) {
+        if self.is_full() {
+            self.heading("NEXT", "");
+            steps.iter().for_each(|step| self.paragraph("  → ", step));
+        } else if let Some(step) = steps.last() {
+            self.next_step(step, "(--full shows more)");
+        }
+        if !command.is_empty() {
+            self.verbatim(&shell_quoted_lines("   ", command));
+        }
+    }
+
     /// Appends word-wrapped text. The first line starts with `first_line_prefix`, and the others are indented by its
     /// width.
     pub(crate) fn paragraph(&mut self, first_line_prefix: &str, text: &str) {
@@ -112,10 +184,7 @@ impl Page {
 
     /// Like [`Page::paragraph`], with `first_line_prefix` coloured.
     pub(crate) fn styled_paragraph(&mut self, tone: ColorRole, first_line_prefix: &str, text: &str) {
-        let margin = columns(first_line_prefix);
-        let mut lines = wrapped(text, self.columns.saturating_sub(margin)).into_iter();
-        self.styled_line(tone, first_line_prefix, &lines.next().unwrap_or_default());
-        lines.for_each(|line| self.line(&format!("{}{line}", " ".repeat(margin))));
+        self.title(tone, first_line_prefix, text, None);
     }
 
     /// Appends a note such as `and 12 more nodes` to a shortened list, unless `omitted` is zero.
@@ -141,11 +210,32 @@ impl Page {
         }
     }
 
+    /// Appends an empty line and whatever `print` appends, or nothing if that is nothing.
+    pub(crate) fn block(&mut self, print: impl FnOnce(&mut Page)) {
+        let start = self.text.len();
+        print(self);
+        if self.text.len() > start {
+            self.text.insert(start, '\n');
+        }
+    }
+
     pub(crate) fn blank_line(&mut self) {
         self.text.push('\n');
     }
 
     pub(crate) fn finish(self) -> String {
+        self.text
+    }
+
+    /// Like [`Page::finish`], but repeats the verdict as the last line if it would scroll off the screen. A long
+    /// verdict is cut there, since the report already has all of it.
+    pub(crate) fn finish_for_screen(mut self) -> String {
+        if let Some((tone, head, rest)) = self.verdict.take().filter(|_| self.text.lines().count() > SCREEN_LINES) {
+            let head = fit(&head, self.columns);
+            let rest = fit(&rest, self.columns - columns(&head));
+            self.blank_line();
+            self.spans(&[(Some(tone), head), (None, rest)]);
+        }
         self.text
     }
 }

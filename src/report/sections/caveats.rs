@@ -1,10 +1,12 @@
 //! The report lines that list a verdict's limitations: input that is not simulated, settings that were guessed because
 //! the manifests do not give them, and problems that the cluster had before the upgrade.
 
+use super::assumptions;
 use crate::base::Collect;
 use crate::import::FACTS_FILE;
 use crate::report::figures::counted;
 use crate::report::layout::page::Page;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
@@ -27,11 +29,6 @@ pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static
     })
 }
 
-/// Whether [`print_caveats_section`] prints anything.
-pub(crate) fn is_caveats_section_printed(caveats: &Caveats, existing_problems: &[String], verdict: Verdict) -> bool {
-    !existing_problems.is_empty() || !labeled_verdict_caveat_paragraphs(caveats, verdict).is_empty()
-}
-
 /// Prints the limitations of a verdict: input that is not simulated, settings that were guessed because the manifests
 /// do not give them, and problems that the cluster had before the upgrade.
 pub(crate) fn print_caveats_section(
@@ -40,7 +37,7 @@ pub(crate) fn print_caveats_section(
     existing_problems: &[String],
     verdict: Verdict,
 ) {
-    for note in notes_on_caveats_not_affecting_verdict(caveats, verdict) {
+    for note in harmless_assumptions_note(caveats, page.is_full()).into_iter().chain(scope_notes(caveats, verdict)) {
         page.paragraph("  ", &note);
     }
     for problem in existing_problems.iter().take(MAX_LISTED_PRE_EXISTING_PROBLEMS) {
@@ -57,18 +54,21 @@ pub(crate) fn print_caveats_section(
     for gap in caveats.gaps.iter().filter(|gap| gap.accepted && verdict != Verdict::Refuted) {
         page.paragraph("ACCEPTED ", &gap.message_with_file_and_line());
     }
-    for assumption in &caveats.assumptions {
-        let Some(consequence) = &assumption.consequence else { continue };
-        let measure = if assumption.is_measurable() { " Check this with `rollproof measure`." } else { "" };
-        page.paragraph("ASSUMED  ", &format!("{}. {consequence}.{measure}", assumption.message));
-        let Some(fact) = &assumption.fact else {
-            page.paragraph("         ", &assumption.option);
-            continue;
-        };
-        page.paragraph("         ", &format!("State the real value in {FACTS_FILE}:"));
-        fact.lines().for_each(|line| page.line(&format!("           {line}")));
-        page.paragraph("         or with ", &assumption.option);
+    match page.is_full() {
+        true => caveats.assumptions.iter().for_each(|assumption| print_assumption(page, assumption)),
+        false => assumptions::print_summary(page, &caveats.assumptions),
     }
+}
+
+/// Prints an assumption that can change the verdict, with the ways to state the real value.
+fn print_assumption(page: &mut Page, assumption: &Assumption) {
+    let Some(consequence) = &assumption.consequence else { return };
+    let measure = if assumption.is_measurable() { " Check this with `rollproof measure`." } else { "" };
+    page.paragraph("ASSUMED  ", &format!("{}. {consequence}.{measure}", assumption.message));
+    let Some(fact) = &assumption.fact else { return page.paragraph("         ", &assumption.option) };
+    page.paragraph("         ", &format!("State the real value in {FACTS_FILE}:"));
+    fact.lines().for_each(|line| page.line(&format!("           {line}")));
+    page.paragraph("         or with ", &assumption.option);
 }
 
 /// Returns the limitations of a verdict as `(label, paragraph)` pairs: input that is not simulated, and settings that
@@ -78,26 +78,31 @@ pub(crate) fn labeled_verdict_caveat_paragraphs(caveats: &Caveats, verdict: Verd
     let accepted =
         caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.message_with_file_and_line()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
-    let notes = notes_on_caveats_not_affecting_verdict(caveats, verdict).into_iter().map(|note| ("Scope", note));
+    let notes = harmless_assumptions_note(caveats, true).into_iter().chain(scope_notes(caveats, verdict));
+    let notes = notes.map(|note| ("Scope", note));
     open.chain(accepted).chain(assumed).chain(notes).collect_vec()
 }
 
-/// Returns one-line notes on the limitations that did not affect the verdict: values that the importer assumed,
-/// workloads without clients, and manifest fields that are not simulated.
-fn notes_on_caveats_not_affecting_verdict(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
-    let mut notes = Vec::new();
-    let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
+/// Names the assumed values that did not change the verdict. Unless `lists_all`, that is only the strategy, which a
+/// report's heading shows as if it were known.
+fn harmless_assumptions_note(caveats: &Caveats, lists_all: bool) -> Option<String> {
+    let is_listed = |it: &&Assumption| lists_all || it.id == AssumedValueKind::Strategy.id();
+    let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none()).filter(is_listed);
     let topic = |assumption: &Assumption| match assumption.values.get("name") {
         Some(name) => format!("{} {} (change with --strategy)", assumption.id, name.trim_matches('"')),
         None => assumption.id.to_owned(),
     };
     let mut topics = quiet.map(topic).collect_vec();
     topics.dedup();
-    if !topics.is_empty() {
-        let has_facts = caveats.assumptions.iter().any(|assumption| assumption.fact.is_some());
-        let help = if has_facts { "; see `rollproof guide facts`" } else { "" };
-        notes.push(format!("assumed: {}{help}", topics.join(", ")));
-    }
+    let has_facts = lists_all && caveats.assumptions.iter().any(|assumption| assumption.fact.is_some());
+    let help = if has_facts { "; see `rollproof guide facts`" } else { "" };
+    (!topics.is_empty()).then(|| format!("assumed: {}{help}", topics.join(", ")))
+}
+
+/// Returns one-line notes on what the verdict does not cover: workloads without clients, and input that is not used or
+/// not simulated.
+fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+    let mut notes = Vec::new();
     match caveats.coverage {
         Coverage { workloads: 1.., with_clients: 0 } => {
             notes.push("no requests are judged, because no workload has clients".to_owned());

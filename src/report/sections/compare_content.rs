@@ -297,18 +297,24 @@ pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
 /// Returns `(label, text)` notes on how a comparison was set up: overridden settings, injected fault kinds,
 /// infrastructure settings that were made equal for all compared scenarios, and warnings.
 pub(crate) fn comparison_setup_notes(comparison: &Comparison) -> Vec<(&'static str, String)> {
+    let settings = comparison.settings.iter().map(|setting| ("Set", setting.clone()));
+    let shared = comparison.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
+    let kinds = (!comparison.fault_kinds.is_empty()).then(|| ("Faults", comparison.fault_kinds.join(", ")));
+    let warnings = variant_warnings(comparison).into_iter().map(|warning| ("Warning", warning));
+    settings.chain(kinds).chain(shared).chain(warnings).collect_vec()
+}
+
+/// The warnings about the variants' scenarios. One that applies to only some variants names them.
+pub(crate) fn variant_warnings(comparison: &Comparison) -> Vec<String> {
     let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for row in &comparison.rows {
         row.warnings.iter().for_each(|warning| warned.entry(warning).or_default().push(&row.label));
     }
     let warning = |(warning, labels): (&str, Vec<&str>)| match labels.len() < comparison.rows.len() {
-        true => ("Warning", format!("{warning} (in {})", labels.join("; "))),
-        false => ("Warning", warning.to_owned()),
+        true => format!("{warning} (in {})", labels.join("; ")),
+        false => warning.to_owned(),
     };
-    let settings = comparison.settings.iter().map(|setting| ("Set", setting.clone()));
-    let shared = comparison.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
-    let kinds = (!comparison.fault_kinds.is_empty()).then(|| ("Faults", comparison.fault_kinds.join(", ")));
-    settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect_vec()
+    warned.into_iter().map(warning).collect_vec()
 }
 
 /// The labelled notes of the Assumptions section in a comparison's Markdown and HTML reports.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::base::Collect;
 use crate::report::figures::{counted, format_count, listed};
 use crate::report::layout::page::{ColorRole, Page};
-use crate::report::safe::{columns, escaped};
+use crate::report::safe::columns;
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, Severity};
 use crate::sim::outcome::DURATION;
@@ -17,7 +17,10 @@ const MAX_FINDINGS_WITHOUT_GROUPING: usize = 6;
 const MAX_FINDINGS_LISTED_IN_FULL: usize = 60;
 /// How many findings a terminal report lists for each cause when there are more than `MAX_FINDINGS_LISTED_IN_FULL`.
 const MAX_FINDINGS_LISTED_PER_CAUSE: usize = 5;
+/// How many findings of a group get a line of their own in a short report. The others are only named.
+const MAX_SHORT_GROUP_ROWS: usize = 3;
 const FINDING_DETAIL_INDENT: &str = "        ";
+const GROUP_ROW_PREFIX: &str = "        - ";
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FindingListOptions {
@@ -25,8 +28,19 @@ pub(crate) struct FindingListOptions {
     pub(crate) shows_lost_requests: bool,
     /// Whether to list every finding, however many there are.
     pub(crate) lists_all: bool,
-    /// Whether to omit for each fix whether it was tested, because the section's heading says so.
-    pub(crate) omits_fix_notes: bool,
+    pub(crate) kind: ListKind,
+}
+
+/// What a list of findings is about.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ListKind {
+    /// The problems of a run. Each fix says whether it was tested.
+    #[default]
+    Found,
+    /// The problems that advice removes. A short report has their fixes, but not their causes.
+    Fixed,
+    /// The problems that advice does not remove.
+    Remaining,
 }
 
 /// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if
@@ -105,21 +119,43 @@ fn format_lost_request_count_suffix(finding: &Finding, listing: FindingListOptio
 
 fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions) {
     let (tone, label) = severity_label(finding);
-    let title = finding.title() + &format_lost_request_count_suffix(finding, listing);
-    print_title_with_location(page, tone, label, &title, finding);
+    let is_brief = !page.is_full() && listing.kind == ListKind::Fixed;
+    let title = if is_brief && finding.workload.is_some() { brief_title(finding) } else { finding.title() };
+    let title = title + &format_lost_request_count_suffix(finding, listing);
+    page.title(tone, label, &title, finding.location.as_deref());
     if finding.accepted && !finding.is_tolerated {
         let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
         let note = finding.affected().into_iter().fold(note, |note, affected| format!("{note} {affected}"));
         page.paragraph(FINDING_DETAIL_INDENT, &note);
-        return print_occurrence(page, finding, finding.share());
+        return print_occurrence(page, &[finding], finding.share());
     }
-    page.paragraph(FINDING_DETAIL_INDENT, &finding.diagnosis());
+    if !is_brief {
+        page.paragraph(FINDING_DETAIL_INDENT, &finding.diagnosis());
+    }
     page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(&[finding], listing));
-    print_occurrence(page, finding, finding.share());
+    print_occurrence(page, &[finding], finding.share());
+}
+
+/// The name of a finding's object, without the kind if it is a workload.
+fn subject(finding: &Finding) -> String {
+    if finding.workload.is_some() { finding.object.qualified() } else { finding.object.to_string() }
+}
+
+fn brief_title(finding: &Finding) -> String {
+    format!("{}: {}", subject(finding), finding.problem)
+}
+
+/// Whether a finding needs a particular seed or condition, so that an arbitrary run may not show it.
+fn is_occasional(finding: &Finding) -> bool {
+    finding.runs_affected.is_some_and(|affected| affected < finding.runs) || finding.needs.phrase().is_some()
 }
 
 /// Prints when a finding occurs and how to replay it. The options stay on one line if they fit, so they can be copied.
-fn print_occurrence(page: &mut Page, finding: &Finding, share: Option<String>) {
+fn print_occurrence(page: &mut Page, findings: &[&Finding], share: Option<String>) {
+    if !page.is_full() && !findings.iter().any(|finding| is_occasional(finding)) {
+        return;
+    }
+    let finding = findings[0];
     let options = finding.replay_options();
     let text = finding.seen(share).into_iter().chain(options.as_ref().map(|_| "Replay:".to_owned())).collect_vec();
     let lines = [text.join(" ")].into_iter().chain(options).filter(|line| !line.is_empty()).collect_vec();
@@ -140,7 +176,7 @@ fn format_suggested_fix(findings: &[&Finding], listing: FindingListOptions) -> S
         [first, ..] => format!(", as in --accept {}", first.id),
         [] => String::new(),
     };
-    let note = findings.first().and_then(|first| first.fix_note()).filter(|_| !listing.omits_fix_notes);
+    let note = findings.first().and_then(|first| first.fix_note()).filter(|_| listing.kind == ListKind::Found);
     let note = note.map(|note| format!(" {note}")).unwrap_or_default();
     format!("Fix: {}{accept}.{note}", findings.first().map_or("", |first| &first.fix))
 }
@@ -154,31 +190,25 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
     if is_open {
         page.paragraph(FINDING_DETAIL_INDENT, &format_suggested_fix(group, listing));
     }
-    print_occurrence(page, first, None);
-    for finding in group.iter().take(shown) {
+    print_occurrence(page, group, None);
+    // One further finding takes a line in either form.
+    let rows = if page.is_full() || group.len() <= MAX_SHORT_GROUP_ROWS + 1 { shown } else { MAX_SHORT_GROUP_ROWS };
+    let lists_callers = page.is_full() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE;
+    for finding in group.iter().take(rows) {
         let lost = format_lost_request_count_suffix(finding, listing);
-        let share = finding.share().map(|share| format!(", {share}")).unwrap_or_default();
-        let name = if finding.workload.is_some() { finding.object.qualified() } else { finding.object.to_string() };
-        let title = format!("{name}: {}{lost}{share}", finding.problem);
-        print_title_with_location(page, ColorRole::Dim, "        - ", &title, finding);
-        if !finding.affects.is_empty() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE {
+        let share = finding.share().filter(|_| page.is_full() || is_occasional(finding));
+        let share = share.map(|share| format!(", {share}")).unwrap_or_default();
+        let title = format!("{}{lost}{share}", brief_title(finding));
+        page.title(ColorRole::Dim, GROUP_ROW_PREFIX, &title, finding.location.as_deref());
+        if lists_callers && !finding.affects.is_empty() {
             let named = finding.affects.iter().take(MAX_FINDINGS_LISTED_PER_CAUSE).map(String::as_str).collect_vec();
             let more = if finding.affects.len() > MAX_FINDINGS_LISTED_PER_CAUSE { ", among others" } else { "" };
             page.paragraph("          ", &format!("also affects {}{more}", listed(&named)));
         }
     }
-    page.append_omitted_count("        - ", group.len().saturating_sub(shown), "");
-}
-
-/// Prints a title with the finding's file location at the right edge, or on the next line if both do not fit.
-fn print_title_with_location(page: &mut Page, tone: ColorRole, label: &str, title: &str, finding: &Finding) {
-    let Some(location) = &finding.location else { return page.styled_paragraph(tone, label, title) };
-    let used = columns(label) + columns(&escaped(title)) + columns(&escaped(location));
-    match page.columns().checked_sub(used).filter(|spare| *spare >= 2) {
-        Some(spare) => page.styled_line(tone, label, &format!("{title}{}{location}", " ".repeat(spare))),
-        None => {
-            page.styled_paragraph(tone, label, title);
-            page.paragraph(&" ".repeat(columns(label)), location);
-        }
+    let named = group.iter().take(shown).skip(rows).map(|finding| subject(finding)).collect_vec();
+    if !named.is_empty() {
+        page.styled_paragraph(ColorRole::Dim, GROUP_ROW_PREFIX, &named.join(", "));
     }
+    page.append_omitted_count(GROUP_ROW_PREFIX, group.len().saturating_sub(shown), "");
 }

@@ -1,6 +1,7 @@
 //! Suggested next steps after a run. The fixes themselves are part of the run's findings.
 
 use super::{caveats, reasons};
+use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, PREFLIGHT, Verdict};
 
@@ -15,6 +16,9 @@ pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
 }
 
 fn hint_for_verdict(outcome: &Outcome) -> &'static str {
+    let assumptions = &outcome.caveats.assumptions;
+    // An input without nodes does not give the size of its control plane either.
+    let has_nodes = assumptions.iter().all(|assumed| assumed.id != AssumedValueKind::NodeCount.id());
     match outcome.verdict {
         Verdict::Undecided if outcome.reasons.iter().any(|reason| reason.law == LIMIT) => {
             "Raise the simulation limit named above in [limits], or make the scenario smaller."
@@ -28,11 +32,18 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
             "The run passed, but a fault listed above was never injected. Set its `at` to a time or phase that \
              occurs in this upgrade, and check that its target exists then."
         }
+        Verdict::Holds if outcome.requests.sent == 0 && !assumptions.is_empty() => {
+            "No workload has clients, so this run cannot detect request loss. State a workload's `rps` in the facts \
+             file; see `rollproof guide facts`."
+        }
         Verdict::Holds if outcome.requests.sent == 0 => {
             "The scenario sends no requests, so this run cannot detect request loss. Add traffic under \
              [app.NAME.traffic.users] with `from` and `rps`."
         }
-        Verdict::Holds if outcome.etcd.as_ref().is_some_and(|etcd| etcd.min_margin <= 0) => {
+        Verdict::Holds if assumptions.iter().any(|assumed| assumed.consequence.is_some()) => {
+            "Check the assumptions that the verdict depends on, and state the real values; see `rollproof guide facts`."
+        }
+        Verdict::Holds if has_nodes && outcome.etcd.as_ref().is_some_and(|etcd| etcd.min_margin <= 0) => {
             "The upgrade passed, but at times etcd had no failure tolerance: losing one more member would have \
              broken quorum. With five members, etcd tolerates a failure while one control-plane node is being \
              upgraded."

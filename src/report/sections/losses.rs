@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use crate::base::{Collect, DynSort};
 use crate::report::figures::{counted, expected, format_count, format_duration};
 use crate::report::layout::page::Page;
-use crate::report::safe::padded;
+use crate::report::safe::{columns, escaped, padded};
 use crate::sim::Outcome;
 use crate::sim::outcome::Share;
 use crate::world::messages::LossCause;
 
 /// The maximum number of rows in each list of lost requests: the one by workload and the one by client group.
 const MAX_LOSS_BREAKDOWN_ROWS: usize = 5;
+const MIN_NAME_WIDTH_COLUMNS: usize = 20;
 const LOSS_BAR_MAX_WIDTH_COLUMNS: u64 = 14;
 
 /// Prints the report's section on client requests. Its heading is LOST if any request was lost or could have been, and
@@ -62,13 +63,17 @@ fn loss_causes_by_count_descending(lost_by_cause: &BTreeMap<String, u64>) -> Vec
 fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String, Share>) {
     let mut hit = shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect_vec();
     hit.dyn_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
-    for (index, (name, share)) in hit.iter().take(MAX_LOSS_BREAKDOWN_ROWS).enumerate() {
-        let before = if index == 0 { heading } else { "" };
+    let shown = &hit[..hit.len().min(MAX_LOSS_BREAKDOWN_ROWS)];
+    // Names are never cut, because those of one Helm release differ only at the end.
+    let Some(width) = shown.iter().map(|(name, _)| columns(&escaped(name))).max() else { return };
+    page.line(&format!("  {heading}"));
+    for (name, share) in shown {
+        let name = padded(name, width.max(MIN_NAME_WIDTH_COLUMNS));
         let (lost, sent, at_risk) =
             (format_count(share.lost), format_count(share.sent), format_duration(share.exposed_s));
-        page.line(&format!("  {before:<11}  {} {lost:>9} of {sent:<11} at risk {at_risk}", padded(name, 20)));
+        page.line(&format!("    {name} {lost:>9} of {sent:<11} at risk {at_risk}"));
     }
-    page.append_omitted_count("               ", hit.len().saturating_sub(MAX_LOSS_BREAKDOWN_ROWS), "");
+    page.append_omitted_count("    ", hit.len() - shown.len(), "");
 }
 
 fn print_latency_and_unfinished_requests(page: &mut Page, outcome: &Outcome) {

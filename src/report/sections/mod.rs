@@ -1,6 +1,7 @@
 //! Report sections, such as findings, lost requests and node versions, that the terminal and file reports are built
 //! from.
 
+mod assumptions;
 pub(super) mod caveats;
 pub(super) mod compare_content;
 pub(super) mod end_state;

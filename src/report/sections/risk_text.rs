@@ -136,7 +136,7 @@ pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, Str
     all.into_iter().filter(|(_, text)| !text.is_empty()).collect_vec()
 }
 
-fn format_fix_with_test_status(fix: &FlawFix) -> String {
+pub(crate) fn format_fix_with_test_status(fix: &FlawFix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 

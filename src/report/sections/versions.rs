@@ -13,7 +13,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::Fact;
 
 const MAX_LISTED_NODE_GROUPS: usize = 8;
-const CONTROL_PLANE_LABEL: &str = "control plane";
+pub(super) const CONTROL_PLANE_LABEL: &str = "control plane";
 
 /// The nodes of one node pool, or of the control plane, that registered with the API server at one Kubernetes version,
 /// and when the first and the last of them did.

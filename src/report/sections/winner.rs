@@ -74,6 +74,11 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
 
 /// Warnings about anything that could make the ranking of the variants misleading.
 pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
+    ranking_warnings_listed(comparison, "below")
+}
+
+/// Like [`ranking_warnings`]. `place` says where the differences between the variants are listed.
+pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> Vec<String> {
     let names = |keep: fn(&VariantResult) -> bool| {
         let labels = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect_vec();
         match labels.len() {
@@ -95,10 +100,10 @@ pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
     let of_kind = |kind| comparison.differences.iter().filter(|difference| difference.kind == kind).count() as u64;
     let defaults = (of_kind(DifferenceKind::Default) > 0).then(|| {
         let differing = counted(of_kind(DifferenceKind::Default), "default");
-        format!("The variants cannot share all of their infrastructure: they differ in {differing}, listed below.")
+        format!("The variants cannot share all of their infrastructure: they differ in {differing}, listed {place}.")
     });
     let ignored = (of_kind(DifferenceKind::Ignored) > 0).then(|| {
-        format!("Some variants ignore {}, listed below.", counted(of_kind(DifferenceKind::Ignored), "setting"))
+        format!("Some variants ignore {}, listed {place}.", counted(of_kind(DifferenceKind::Ignored), "setting"))
     });
     let unmeasured =
         names(|row| row.passes_on_every_seed() && row.risk.is_none()).filter(|_| comparison.failure_rate.is_some());

@@ -1,16 +1,17 @@
 //! The terminal report of `rollproof advise`: the suggested changes for each workload, the verdict with them applied,
 //! and the problems that remain.
 
+use super::patch_text::{self, WrittenPatch};
 use super::text::Style;
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, AdvisedChange, SeedResults};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
-use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe;
 use crate::report::sections::caveats;
-use crate::report::sections::finding_list::{self, FindingListOptions};
+use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
 use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
@@ -24,7 +25,50 @@ pub fn render(advice: &Advice, style: &Style) -> String {
 /// Renders the suggested fixes for a terminal that is `columns` wide.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
-    print_verdict_with_fixes_applied(&mut page, advice);
+    print_advice(&mut page, advice);
+    page.reproduce_command("reproduce:", &style.command);
+    page.finish()
+}
+
+/// Renders the advice and its patch as the command prints them. `applied` is the scenario file that was written.
+pub(crate) fn screen(
+    advice: &Advice,
+    patch: Option<&WrittenPatch<'_>>,
+    applied: Option<&str>,
+    style: TerminalStyle,
+    detail: Detail,
+) -> String {
+    let mut page = Page::new(style).with_detail(detail);
+    let patch = patch.filter(|_| !advice.changes.is_empty());
+    patch.iter().for_each(|patch| patch_text::print_headline(&mut page, patch, advice.verdict));
+    print_advice(&mut page, advice);
+    patch.iter().for_each(|patch| patch_text::print_section(&mut page, patch));
+    match patch.filter(|patch| patch.folder.is_some()) {
+        Some(patch) => patch_text::print_next_step(&mut page, patch),
+        None => page.next_steps(&[next_step(advice, patch, applied)], &[]),
+    }
+    page.finish_for_screen()
+}
+
+/// What to do if no patch was written.
+fn next_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<&str>) -> String {
+    let undecided = caveats::advice_for_undecided_verdict(&advice.caveats);
+    let step = match (advice.verdict, patch, applied) {
+        (Verdict::Undecided, ..) => undecided.unwrap_or("Raise the limit named above, and run the command again."),
+        (Verdict::Refuted, ..) if advice.changes.is_empty() => {
+            "Resolve the remaining problems by hand, or accept them with --accept ID."
+        }
+        _ if advice.changes.is_empty() => "Run `rollproof prove` to inject faults throughout the upgrade.",
+        (_, _, Some(file)) => return format!("Review {file}, and test it against faults with `rollproof prove`."),
+        (_, Some(patch), None) if patch.patch.included.is_empty() => "Make the changes above by hand.",
+        (_, Some(_), None) => "Add --patch DIR to write the changes as patches.",
+        (_, None, None) => "Add --apply FILE to write the scenario with the changes.",
+    };
+    step.to_owned()
+}
+
+fn print_advice(page: &mut Page, advice: &Advice) {
+    print_verdict_with_fixes_applied(page, advice);
     let (slow, usual): (Vec<_>, Vec<_>) = advice.fixes.iter().partition(|fix| fix.only_with_slow_start);
     for (about, fixes) in [
         ("problems that these changes address", usual),
@@ -33,22 +77,16 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
         if !fixes.is_empty() {
             page.heading("CHANGE", about);
             let findings = fixes.iter().map(|fix| &fix.finding).collect_vec();
-            finding_list::print_findings_section(
-                &mut page,
-                &findings,
-                FindingListOptions { omits_fix_notes: true, ..FindingListOptions::default() },
-            );
+            let listing = FindingListOptions { kind: ListKind::Fixed, ..FindingListOptions::default() };
+            finding_list::print_findings_section(page, &findings, listing);
         }
     }
-    print_remaining_problems(&mut page, advice);
-    print_graceful_shutdown_advice(&mut page, &advice.application_changes);
-    print_setting_change_effects(&mut page, &advice.changes);
-    if caveats::is_caveats_section_printed(&advice.caveats, &advice.existing_problems, advice.verdict) {
-        page.blank_line();
-        caveats::print_caveats_section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
+    print_remaining_problems(page, advice);
+    if page.is_full() {
+        print_graceful_shutdown_advice(page, &advice.application_changes);
+        print_setting_change_effects(page, &advice.changes);
     }
-    page.reproduce_command("reproduce:", &style.command);
-    page.finish()
+    page.block(|page| caveats::print_caveats_section(page, &advice.caveats, &advice.existing_problems, advice.verdict));
 }
 
 fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
@@ -63,18 +101,20 @@ fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
         (Verdict::Refuted, true) => (ColorRole::Failure, format!("✗ NO FIX FOUND for {remaining}: ")),
         (Verdict::Refuted, false) => (ColorRole::Failure, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
     };
-    page.styled_line(tone, &head, &format!("{}, {}", advice.title(), advice.strategy));
+    page.verdict(tone, &head, &format!("{}, {}", advice.title(), advice.strategy));
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
         page.paragraph("  ", &objection);
     }
-    page.paragraph("  before: ", &summarize_results_across_seeds(&advice.before));
+    let before =
+        if page.is_full() || advice.changes.is_empty() { summarize_results_across_seeds } else { failed_seeds_text };
+    page.paragraph("  before: ", &before(&advice.before));
     if !advice.changes.is_empty() {
         page.paragraph("  after:  ", &summarize_results_across_seeds(&advice.after));
     }
     if !advice.changes.is_empty() && !advice.findings.is_empty() {
         page.paragraph("          ", "nothing fails except what is listed under REMAINS");
     }
-    if advice.slow_start.seeds > 0 && advice.after.failing == 0 {
+    if advice.slow_start.seeds > 0 && advice.after.failing == 0 && (page.is_full() || advice.slow_start.failing > 0) {
         page.paragraph("  if pods take up to 60 s to start: ", &failed_seeds_text(&advice.slow_start));
     }
     if let Some(found) = &advice.with_faults {
@@ -111,7 +151,7 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     finding_list::print_findings_section(
         page,
         &advice.findings.iter().collect_vec(),
-        FindingListOptions { omits_fix_notes: true, ..FindingListOptions::default() },
+        FindingListOptions { kind: ListKind::Remaining, ..FindingListOptions::default() },
     );
     for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
         page.paragraph("  ", &limit.why);

@@ -2,7 +2,8 @@
 
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
-use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::prove::ranking::NoWinner;
+use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{self, padded};
 use crate::report::sections::compare_content::{self as content, MetricColumn, MetricTable, VariantStatus};
@@ -19,17 +20,23 @@ pub fn render(comparison: &Comparison, color: bool) -> String {
 
 /// Renders the report of a comparison for a terminal that is `columns` wide. Pass 0 if the width is unknown.
 pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
-    let columns =
-        if columns == 0 { DEFAULT_COLUMNS } else { columns.max(TerminalStyle { color, columns }.clamped_columns()) };
-    let mut page = Page::with_width(columns, color);
+    print_report(comparison, TerminalStyle { color, columns }, Detail::Full).finish()
+}
+
+/// Renders the report as the command prints it.
+pub(crate) fn screen(comparison: &Comparison, style: TerminalStyle, detail: Detail) -> String {
+    print_report(comparison, style, detail).finish_for_screen()
+}
+
+fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -> Page {
+    let columns = if style.columns == 0 { DEFAULT_COLUMNS } else { style.columns.max(style.clamped_columns()) };
+    let mut page = Page::with_width(columns, style.color).with_detail(detail);
     print_recommendation(&mut page, comparison);
-    let tables = [
-        content::ranking_metrics_table(comparison),
-        content::fault_risk_comparison_table(comparison),
-        content::costs_table(comparison),
-        content::safety_margins_table(comparison),
-        content::same_seed_comparison_table(comparison),
-    ];
+    let mut tables = vec![content::ranking_metrics_table(comparison), content::fault_risk_comparison_table(comparison)];
+    if page.is_full() {
+        let further = [content::costs_table, content::safety_margins_table, content::same_seed_comparison_table];
+        tables.extend(further.map(|table| table(comparison)));
+    }
     let metrics_width = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
     let mut names = comparison.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
     // If a scenario's name is too long to fit beside the metrics, list the names separately and label the table rows
@@ -41,6 +48,35 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
         print_table(&mut page, table, &names);
     }
+    if page.is_full() {
+        print_variant_details(&mut page, comparison);
+        print_comparison_settings_and_warnings(&mut page, comparison);
+        page.reproduce_command("reproduce:", &comparison.command);
+    } else {
+        let warnings = content::variant_warnings(comparison);
+        page.block(|page| warnings.iter().for_each(|warning| page.paragraph("  warning: ", warning)));
+        page.next_steps(&[next_step(comparison).to_owned()], &[]);
+    }
+    page
+}
+
+fn next_step(comparison: &Comparison) -> &'static str {
+    if let Some(advice) = caveats::advice_for_undecided_verdict(&comparison.caveats) {
+        return advice;
+    }
+    match comparison.no_winner {
+        _ if comparison.verdict() == Verdict::Undecided => "Raise the limit, and compare again.",
+        None if comparison.failure_rate.is_none() => "Add --faults 1 to rank the variants by their risk under a fault.",
+        None => "Check the winner's capacity, cost and safety margins.",
+        Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
+        Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) => {
+            "Find fixes with `rollproof advise`, and compare again."
+        }
+        Some(NoWinner::FaultMissed | NoWinner::RiskNotMeasured) => "Resolve the warning above, and compare again.",
+    }
+}
+
+fn print_variant_details(page: &mut Page, comparison: &Comparison) {
     page.heading("WHY", "");
     for row in &comparison.rows {
         page.styled_line(ColorRole::Heading, &format!("  {}", row.name), "");
@@ -48,19 +84,20 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
             page.paragraph(if line.starts_with(' ') { "      " } else { "    " }, &line);
         }
     }
-    print_comparison_settings_and_warnings(&mut page, comparison);
-    page.reproduce_command("reproduce:", &comparison.command);
-    page.finish()
 }
 
 fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     if comparison.verdict() == Verdict::Undecided {
-        page.styled_line(ColorRole::Warning, "? UNDECIDED: ", content::why_undecided(comparison));
+        page.verdict(ColorRole::Warning, "? UNDECIDED: ", content::why_undecided(comparison));
     }
     let headline = winner::comparison_headline(comparison);
-    page.styled_line(ColorRole::Heading, &format!("{}: ", comparison.title()), &headline);
+    page.verdict(ColorRole::Heading, &format!("{}: ", comparison.title()), &headline);
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
-    winner::ranking_warnings(comparison).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
+    if let Some((from, to)) = comparison.versions.filter(|(from, to)| from != to) {
+        page.paragraph("  ", &format!("The upgrade is from Kubernetes {from} to {to}."));
+    }
+    let place = if page.is_full() { "below" } else { "by --full" };
+    winner::ranking_warnings_listed(comparison, place).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
     caveats::print_caveats_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());
 }
 
@@ -90,7 +127,9 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
     let headings = table.columns.iter().map(|column| column.short_heading).collect_vec();
     page.styled_line(ColorRole::Dim, &line("", &headings), "");
     table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
-    page.paragraph("  ", &table.column_definitions_text(|column| column.short_heading));
+    if page.is_full() {
+        page.paragraph("  ", &table.column_definitions_text(|column| column.short_heading));
+    }
 }
 
 fn print_comparison_settings_and_warnings(page: &mut Page, comparison: &Comparison) {

@@ -12,4 +12,5 @@ pub mod lab_text;
 pub mod patch_text;
 pub mod prove_text;
 pub mod rare_text;
+mod risk_summary;
 pub mod text;

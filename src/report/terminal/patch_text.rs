@@ -1,6 +1,8 @@
 //! The PATCH section of the `rollproof advise` report. It describes the generated patch for the user's manifests: its
 //! contents, the verdict with it applied, the changes left to make by hand, and how to apply it.
 
+use std::path::Path;
+
 use serde::Serialize;
 
 use super::advise_text::failed_seeds_text;
@@ -16,6 +18,9 @@ use crate::sim::outcome::Verdict;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};
+
+/// The full report in a patch folder. It has the commands that apply the patch.
+pub(crate) const REPORT_FILE: &str = "report.txt";
 
 /// The maximum number of objects or workloads that one sentence names.
 const MAX_LISTED_OBJECT_NAMES: usize = 4;
@@ -72,23 +77,33 @@ impl<'p> WrittenPatch<'p> {
 /// verdict differs from `complete`, the verdict with all changes. Otherwise, or if the patch was not written, returns
 /// an empty string.
 pub fn headline(written_patch: &WrittenPatch<'_>, complete: Verdict, style: TerminalStyle) -> String {
+    let mut page = Page::new(style);
+    print_headline(&mut page, written_patch, complete);
+    page.finish()
+}
+
+pub(super) fn print_headline(page: &mut Page, written_patch: &WrittenPatch<'_>, complete: Verdict) {
     let verdict = written_patch.verified.map_or(complete, |verified| verified.patch_only.verdict);
     if written_patch.folder.is_none() && !written_patch.is_empty
         || written_patch.patch.manual.is_empty()
         || verdict == complete
     {
-        return String::new();
+        return;
     }
-    let mut page = Page::new(style);
     let (tone, word) = verdict_tone_and_label(verdict);
     let manual = counted(written_patch.patch.manual.len() as u64, "change");
-    page.styled_line(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
-    page.finish()
+    page.verdict(tone, word, &format!(" with the patch alone: {manual} must be made by hand (see PATCH)"));
 }
 
 /// Renders the PATCH section, which is printed after the report of [`advise_text`](crate::report::advise_text).
 pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String {
-    let (WrittenPatch { patch, verified, .. }, mut page) = (written_patch, Page::new(style));
+    let mut page = Page::new(style);
+    print_section(&mut page, written_patch);
+    page.finish()
+}
+
+pub(super) fn print_section(page: &mut Page, written_patch: &WrittenPatch<'_>) {
+    let WrittenPatch { patch, verified, .. } = written_patch;
     let total = patch.included.len() + patch.manual.len();
     let share = format!("{} of {}", patch.included.len(), counted(total as u64, "change"));
     let summary = match &written_patch.folder {
@@ -98,8 +113,10 @@ pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String 
         None => format!("{share} can be written as a patch, with --patch DIR"),
     };
     page.heading("PATCH", &summary);
-    verified.iter().for_each(|verified| print_patch_verdicts(&mut page, patch, verified));
-    patch.helm().iter().for_each(|helm| print_helm_fixes(&mut page, helm));
+    verified.iter().for_each(|verified| print_patch_verdicts(page, patch, verified));
+    if let Some(helm) = patch.helm().filter(|_| page.is_full() || written_patch.folder.is_none()) {
+        print_helm_fixes(page, helm);
+    }
     if !patch.manual.is_empty() {
         page.blank_line();
         page.line("  Left to do by hand:");
@@ -108,9 +125,15 @@ pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String 
     let omitted = patch.manual.len().saturating_sub(MAX_LISTED_MANUAL_CHANGES);
     page.append_omitted_count("  ", omitted, " (see --output json)");
     if written_patch.folder.is_some() {
-        print_how_to_apply_patch(&mut page, written_patch);
+        print_how_to_apply_patch(page, written_patch);
     }
-    page.finish()
+}
+
+/// Ends a short report with the preferred way to apply the patch. A full one has all ways in its PATCH section.
+pub(super) fn print_next_step(page: &mut Page, WrittenPatch { folder, apply, .. }: &WrittenPatch<'_>) {
+    let Some((folder, first)) = folder.as_ref().zip(apply.first()).filter(|_| !page.is_full()) else { return };
+    let report = Path::new(folder).join(REPORT_FILE);
+    page.next_step(&first.purpose, &format!("see {}", report.display()));
 }
 
 fn print_helm_fixes(page: &mut Page, helm: &HelmPatch) {
@@ -148,7 +171,8 @@ fn print_how_to_apply_patch(page: &mut Page, WrittenPatch { patch, apply, .. }: 
         let objects = abbreviated_list(&note.objects, MAX_LISTED_OBJECT_NAMES, "more object");
         page.paragraph("  - ", &format!("{objects}: {}", note.message));
     }
-    for procedure in apply {
+    let is_full = page.is_full();
+    for procedure in apply.iter().filter(|_| is_full) {
         page.blank_line();
         page.paragraph("  ", &procedure.purpose);
         procedure.commands.iter().for_each(|words| page.verbatim(&wrap_command(words, page.columns())));
@@ -162,8 +186,12 @@ fn print_how_to_apply_patch(page: &mut Page, WrittenPatch { patch, apply, .. }: 
             "applying the patch restarts the pods of {whose}. The old pods are not protected yet and can drop requests \
              as they stop. Apply it when traffic is low, and let the rollout finish before you upgrade."
         );
-        page.blank_line();
-        page.paragraph("  Warning: ", &warning);
+        if is_full {
+            page.blank_line();
+            page.paragraph("  Warning: ", &warning);
+        } else {
+            page.paragraph("  Warning: ", &format!("applying it restarts {whose}, which can drop requests."));
+        }
     }
 }
 

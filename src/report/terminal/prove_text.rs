@@ -1,7 +1,7 @@
 //! Terminal report of `prove`: the verdict and its scope, the counterexample, the search and the failure probability.
 
-use super::findings_text;
 use super::text::Style;
+use super::{findings_text, risk_summary};
 use crate::base::Collect;
 use crate::prove::Proof;
 use crate::prove::checks::{NO_CLIENTS, Note};
@@ -9,7 +9,7 @@ use crate::prove::counterexample::Counterexample;
 use crate::prove::report::{ProofStage, SearchMethod};
 use crate::prove::shortcuts::ShortcutChecks;
 use crate::report::figures::{counted, format_count, format_duration, instant, reformat_timestamp};
-use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
+use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::{caveats, risk_text};
@@ -29,31 +29,47 @@ pub fn render(proof: &Proof, style: &Style) -> String {
 /// Renders the report of a proof (a search over seeds and faults) for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
-    print_proof_verdict(&mut page, proof);
-    if !proof.findings.is_empty() {
-        page.blank_line();
-        let listing = FindingListOptions::default();
-        finding_list::print_findings_section(&mut page, &proof.findings.iter().collect_vec(), listing);
+    print_report(&mut page, proof, &style.command);
+    page.finish()
+}
+
+/// Renders the report as the command prints it. With a gate, its decision follows as the last line.
+pub(crate) fn screen(proof: &Proof, style: &Style, columns: usize, detail: Detail) -> String {
+    let mut page = Page::new(TerminalStyle { color: style.color, columns }).with_detail(detail);
+    print_report(&mut page, proof, &style.command);
+    if proof.gate.is_some() { page.finish() } else { page.finish_for_screen() }
+}
+
+fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
+    print_proof_verdict(page, proof);
+    let findings = proof.findings.iter().collect_vec();
+    page.block(|page| finding_list::print_findings_section(page, &findings, FindingListOptions::default()));
+    if page.is_full() {
+        risk_text::print_avoidable_fault_risks(page, proof);
+        risk_text::print_unavoidable_fault_risks(page, proof);
+    } else {
+        risk_summary::print(page, proof);
+        print_failure_probability(page, proof);
     }
-    risk_text::print_avoidable_fault_risks(&mut page, proof);
-    risk_text::print_unavoidable_fault_risks(&mut page, proof);
     // A pre-flight failure has no events to show.
     let counterexample = proof.counterexample.as_ref().filter(|found| found.law != PREFLIGHT);
-    if let Some(found) = counterexample {
-        print_failure_cause(&mut page, found);
+    let is_explained = findings.iter().any(|finding| !finding.accepted) || !proof.risks.flaws.is_empty();
+    if let Some(found) = counterexample.filter(|_| page.is_full() || !is_explained) {
+        print_failure_cause(page, found);
     }
-    page.heading("NEXT", "");
-    proof_next_steps(proof).iter().for_each(|next| page.paragraph("  → ", next));
-    if let Some(found) = counterexample {
-        print_counterexample(&mut page, found);
+    page.next_steps(&proof_next_steps(proof), &[]);
+    if !page.is_full() {
+        return;
     }
-    print_static_checks(&mut page, proof);
-    print_search_stages(&mut page, proof);
-    print_failure_probability(&mut page, proof);
-    print_objectives(&mut page, proof);
-    print_fault_impact_vs_no_upgrade(&mut page, proof);
-    page.reproduce_command("reproduce:", &style.command);
-    page.finish()
+    if let Some(found) = counterexample {
+        print_counterexample(page, found);
+    }
+    print_static_checks(page, proof);
+    print_search_stages(page, proof);
+    print_failure_probability(page, proof);
+    print_objectives(page, proof);
+    print_fault_impact_vs_no_upgrade(page, proof);
+    page.reproduce_command("reproduce:", command);
 }
 
 /// Returns `proof.next` or, if that is empty, general advice for the proof's verdict.
@@ -70,13 +86,13 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
             "Run `rollproof advise --faults 1` on this scenario to search for a fix, or accept the impact: \
              [objective.faults.1] sets how much harm one fault may cause."
         }
-        (Verdict::Refuted, _) => "See CHECKS below for the problems found in the scenario itself.",
+        (Verdict::Refuted, _) => "Run `rollproof advise` on the same input to find and test fixes.",
         (Verdict::Undecided, _) => caveats::advice_for_undecided_verdict(&proof.caveats)
             .filter(|_| proof.undecided.is_empty())
             .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
         (Verdict::Holds, _) if proof.checks.iter().any(|style| style.rule == NO_CLIENTS) => {
-            "The scenario sends no requests, so request loss was not tested. Add traffic to a workload as described \
-             under CHECKS below."
+            "The scenario sends no requests, so request loss was not tested. Add traffic to a workload; `rollproof \
+             check` says how."
         }
         (Verdict::Holds, _) if proof.scope.faults == 0 => {
             "The upgrade holds without faults. Run again with --faults 1 to test it against single faults."
@@ -91,7 +107,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
 
 fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     let (tone, label) = verdict_tone_and_label(proof.verdict);
-    page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.title(), proof.strategy));
+    page.verdict(tone, &format!("{label}: "), &format!("{}, {}", proof.title(), proof.strategy));
     // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
     // Otherwise the sections below explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
@@ -130,6 +146,9 @@ fn print_failure_cause(page: &mut Page, counterexample: &Counterexample) {
     page.paragraph("  ", &failing_run.message);
     for fault in &failing_run.faults {
         page.paragraph("  fault: ", fault);
+    }
+    if !page.is_full() {
+        return;
     }
     for line in &failing_run.chain {
         page.line(&format!("  {}", reformat_timestamp(line)));
@@ -303,6 +322,9 @@ fn print_failure_probability(page: &mut Page, proof: &Proof) {
     page.heading("FAILURE PROBABILITY", &format!("{} of upgrades fail", between(weighed.fails)));
     let (rate, hours, confidence) = (weighed.faults_per_hour, weighed.hours, proof.scope.confidence * 100.0);
     let rate = format!("{rate} faults per hour over {hours:.2} h, at random times, all kinds equally likely");
+    if !page.is_full() {
+        return page.paragraph("  ", &format!("assuming {rate}; {confidence}% confidence"));
+    }
     page.paragraph("  ", &format!("assuming {rate}; {confidence}% confidence for all values together:"));
     for part in &weighed.parts {
         let faults = risk_text::fault_count_label(part.faults);

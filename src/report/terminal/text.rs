@@ -3,18 +3,18 @@
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, DynSort};
 use crate::observe::trace::Trace;
-use crate::report::figures::{clock, counted, format_duration, instant};
+use crate::report::figures::{counted, format_duration, instant};
 use crate::report::finding::{finding, version_change_suffix};
-use crate::report::layout::command;
-use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
-use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
+use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
+use crate::report::layout::page::{Page, verdict_tone_and_label};
 use crate::report::safe::escaped;
-use crate::report::sections::finding_list::{self, FindingListOptions};
-use crate::report::sections::phase_timeline::{self, PHASE_LETTERS, upgrade_phase_legend_label};
-use crate::report::sections::{caveats, end_state, hints, losses, reasons, runs, synthetic_probes, versions};
+use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
+use crate::report::sections::{
+    caveats, end_state, hints, losses, phase_timeline, reasons, runs, synthetic_probes, versions,
+};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
-use crate::sim::outcome::{ApiFigures, UpgradeResult};
+use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ReportDestination as Read;
@@ -29,9 +29,6 @@ pub struct Style {
     pub command: Vec<String>,
 }
 
-/// The text report's timeline has a row for at most this many nodes or node groups. Further ones get a row only if
-/// their upgrade is unfinished and they are among the first `2 * MAX_TIMELINE_ROWS`.
-const MAX_TIMELINE_ROWS: usize = 12;
 const MAX_UPGRADE_TOOL_OUTPUT_LINES: usize = 3;
 /// The maximum number of workloads that one line names.
 const MAX_LISTED_WORKLOADS: usize = 5;
@@ -45,7 +42,7 @@ pub enum ReportDestination {
     File,
 }
 
-/// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
+/// Renders the full report in lines of at most 80 columns. It contains no control characters except newlines and, if
 /// enabled, colour escape sequences.
 pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
     render_for(outcome, trace, style, ReportDestination::Window(DEFAULT_COLUMNS))
@@ -54,35 +51,61 @@ pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String
 /// Like [`render`], but for a terminal of any width or for a file. The verdict, its reason and the next step come
 /// first, so that they fit on a screen of 24 lines.
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, destination: ReportDestination) -> String {
-    let (columns, reproduce_label) = match destination {
-        ReportDestination::Window(columns) => (columns, "reproduce:"),
-        ReportDestination::File => (DEFAULT_COLUMNS, "reproduce, in this folder:"),
+    let columns = match destination {
+        ReportDestination::Window(columns) => columns,
+        ReportDestination::File => DEFAULT_COLUMNS,
     };
     let mut page = Page::new(TerminalStyle { color: style.color, columns });
-    print_run_verdict(&mut page, outcome, trace);
-    print_run_findings(&mut page, outcome, destination);
-    print_run_caveats(&mut page, outcome);
-    page.heading("NEXT", "");
-    if outcome.next_command.is_empty() {
-        hints::suggested_next_steps(outcome).iter().for_each(|hint| page.paragraph("  → ", hint));
-    } else {
-        page.line("  → Test and write the fixes:");
-        page.verbatim(&command::shell_quoted_lines("   ", &outcome.next_command));
-    }
-    reasons::print_causal_chain(&mut page, outcome);
-    print_described_run(&mut page, outcome);
-    reasons::print_violations(&mut page, outcome);
-    losses::print_requests_section(&mut page, outcome);
-    print_upgrade_result_and_timeline(&mut page, outcome);
-    end_state::print_capacity_used_and_node_states(&mut page, outcome);
-    if let Some(trace) = trace {
-        versions::print_versions_section(&mut page, outcome, trace);
-    }
-    print_control_plane(&mut page, outcome);
-    synthetic_probes::print_synthetic_probes(&mut page, outcome);
-    print_pod_moves(&mut page, outcome);
-    page.reproduce_command(reproduce_label, &reproduce_command(outcome, style));
+    print_report(&mut page, outcome, trace, style, destination);
     page.finish()
+}
+
+/// Renders the report as the command prints it. With a gate, its decision follows as the last line.
+pub(crate) fn screen(
+    outcome: &Outcome,
+    trace: Option<&Trace>,
+    style: &Style,
+    columns: usize,
+    detail: Detail,
+) -> String {
+    let mut page = Page::new(TerminalStyle { color: style.color, columns }).with_detail(detail);
+    print_report(&mut page, outcome, trace, style, ReportDestination::Window(columns));
+    if outcome.gate.is_some() { page.finish() } else { page.finish_for_screen() }
+}
+
+fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style: &Style, to: ReportDestination) {
+    print_run_verdict(page, outcome, trace);
+    if outcome.findings.is_empty() {
+        print_run_caveats(page, outcome);
+    } else {
+        print_run_findings(page, outcome, to);
+        page.block(|page| print_run_caveats(page, outcome));
+    }
+    // Without an open finding, only the failed checks say why the upgrade does not hold.
+    if !page.is_full() && (outcome.verdict == Verdict::Undecided || outcome.findings.iter().all(|it| it.accepted)) {
+        reasons::print_violations(page, outcome);
+    }
+    match outcome.next_command.as_slice() {
+        [] => page.next_steps(&hints::suggested_next_steps(outcome), &[]),
+        command => page.next_steps(&["Test and write the fixes:".to_owned()], command),
+    }
+    if !page.is_full() {
+        return;
+    }
+    reasons::print_causal_chain(page, outcome);
+    print_described_run(page, outcome);
+    reasons::print_violations(page, outcome);
+    losses::print_requests_section(page, outcome);
+    print_upgrade_result_and_timeline(page, outcome);
+    end_state::print_capacity_used_and_node_states(page, outcome);
+    if let Some(trace) = trace {
+        versions::print_versions_section(page, outcome, trace);
+    }
+    print_control_plane(page, outcome);
+    synthetic_probes::print_synthetic_probes(page, outcome);
+    print_pod_moves(page, outcome);
+    let label = if to == ReportDestination::File { "reproduce, in this folder:" } else { "reproduce:" };
+    page.reproduce_command(label, &reproduce_command(outcome, style));
 }
 
 /// Returns the command line that reproduces the run, split into arguments.
@@ -98,7 +121,7 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
 fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::affected_workload_count_text(outcome);
-    page.styled_line(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
+    page.verdict(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
     let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
 }
@@ -114,35 +137,26 @@ fn print_described_run(page: &mut Page, outcome: &Outcome) {
 }
 
 fn print_run_findings(page: &mut Page, outcome: &Outcome, destination: ReportDestination) {
-    if outcome.findings.is_empty() {
-        return;
-    }
     let is_rate_assumed =
         outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumedValueKind::RequestRate.id());
     let listing = FindingListOptions {
         shows_lost_requests: !is_rate_assumed,
         lists_all: destination == ReportDestination::File,
-        omits_fix_notes: false,
+        kind: ListKind::Found,
     };
     page.blank_line();
     finding_list::print_findings_section(page, &outcome.findings.iter().collect_vec(), listing);
-    let has_scope = !outcome.unprotected.is_empty()
-        || caveats::is_caveats_section_printed(&outcome.caveats, &outcome.existing_problems, outcome.verdict);
-    if has_scope || !(outcome.presets.is_empty() && outcome.never_struck.is_empty() && outcome.faults_fired.is_empty())
-    {
-        page.blank_line();
-    }
 }
 
 /// Prints the conditions behind a run's verdict: cloud provider defaults, injected faults, input that is not simulated,
 /// and values that the importer assumed.
 fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
-    if !outcome.unprotected.is_empty() {
+    if !outcome.unprotected.is_empty() && (page.is_full() || outcome.verdict != Verdict::Refuted) {
         let names = outcome.unprotected.iter().map(|object| object.qualified()).collect_vec();
         let names = abbreviated_list(&names, MAX_LISTED_WORKLOADS, "more workload");
         page.paragraph("  ", &format!("protected only by timing, not by a PodDisruptionBudget: {names}"));
     }
-    if !outcome.presets.is_empty() {
+    if !outcome.presets.is_empty() && page.is_full() {
         let presets = outcome.presets.join(", ");
         page.paragraph("  ", &format!("assumed cloud provider defaults (the scenario can override them): {presets}"));
     }
@@ -167,38 +181,12 @@ fn print_upgrade_result_and_timeline(page: &mut Page, outcome: &Outcome) {
     if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
         page.paragraph("  blocked by: ", blocker);
     }
-    print_phase_bars(page, outcome);
+    phase_timeline::print(page, outcome);
     for remark in upgrade.remarks.iter().take(MAX_UPGRADE_TOOL_OUTPUT_LINES) {
         page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
     }
     let omitted = upgrade.remarks.len().saturating_sub(MAX_UPGRADE_TOOL_OUTPUT_LINES);
     page.append_omitted_count("  ", omitted, " lines of tool output");
-}
-
-/// Prints one bar of phase letters for each node or group, and a legend.
-fn print_phase_bars(page: &mut Page, outcome: &Outcome) {
-    let upgrade = &outcome.upgrade;
-    let bars = phase_timeline::phase_bars(&upgrade.steps, outcome.sim_seconds);
-    if bars.is_empty() {
-        return;
-    }
-    let from = bars.iter().map(phase_timeline::PhaseBar::start).fold(f64::INFINITY, f64::min);
-    let to = bars.iter().map(phase_timeline::PhaseBar::end).fold(0.0, f64::max);
-    let (left, right) = (clock(from), clock(to));
-    let bar_width = phase_timeline::phase_bar_columns(page.columns());
-    let room = bar_width.saturating_sub(left.len());
-    let header = format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration");
-    page.styled_line(ColorRole::Dim, &header, "");
-    let shown = |index: usize, open: bool| index < MAX_TIMELINE_ROWS || (open && index < MAX_TIMELINE_ROWS * 2);
-    let mut left_out = 0;
-    for (index, unit) in bars.iter().enumerate() {
-        if shown(index, unit.is_unfinished) { page.line(&unit.format_line(from, to, bar_width)) } else { left_out += 1 }
-    }
-    page.append_omitted_count("  ", left_out, "");
-    let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
-    let entry = |(phase, letter): &(&str, char)| format!("{letter}={}", upgrade_phase_legend_label(phase));
-    let key = PHASE_LETTERS.iter().filter(|(phase, _)| used(phase)).map(entry).collect_vec();
-    page.paragraph("  phases: ", &key.join(", "));
 }
 
 fn print_control_plane(page: &mut Page, outcome: &Outcome) {

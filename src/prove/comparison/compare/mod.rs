@@ -13,7 +13,7 @@ pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::VariantRuns;
 pub use self::row::{FinalState, MetricSpread, MetricSpread as Spread, VariantResult, VariantResult as Row};
 use super::ranking::{self, Difference, NoWinner, Tie};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, Version};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
@@ -105,6 +105,9 @@ pub struct Comparison {
     /// The scenario's description, from its `about` key.
     #[serde(skip)]
     pub about: String,
+    /// The Kubernetes versions before and after the upgrade, if all variants have the same.
+    #[serde(skip)]
+    pub(crate) versions: Option<(Version, Version)>,
 }
 
 impl Comparison {
@@ -213,12 +216,11 @@ pub fn compare_risks(
             Some((row, it)) => (&it.variant.plan, row.evidence().simulated()),
             None => (base, Verdict::Undecided),
         };
-    let mut digest = blake3::Hasher::new();
-    for run in rows.iter().flat_map(|row| &row.runs) {
-        digest.update(run.digest.as_bytes());
-    }
+    let digest = digest_of_runs(&rows);
     let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
+    let versions = |it: &Scenario| (it.spec.control_plane.from, it.spec.control_plane.to);
     Ok(Comparison {
+        versions: Some(versions(scenario)).filter(|first| variants.iter().all(|it| versions(&it.plan) == *first)),
         caveats: catch_fixed_seed_run_failure(|| review.caveats(scenario, simulated, monitor))?,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
@@ -240,10 +242,18 @@ pub fn compare_risks(
         ties: ranking.ties,
         differences: differences::unintended_differences(&inputs),
         shared_infrastructure: grid.shared_infrastructure.clone(),
-        digest: digest.finalize().to_hex()[..32].to_owned(),
+        digest,
         command: Vec::new(),
         about: base.about.clone(),
     })
+}
+
+fn digest_of_runs(rows: &[VariantResult]) -> String {
+    let mut digest = blake3::Hasher::new();
+    for run in rows.iter().flat_map(|row| &row.runs) {
+        digest.update(run.digest.as_bytes());
+    }
+    digest.finalize().to_hex()[..32].to_owned()
 }
 
 /// Simulates each variant on seeds 1 to `seeds`. If one passes them but a default `run` would not, continues for all
