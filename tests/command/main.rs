@@ -27,6 +27,7 @@ mod import;
 mod import_traffic;
 mod lab_authoring;
 mod lab_grading;
+mod lab_texts;
 mod labs;
 mod measure;
 mod networking;

@@ -19,7 +19,7 @@ pub const LAB: Lab = Lab {
     hints: &[
         "The first table of `rollproof compare` shows how many runs fail with each strategy.",
         "etcd is not observable on a managed control plane.",
-        "The WHY section of `rollproof compare` shows which upgrade phases take each strategy the most time.",
+        "The WHY section of `rollproof compare --full` shows which upgrade phases take each strategy the most time.",
     ],
     law: None,
     drains: false,

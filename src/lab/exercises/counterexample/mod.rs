@@ -16,8 +16,8 @@ pub const LAB: Lab = Lab {
           pod. Those nodes send connections to a pod that no longer listens, and the connections are refused.",
     open: &[],
     hints: &[
-        "In the output of `rollproof prove`, each event that led to the failure has a line that starts with its \
-         time. The last line is the effect on clients.",
+        "In the output of `rollproof prove --full`, each event that led to the failure has a line that starts with \
+         its time. The last line is the effect on clients.",
         "The pod stops listening while some nodes still route traffic to it.",
         "Which setting keeps the pod listening for longer after its eviction?",
     ],

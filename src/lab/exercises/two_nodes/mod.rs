@@ -16,7 +16,7 @@ pub const LAB: Lab = Lab {
           replacement pod is Ready.",
     open: &["app.web.spread"],
     hints: &[
-        "`rollproof run plan.toml` shows the lowest number of ready pods.",
+        "`rollproof run plan.toml --full` shows the lowest number of ready pods.",
         "`spread` controls how pods are distributed across nodes. `rollproof schema` lists its values.",
         "Set `spread = \"hosts\"` to keep the pods on different nodes.",
     ],

@@ -16,7 +16,7 @@ pub const LAB: Lab = Lab {
           is down, the other two are the minimum for quorum, so etcd's failure tolerance is 0.",
     open: &[],
     hints: &[
-        "The timeline that `rollproof run` prints has one row per node, in the order of the upgrade.",
+        "The timeline that `rollproof run --full` prints has one row per node, in the order of the upgrade.",
         "The ETCD section of the report shows the lowest number of etcd members that were up.",
         "Quorum is two of three etcd members. Can one of those two fail?",
     ],

@@ -16,7 +16,7 @@ pub const LAB: Lab = Lab {
           drained only after the replacement node is up and the pods are running again.",
     open: &["strategy.max_unavailable"],
     hints: &[
-        "Run `rollproof run plan.toml` and check the ready pods under PODS.",
+        "Run `rollproof run plan.toml --full` and check the ready pods under PODS.",
         "`max_unavailable` limits how many nodes of a group are down at once.",
         "Set `max_unavailable = 1` to replace one worker at a time.",
     ],
