@@ -60,7 +60,10 @@ impl Scenario {
         overrides: &[String],
         strategy: Option<&str>,
     ) -> Result<Scenario, ScenarioError> {
-        scenario::parse_imported(&imported.scenario, &imported.places, (overrides, strategy))
+        let mut scenario = scenario::parse_imported(&imported.scenario, &imported.places, (overrides, strategy))?;
+        let is_unnamed = scenario.name == import::UNNAMED_CLUSTER;
+        scenario.input_title = imported.title.clone().filter(|_| is_unnamed);
+        Ok(scenario)
     }
 
     /// Reads a scenario file, such as a saved counterexample.

@@ -77,7 +77,8 @@ impl Scenario {
     pub fn replay(&self, replay: &Replay) -> Result<Outcome, SearchError> {
         let changed = scenario::parse_with(&self.name, &scenario::document(self), (&replay.overrides, None), &self.own);
         let changed = changed.map_err(|error| SearchError::Mistaken(error.to_string()))?;
-        let changed = changed.with_locations(self.locations());
+        let mut changed = changed.with_locations(self.locations());
+        changed.input_title.clone_from(&self.input_title);
         Ok(prove::batch::catch_run_failure(replay.seed, Vec::new, || changed.run(replay.seed))?)
     }
 

@@ -60,6 +60,7 @@ pub use summary::{Imported, ValueOriginCounts, ValueOriginCounts as Counts};
 pub use syntax::pattern::{GlobPattern, GlobPattern as Pattern};
 pub use syntax::sniff::{is_manifests, names_a_kind};
 pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
+pub(crate) use upgrade_plan::UNNAMED_CLUSTER;
 pub use workload::Workload;
 
 use apps::operator_workloads::is_custom_resource_with_pods;

@@ -57,6 +57,8 @@ pub struct Imported {
     ledger: Vec<ledger::Entry>,
     /// The path of the facts file (user-supplied values that manifests lack); empty without one.
     facts_file: String,
+    /// The name of the directory, chart or context that was read.
+    pub(crate) title: Option<String>,
 }
 
 pub(super) fn build_import_result(
@@ -99,6 +101,7 @@ pub(super) fn build_import_result(
         file_names: files.file_names.clone(),
         skipped: files.skipped.clone(),
         facts_file: files.facts.file.clone(),
+        title: files.title.clone(),
         unsimulated_inputs: gaps,
         ledger: ledger.entries,
     }

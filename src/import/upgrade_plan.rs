@@ -40,11 +40,14 @@ pub(super) fn parse_upgrade_options<'o>(
     Ok(UpgradeRequest { target_version: target.transpose()?, strategy, server_version: None, facts: None })
 }
 
+/// The name of a scenario whose input names no cluster.
+pub(crate) const UNNAMED_CLUSTER: &str = "imported";
+
 pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
     let mut table = ScenarioTable::new(Header::TopLevel);
     match &cluster.name {
         Some(name) => table.add_line("name", super::output::naming::to_dns_label(&name.value), name.origin.clone()),
-        None => table.add_line_with_assumed_value("name", "imported", "no cluster name found in the input"),
+        None => table.add_line_with_assumed_value("name", UNNAMED_CLUSTER, "no cluster name found in the input"),
     }
     table
 }

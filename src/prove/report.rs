@@ -40,6 +40,8 @@ pub struct Proof {
     pub schema: u32,
     /// The scenario that was tested.
     pub scenario: ScenarioId,
+    #[serde(skip)]
+    pub(crate) input_title: Option<String>,
     /// Version of the simulation model.
     pub model_version: String,
     /// A hash of sample outputs of the simulator's random number generators, as 32 hexadecimal digits. Builds with the

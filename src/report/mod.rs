@@ -28,6 +28,7 @@ mod sections;
 mod terminal;
 #[cfg(all(test, feature = "cli"))]
 mod tests;
+mod title;
 
 #[cfg(feature = "cli")]
 pub use charts::{compare_plot, fidelity_plot, heat_map, pairs_plot, quiet_plot, risk_plot, sweep_plot, timeline};

@@ -85,6 +85,8 @@ pub struct Scenario {
     /// The `FILE:LINE` of each workload's Kubernetes manifest, by workload name. `None` unless `with_locations` has set
     /// it.
     pub(crate) manifest_locations: Option<Arc<BTreeMap<String, String>>>,
+    /// The name of the directory, chart or context of an import that names no cluster.
+    pub(crate) input_title: Option<String>,
     pub(super) accepted_findings: super::accepted::AcceptedFindings,
     pub(super) time_at_risk_limits: BTreeMap<AppId, crate::base::Span>,
     /// The parts of the imported Kubernetes manifests that could not be simulated.
@@ -115,7 +117,8 @@ impl Scenario {
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", Value::array(all));
         let changed = from_table(&self.name, table, &self.own)?;
-        Ok(Scenario { warnings: self.warnings, manifest_locations: self.manifest_locations, ..changed })
+        let Scenario { warnings, manifest_locations, input_title, .. } = self;
+        Ok(Scenario { warnings, manifest_locations, input_title, ..changed })
     }
 
     /// Returns the faults that fire at a percentage of the upgrade, as pairs of an index into `faults` and that
@@ -463,6 +466,7 @@ fn build_scenario(
         roles: parsed_parts.roles,
         object_names: parsed_parts.object_names,
         manifest_locations: None,
+        input_title: None,
         accepted_findings: parsed_parts.accepted_findings,
         time_at_risk_limits: parsed_parts.time_at_risk_limits,
         strategy: parsed_parts.strategy,

@@ -84,6 +84,7 @@ impl Scenario {
         strategy::replace_scenario_strategy(&mut root, RUNBOOK_STRATEGY.entry.name, &self.own, &mut sources, &problems);
         let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name };
         let mut changed = validate_and_build_scenario(root, origin, problems, &self.own)?;
+        changed.input_title.clone_from(&self.input_title);
         changed.manifest_locations.clone_from(&self.manifest_locations);
         Ok(changed)
     }

@@ -52,6 +52,7 @@ pub(super) fn build_outcome(
     Outcome {
         schema: 1,
         scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
+        input_title: scenario.input_title.clone(),
         model_version: super::MODEL_VERSION.to_owned(),
         seed: run.seed,
         overrides: Vec::new(),

@@ -57,16 +57,20 @@ pub(crate) struct SerializedScenario {
     /// The `FILE:LINE` of each workload in the original input. Empty in the `--shard` output of earlier releases.
     #[serde(default)]
     locations: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    input_title: Option<String>,
 }
 
 impl SerializedScenario {
     fn from_scenario(scenario: &Scenario) -> SerializedScenario {
         let toml = printed::document(&scenario.table);
-        SerializedScenario { name: scenario.name.clone(), toml, locations: scenario.locations() }
+        let (name, input_title) = (scenario.name.clone(), scenario.input_title.clone());
+        SerializedScenario { name, toml, locations: scenario.locations(), input_title }
     }
 
     pub(crate) fn parse(&self) -> Result<Scenario, ScenarioError> {
-        let scenario = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
+        let mut scenario = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
+        scenario.input_title.clone_from(&self.input_title);
         Ok(scenario.with_locations(self.locations.clone()))
     }
 }

@@ -43,6 +43,8 @@ pub struct InputFiles {
     /// has no entry.
     pub(super) block_yaml_ends: BTreeMap<u32, BlockStyleYamlLastLine>,
     pub(super) total_bytes: u64,
+    /// The name of the directory, chart or context that was read.
+    pub(in crate::import) title: Option<String>,
 }
 
 impl InputFiles {

@@ -77,6 +77,7 @@ impl Input {
             None => discovery::discover(&self.paths, &files.nested_facts, &self.exclude)?,
         };
         files.messages.extend(facts.warnings);
+        files.title = self.title();
         files.default_namespace.clone_from(&self.default_namespace);
         let files =
             self.profiles.iter().fold(files.run_cross_file_checks(), |files, path| read_profile_file(files, path));

@@ -14,4 +14,5 @@ pub(super) mod read;
 pub(super) mod render;
 pub(super) mod subprocess;
 pub(super) mod terraform;
+mod title;
 pub(super) mod walk;

@@ -118,6 +118,8 @@ pub struct Advice {
     pub schema: u32,
     /// Identifies the scenario before the advised changes.
     pub scenario: ScenarioId,
+    #[serde(skip)]
+    pub(crate) input_title: Option<String>,
     /// Version of the simulation model.
     pub model_version: String,
     /// Name of the upgrade strategy.
@@ -237,6 +239,7 @@ impl FixSearch<'_, '_> {
         Ok(Advice {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
+            input_title: scenario.input_title.clone(),
             model_version: MODEL_VERSION.to_owned(),
             strategy: scenario.strategy.name().to_owned(),
             verdict: Evidence {

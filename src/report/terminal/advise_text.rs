@@ -63,7 +63,7 @@ fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
         (Verdict::Refuted, true) => (ColorRole::Failure, format!("✗ NO FIX FOUND for {remaining}: ")),
         (Verdict::Refuted, false) => (ColorRole::Failure, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
     };
-    page.styled_line(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
+    page.styled_line(tone, &head, &format!("{}, {}", advice.title(), advice.strategy));
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
         page.paragraph("  ", &objection);
     }

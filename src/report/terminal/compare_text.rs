@@ -58,7 +58,7 @@ fn print_recommendation(page: &mut Page, comparison: &Comparison) {
         page.styled_line(ColorRole::Warning, "? UNDECIDED: ", content::why_undecided(comparison));
     }
     let headline = winner::comparison_headline(comparison);
-    page.styled_line(ColorRole::Heading, &format!("{}: ", comparison.scenario.name), &headline);
+    page.styled_line(ColorRole::Heading, &format!("{}: ", comparison.title()), &headline);
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
     winner::ranking_warnings(comparison).iter().for_each(|sentence| page.paragraph("  ! ", sentence));
     caveats::print_caveats_section(page, &comparison.caveats, &comparison.existing_problems, comparison.verdict());

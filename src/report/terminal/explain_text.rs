@@ -12,7 +12,7 @@ use crate::sim::outcome::Reason;
 /// Renders the causal chains at the width that `style` gives. Every line ends with a newline.
 pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<CausalStep>)], style: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(style);
-    let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
+    let about = format!("{}, {}, seed {}", outcome.title(), outcome.strategy, outcome.seed);
     if chains.is_empty() {
         page.styled_line(ColorRole::Success, "nothing to explain: ", &format!("no invariant was violated ({about})"));
     }

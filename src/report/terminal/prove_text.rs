@@ -91,7 +91,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
 
 fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     let (tone, label) = verdict_tone_and_label(proof.verdict);
-    page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.scenario.name, proof.strategy));
+    page.styled_line(tone, &format!("{label}: "), &format!("{}, {}", proof.title(), proof.strategy));
     // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
     // Otherwise the sections below explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {

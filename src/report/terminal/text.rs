@@ -99,7 +99,7 @@ fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) 
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::affected_workload_count_text(outcome);
     page.styled_line(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
-    let (name, versions) = (&outcome.scenario.name, version_change_suffix(outcome, trace));
+    let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
 }
 

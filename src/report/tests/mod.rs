@@ -11,6 +11,7 @@ fn empty_outcome() -> Outcome {
     Outcome {
         schema: 1,
         scenario: ScenarioId { name: String::new(), hash: String::new() },
+        input_title: None,
         model_version: String::new(),
         seed: 1,
         overrides: Vec::new(),

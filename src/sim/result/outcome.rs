@@ -23,6 +23,8 @@ pub struct Outcome {
     pub schema: u32,
     /// The scenario that was simulated.
     pub scenario: ScenarioId,
+    #[serde(skip)]
+    pub(crate) input_title: Option<String>,
     /// Version of the simulation model. The same model version, scenario and seed always give the same digest.
     pub model_version: String,
     /// Random seed of the run. In a search it is 1, unless that run holds and another does not.

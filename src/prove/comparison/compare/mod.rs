@@ -49,6 +49,8 @@ pub struct Comparison {
     pub schema: u32,
     /// The scenario before it was varied.
     pub scenario: ScenarioId,
+    #[serde(skip)]
+    pub(crate) input_title: Option<String>,
     /// Version of the simulation model.
     pub model_version: String,
     /// The number of seeds of each variant, starting at 1. It is higher than requested if a variant passes those, but
@@ -221,6 +223,7 @@ pub fn compare_risks(
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
+        input_title: base.input_title.clone(),
         model_version: MODEL_VERSION.to_owned(),
         seeds,
         confidence,
