@@ -32,7 +32,8 @@ const ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS: [(&str, &str); 9] = [
 ];
 
 /// The clap ids of the command-line options that change the scenario.
-const SCENARIO_OPTION_IDS: [&str; 11] = [
+const SCENARIO_OPTION_IDS: [&str; 12] = [
+    "from",
     "to",
     "overrides",
     "strategy",
@@ -90,9 +91,8 @@ pub(crate) fn parse_cli_args() -> Result<ParsedCliArgs, UsageError> {
         let message = format!("{SCENARIO_OVERRIDES_ENV_VAR} is not valid UTF-8\n");
         let invalid = || failed(clap::Error::raw(ErrorKind::InvalidUtf8, message));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
-        // If `--to` is given, drop the `ROLLPROOF_SET` overrides of the target version, so that the flag takes
-        // precedence.
-        overrides.retain(|setting| !(command_line_ids.contains("to") && sets_target_version(setting)));
+        // `--from` and `--to` take precedence over the versions in `ROLLPROOF_SET`.
+        overrides.retain(|setting| overridden_version(setting).is_none_or(|id| !command_line_ids.contains(id)));
         scenario_args.overrides.splice(..0, overrides);
     }
     // If the user passed a scenario instead of Kubernetes manifests, ignore the manifest-only options that came from
@@ -186,8 +186,9 @@ fn scenario_args_mut(command: &mut Command) -> Option<&mut ScenarioArgs> {
     }
 }
 
-fn sets_target_version(override_text: &str) -> bool {
-    override_text.split_once('=').is_some_and(|(path, _)| path.trim() == "cluster.version.to")
+/// `from` or `to`, if the override sets that version.
+fn overridden_version(override_text: &str) -> Option<&str> {
+    override_text.split_once('=')?.0.trim().strip_prefix("cluster.version.")
 }
 
 /// Splits the value of `ROLLPROOF_SET` at newlines and semicolons outside TOML strings, and drops blank entries.

@@ -72,6 +72,11 @@ impl<'a> Item<'a> {
         self.value.and_then(Value::as_str) == Some(keyword)
     }
 
+    /// Returns whether the value is a string that ends in `%`.
+    pub(crate) fn is_percentage(&self) -> bool {
+        self.value.and_then(Value::as_str).is_some_and(|text| text.trim_end().ends_with('%'))
+    }
+
     /// Reports an error at the value's location.
     pub fn error(&self, code: &'static str, message: impl Into<String>) {
         self.problems.report(Diagnostic::error(code, message, self.place()));

@@ -12,6 +12,7 @@ use super::apps::{
 };
 use super::cluster::{self, Cluster, NodePool};
 use super::facts::UserOverridesByWorkload;
+use super::facts::cluster::CLIENT_POOL;
 use super::fields;
 use super::ledger::Usage;
 use super::message::{Message, code};
@@ -65,6 +66,7 @@ pub(super) fn build_scenario(
 ) -> ScenarioDraft {
     let mut cluster = cluster::read_cluster(objects);
     let plan_messages = cluster::follow_plan(&mut cluster, objects, request.target_version, format_location);
+    cluster.apply_facts(objects, request);
     let lookup = ObjectIndex::new(objects);
     let ImportedWorkloadsAndServices {
         mut apps,
@@ -325,7 +327,7 @@ fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory, has_autosca
 fn client_node_pool_table() -> ScenarioTable {
     let mut table = ScenarioTable::new(Header::NodePool);
     for (key, value, reason) in [
-        ("name", LineValue::from("clients"), "an extra node pool hosts the simulated in-cluster clients"),
+        ("name", LineValue::from(CLIENT_POOL), "an extra node pool hosts the simulated in-cluster clients"),
         ("count", 2.into(), "two extra nodes host the simulated in-cluster clients"),
         ("upgrade", false.into(), "the nodes that host simulated clients are not upgraded"),
         ("runs_apps", false.into(), "the nodes that host simulated clients run no workloads"),

@@ -104,6 +104,7 @@ fn import_with_objects_callback(
 ) -> Result<Imported, UnusableInput> {
     let request = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
     let mut request = request.map_err(|message| UnusableInput { messages: vec![message] })?;
+    request.start_version = files.start_version;
     request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     let facts = files.facts.for_filter(&options.wanted);
     request.facts = Some(&facts);

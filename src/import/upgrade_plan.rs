@@ -13,6 +13,8 @@ use crate::strategy::catalog;
 /// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UpgradeRequest<'o> {
+    /// The value of `--from`.
+    pub(super) start_version: Option<Version>,
     pub(super) target_version: Option<Version>,
     pub(super) strategy: Option<&'o str>,
     /// The API server's version. Known only for a live cluster.
@@ -37,7 +39,13 @@ pub(super) fn parse_upgrade_options<'o>(
         };
         return Err(Message::error(code::OPTION, "--strategy", unknown.to_string()).with_help(help));
     }
-    Ok(UpgradeRequest { target_version: target.transpose()?, strategy, server_version: None, facts: None })
+    Ok(UpgradeRequest {
+        start_version: None,
+        target_version: target.transpose()?,
+        strategy,
+        server_version: None,
+        facts: None,
+    })
 }
 
 /// The name of a scenario whose input names no cluster.
@@ -53,6 +61,9 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
 }
 
 pub(super) fn start_version(cluster: &Cluster, request: &UpgradeRequest<'_>) -> ValueWithOrigin<Version> {
+    if let Some(value) = request.start_version {
+        return ValueWithOrigin { value, origin: Origin::Asked("--from") };
+    }
     // Start from the API server's version. If the API server is already at the target version, only the nodes remain to
     // be upgraded, so start from their version.
     let target = request.target_version.or(cluster.target_version.as_ref().map(|planned| planned.value));
@@ -100,8 +111,9 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
         UpgradeTool { name: ValueWithOrigin::assumed(FALLBACK_UPGRADE_STRATEGY, reason), setting_lines: Vec::new() }
     });
     let detected = found.name.value;
-    let tools = DetectedAndChosenUpgradeStrategy { detected, chosen: request.strategy.unwrap_or(detected) };
-    let origin = match found.name.origin {
+    let name = cluster.stated_strategy.clone().unwrap_or(found.name);
+    let tools = DetectedAndChosenUpgradeStrategy { detected, chosen: request.strategy.unwrap_or(name.value) };
+    let origin = match name.origin {
         _ if request.strategy.is_some() => Origin::Asked("--strategy"),
         Origin::Guessed(evidence) => Origin::assumed(format!("this upgrade tool, because {evidence}")),
         origin @ (Origin::Taken(_) | Origin::Asked(_)) => origin,
@@ -113,6 +125,7 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
         table.lines.extend(found.setting_lines.into_iter().filter(is_supported));
     }
     pool_tools::assign_pool_upgrade_settings(&mut cluster.pools, tools, &mut table);
+    request.facts.iter().for_each(|facts| cluster.apply_strategy_facts(&facts.cluster, tools.chosen, &mut table));
     let from = start_version(cluster, request).value;
     let to = target_version(from, cluster, request).value;
     if to.major == from.major && to.minor > from.minor + 1 {

@@ -178,6 +178,10 @@ pub(crate) struct ImportArgs {
     #[command(flatten)]
     pub(crate) sources: ManifestInputArgs,
 
+    /// Kubernetes version before the upgrade, such as 1.33 [default: from the input]
+    #[arg(long, env = "ROLLPROOF_FROM", value_name = "VERSION", help_heading = simulation::SCENARIO_HELP_HEADING)]
+    pub(crate) from: Option<String>,
+
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
     #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO_HELP_HEADING)]
     pub(crate) to: Option<String>,

@@ -39,6 +39,10 @@ pub(crate) struct ScenarioArgs {
     #[command(flatten)]
     pub(crate) sources: ManifestInputArgs,
 
+    /// Kubernetes version before the upgrade, such as 1.33 [default: from the input]
+    #[arg(long, env = "ROLLPROOF_FROM", value_name = "VERSION", help_heading = SCENARIO_HELP_HEADING)]
+    pub(crate) from: Option<String>,
+
     /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
     /// version]
     #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = SCENARIO_HELP_HEADING)]

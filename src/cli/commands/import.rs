@@ -8,7 +8,7 @@ use rollproof::scenario::Scenario;
 
 use crate::cli::args::{Args, ImportArgs, OutputFormat};
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::{manifests, stdin};
+use crate::cli::input::{manifests, source, stdin};
 use crate::cli::output::terminal::Terminal;
 
 /// Imports the manifests, prints the scenario, and validates it as any other command would.
@@ -52,6 +52,7 @@ fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported,
     let options = Options { to: flags.to.clone(), strategy: flags.strategy.clone(), wanted };
     let mut input = manifests::manifest_import_input_from_args(paths, &flags.sources);
     input.exclude.clone_from(&flags.exclude);
+    input.from = source::parse_version("--from", flags.from.as_deref())?;
     input.to.clone_from(&flags.to);
     if let ([namespace], true) = (&flags.namespace[..], input.render && input.chart_count() > 0) {
         input.default_namespace.get_or_insert_with(|| namespace.clone());

@@ -161,6 +161,7 @@ mod tests {
                 scenario: Some(scenario.into()),
                 sources: ManifestInputArgs::default(),
                 more: Vec::new(),
+                from: None,
                 to: None,
                 overrides: overrides.clone(),
                 strategy: Some("kops".to_owned()),

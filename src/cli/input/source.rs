@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
-use crate::base::Collect;
+use crate::base::{Collect, Version};
 use rollproof::import::{self, Imported, InputFiles, Options, import, is_manifests};
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
@@ -108,11 +108,13 @@ impl ScenarioSource {
         };
         let paths = input_paths(scenario_args).cloned().collect_vec();
         let mut input = manifests::manifest_import_input_from_args(paths, &scenario_args.sources);
+        input.from = parse_version("--from", scenario_args.from.as_deref())?;
         input.to.clone_from(&options.to);
         let files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
         words.extend(input_selection_cli_args(scenario_args));
+        words.extend(scenario_args.from.iter().flat_map(|from| ["--from".to_owned(), from.clone()]));
         words.extend(scenario_args.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
         let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
@@ -156,8 +158,11 @@ impl ScenarioSource {
         let strategy = runbook.as_ref().map(|_| RUNBOOK_STRATEGY.entry.name).or(scenario_args.strategy.as_deref());
         let mut overrides = scenario_args.overrides.clone();
         overrides.extend(runbook.iter().flat_map(RunbookFile::to_set_arguments));
-        if let (Some(to), false) = (&scenario_args.to, matches!(self, ScenarioSource::Manifests(_))) {
-            overrides.insert(0, target_version_override(to)?);
+        if self.as_manifests().is_none() {
+            for (key, text) in [("to", &scenario_args.to), ("from", &scenario_args.from)] {
+                let version = parse_version(&format!("--{key}"), text.as_deref())?;
+                overrides.splice(0..0, version.map(|version| format!("cluster.version.{key}=\"{version}\"")));
+            }
         }
         overrides.extend(scenario_args.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
@@ -202,13 +207,13 @@ fn builtin_scenario_path_for_name(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|builtin| format!("scenarios/{}.toml", builtin.name))
 }
 
-/// Converts the value of `--to` into an override of `cluster.version.to`.
-fn target_version_override(to: &str) -> Result<String, Failure> {
-    let Some(version) = import::version(to) else {
-        let message = format!("`{}` is not a valid Kubernetes version for --to", escaped(to));
-        return Err(Failure::with_help(&message, "use a version such as 1.34 or 1.34.2"));
+/// Parses the value of `--from` or `--to`.
+pub(crate) fn parse_version(option: &str, text: Option<&str>) -> Result<Option<Version>, Failure> {
+    let invalid = |text: &str| {
+        let message = format!("`{}` is not a valid Kubernetes version for {option}", escaped(text));
+        Failure::with_help(&message, "use a version such as 1.34 or 1.34.2")
     };
-    Ok(format!("cluster.version.to=\"{version}\""))
+    text.map(|text| import::version(text).ok_or_else(|| invalid(text))).transpose()
 }
 
 /// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
@@ -262,6 +267,7 @@ fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
 pub(crate) fn input_and_override_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = input_selection_cli_args(scenario_args);
     let mut option = |name: &str, value: &str| words.extend([name.to_owned(), value.to_owned()]);
+    scenario_args.from.iter().for_each(|version| option("--from", version));
     scenario_args.to.iter().for_each(|version| option("--to", version));
     scenario_args.overrides.iter().for_each(|setting| option("--set", setting));
     scenario_args.strategy.iter().for_each(|name| option("--strategy", name));

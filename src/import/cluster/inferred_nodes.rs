@@ -14,9 +14,9 @@ use crate::import::syntax::quantity::CpuAndMemory;
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// The number of zones that inferred nodes are assigned to in rotation. An estimate: most regions have three.
-const ASSUMED_NODE_ZONE_COUNT: usize = 3;
+const ASSUMED_NODE_ZONE_COUNT: u32 = 3;
 /// The number of control-plane nodes if only a static pod's manifest is known. An estimate.
-const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
+pub(super) const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
 const KUBELET_DEFAULT_MAX_PODS: u32 = 110;
 /// An inferred node's capacity, as a multiple of the busiest node's load. The headroom lets every drain finish.
 const NODE_CAPACITY_HEADROOM_FACTOR: u32 = 2;
@@ -93,14 +93,14 @@ fn assumed_node_capacity(
 
 fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> ValueWithOrigin<u32> {
     let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
-    ValueWithOrigin::assumed(hosts.len().clamp(1, ASSUMED_NODE_ZONE_COUNT) as u32, reason)
+    ValueWithOrigin::assumed((hosts.len() as u32).clamp(1, ASSUMED_NODE_ZONE_COUNT), reason)
 }
 
 fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
-    let node = |(index, host): (usize, &InferredNode<'_>)| LiveNode {
+    let node = |host: &InferredNode<'_>| LiveNode {
         name: host.name.to_owned(),
         has_node_object: false,
-        zone: Some(format!("zone-{}", index % ASSUMED_NODE_ZONE_COUNT + 1)),
+        zone: None,
         labels: Vec::new(),
         taints: taints.to_vec(),
         cpu: None,
@@ -111,7 +111,16 @@ fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> 
         do_not_disrupt: false,
         location: host.location,
     };
-    hosts.iter().enumerate().map(node).collect_vec()
+    let mut nodes = hosts.iter().map(node).collect_vec();
+    spread_over_zones(&mut nodes, ASSUMED_NODE_ZONE_COUNT);
+    nodes
+}
+
+/// Assigns the nodes that are known only by name to `zones` zones, in rotation.
+pub(super) fn spread_over_zones(nodes: &mut [LiveNode], zones: u32) {
+    for (node, zone) in nodes.iter_mut().filter(|node| !node.has_node_object).zip((1..=zones).cycle()) {
+        node.zone = Some(format!("zone-{zone}"));
+    }
 }
 
 fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {

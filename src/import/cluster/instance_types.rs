@@ -13,6 +13,11 @@ pub(super) struct InstanceCapacity {
     pub(super) memory_mib: u32,
 }
 
+/// Whether the name follows one of the known conventions.
+pub(crate) fn is_known(name: &str) -> bool {
+    ec2_instance_capacity(name).or_else(|| non_ec2_instance_capacity(name)).is_some()
+}
+
 pub(super) fn non_ec2_instance_capacity(name: &str) -> Option<InstanceCapacity> {
     azure_vm_capacity(name).or_else(|| gce_machine_capacity(name)).or_else(|| capacity_from_vcpu_gb_name(name))
 }

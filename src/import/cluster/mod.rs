@@ -18,6 +18,7 @@ pub(super) mod max_pods;
 mod nodes;
 pub(super) mod pool_tools;
 mod provider;
+mod stated;
 mod static_pods;
 mod subnets;
 mod terraform;
@@ -26,7 +27,7 @@ mod upgrade_tools;
 pub(super) use capacity::enables_prefix_delegation;
 pub(super) use karpenter::apply_node_pool_settings;
 pub(super) use karpenter_template::dropped_labels;
-pub(super) use nodes::LiveNode;
+pub(super) use nodes::{LiveNode, RESERVED_NODE_POOL_NAMES};
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
 pub(super) use terraform::follow_plan;
@@ -54,6 +55,8 @@ pub(super) struct Cluster {
     /// The address ranges from which the node pools' nodes take IP addresses.
     subnet_uses: Vec<subnets::NodeGroupSubnet>,
     pub(super) strategy: Option<UpgradeTool>,
+    /// The strategy that the facts file names, which is simulated in place of the detected one.
+    pub(super) stated_strategy: Option<ValueWithOrigin<&'static str>>,
     /// Additional TOML lines of `[cluster]`, with dotted keys for its subtables.
     pub(super) settings: Vec<TomlLine>,
     pub(super) unsupported_fields: Vec<UnsupportedField>,
@@ -97,6 +100,8 @@ pub(super) struct NodePool {
     pub(super) cpu: Option<ValueWithOrigin<u32>>,
     pub(super) memory: Option<ValueWithOrigin<u32>>,
     pub(super) max_pods: Option<ValueWithOrigin<u32>>,
+    /// The instance type from which `cpu` and `memory` were derived.
+    instance_type: Option<String>,
     /// The most nodes that a Terraform resource allows the pool.
     max_count: Option<u32>,
     /// The minimum and maximum node count for autoscaling, and their location in the input.
@@ -162,6 +167,7 @@ impl NodePool {
     fn set_capacity(&mut self, instance_type: &str, provider: NodeProvider) -> bool {
         let max_pods = self.max_pods.as_ref().map(|max_pods| max_pods.value);
         let Some(allocatable) = provider.allocatable(instance_type, max_pods) else { return false };
+        self.instance_type = Some(instance_type.trim().to_owned());
         let reason = format!("based on instance type {instance_type}, minus reserved resources");
         self.cpu = Some(ValueWithOrigin::assumed(allocatable.size.millicores, reason.clone()));
         self.memory = Some(ValueWithOrigin::assumed(allocatable.size.memory_mib, reason));

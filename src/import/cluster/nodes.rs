@@ -232,7 +232,7 @@ fn is_karpenter_node(node: &NodeObject<'_>) -> bool {
 }
 
 /// Names that a node pool cannot have, because a scenario reserves them for the control plane.
-pub(super) const RESERVED_NODE_POOL_NAMES: &[&str] = &["master", "masters", "cluster"];
+pub(crate) const RESERVED_NODE_POOL_NAMES: &[&str] = &["master", "masters", "cluster"];
 
 /// Whether Kubernetes adds and removes the taint as the node's state changes.
 fn is_transient_taint(taint: &Taint) -> bool {

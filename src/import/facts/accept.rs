@@ -1,6 +1,6 @@
 //! Copies the problems that the user accepts (`[accept]` in `rollproof-facts.toml`) to the scenario's `accept` list.
 
-use super::{FactsFile, did_you_mean_hint};
+use super::{FactsFile, MAX_HINTS, did_you_mean_hint};
 use crate::base::Collect;
 use crate::config::matches_wildcard;
 use crate::import::message::Message;
@@ -27,7 +27,8 @@ impl FactsFile {
         let known = unsimulated_inputs.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
         let (mut accepted, mut warnings) = (Vec::new(), Vec::new());
         for entry in &self.accepted_issues {
-            if known.iter().any(|id| matches_wildcard(&entry.id, id)) {
+            let is_pattern = entry.id.contains('*');
+            if known.contains(&entry.id) || is_pattern && known.iter().any(|id| matches_wildcard(&entry.id, id)) {
                 accepted.push((entry.id.clone(), entry.reason.clone()));
                 continue;
             }
@@ -39,7 +40,8 @@ impl FactsFile {
                 |id: &str| SUPPRESSIBLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
             let similar =
                 known.iter().map(String::as_str).filter(|id| id.split(':').next() == prefix || !is_finding(id));
-            let help = did_you_mean_hint(&entry.id, similar).unwrap_or_else(|| {
+            let meant = (warnings.len() < MAX_HINTS).then(|| did_you_mean_hint(&entry.id, similar));
+            let help = meant.flatten().unwrap_or_else(|| {
                 format!(
                     "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \
                      of {})",

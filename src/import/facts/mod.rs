@@ -5,6 +5,7 @@
 
 mod accept;
 mod clients;
+pub(super) mod cluster;
 pub(super) mod discovery;
 pub(super) mod parse;
 mod workloads;
@@ -21,6 +22,10 @@ use crate::config::nearest;
 /// The name of the facts file (user-supplied values), which is read automatically if it is among the input files.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
 
+/// How many unmatched entries of each kind get a "did you mean" hint, each of which costs a comparison with every known
+/// name. Estimate: more than anyone corrects at once.
+const MAX_HINTS: usize = 50;
+
 /// A parsed facts file, in which users give values that manifests lack, as scenario keys and values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FactsFile {
@@ -28,6 +33,7 @@ pub(super) struct FactsFile {
     pub(super) file: String,
     /// Whether the input is only a part of what the file describes, so that entries for other workloads are expected.
     pub(super) covers_more: bool,
+    pub(super) cluster: cluster::ClusterFacts,
     workloads: Vec<WorkloadOverrides>,
     objective: Vec<TomlLine>,
     accepted_issues: Vec<UserAcceptedFinding>,
@@ -86,7 +92,8 @@ impl FactsFile {
 
     /// What each entry names, with its `FILE:LINE`.
     pub(super) fn entries(&self) -> Vec<(&str, String)> {
-        let mut entries = Vec::new();
+        let mut entries = Vec::from_iter(self.cluster.location.map(|location| ("cluster", location)));
+        entries.extend(self.cluster.pools.iter().map(|pool| (pool.name.value.as_str(), pool.name.location)));
         for workload in &self.workloads {
             let names = [&workload.name].into_iter().chain(workload.callers.iter().map(|caller| &caller.name));
             entries.extend(names.map(|name| (name.text.as_str(), name.location)));
@@ -115,7 +122,7 @@ impl FactsFile {
 /// Returns a "did you mean" hint from `known_names`: the same name in another namespace, or else a similar name.
 fn did_you_mean_hint<'k>(name: &str, mut known_names: impl Iterator<Item = &'k str> + Clone) -> Option<String> {
     let same_name = |known_names: &&str| known_names.rsplit('/').next() == name.rsplit('/').next();
-    let meant = nearest(name, known_names.clone()).filter(same_name).or_else(|| known_names.clone().find(same_name));
-    let meant = meant.or_else(|| nearest(name, &mut known_names))?;
+    let similar = nearest(name, known_names.clone());
+    let meant = similar.filter(same_name).or_else(|| known_names.find(same_name)).or(similar)?;
     Some(format!("did you mean \"{meant}\"?"))
 }

@@ -13,7 +13,7 @@ use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
 const FACTS_SCHEMA_VERSION: u32 = 1;
 const FACTS: FileKind = FileKind {
     name: "a facts file",
-    tables: &["workload", "accept", "objective"],
+    tables: &["workload", "accept", "objective", "cluster", "pool"],
     help: "pass a TOML file as described in `rollproof guide facts`",
 };
 /// The value with which a user disables a limit on the upgrade, such as its maximum duration.
@@ -34,6 +34,8 @@ enum SettingValueType {
     },
     Distribution,
     Invariants,
+    /// A number of requests, or a percentage of them.
+    Requests,
     /// A value of the inner type, or [`SETTING_VALUE_MEANING_UNLIMITED`] for no limit.
     OrUnlimited(&'static SettingValueType),
 }
@@ -73,7 +75,7 @@ const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
 ];
 const VALUE_TYPE_BY_PASS_CRITERION_KEY: &[(&str, SettingValueType)] = &[
     ("completion", SettingValueType::Choice(&["must-complete", "may-stop-safely"])),
-    ("max_lost", COUNT_OR_UNLIMITED_SETTING_TYPE),
+    ("max_lost", SettingValueType::OrUnlimited(&SettingValueType::Requests)),
     ("max_exposed", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
     ("quorum_breaks", COUNT_OR_UNLIMITED_SETTING_TYPE),
     ("max_api_gap", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
@@ -98,6 +100,8 @@ impl SettingValueType {
             SettingValueType::Count { max } => _ = item.u64(0..=max),
             SettingValueType::Duration { min } => _ = item.span_within(min..=MAX_DURATION),
             SettingValueType::Distribution => _ = item.dist(),
+            SettingValueType::Requests if item.is_percentage() => _ = item.ratio(),
+            SettingValueType::Requests => _ = item.u64(0..=i64::MAX as u64),
             SettingValueType::Invariants => {
                 item.items()
                     .iter()
@@ -127,7 +131,7 @@ pub(crate) fn parse_facts_file(
     facts.filter(|_| !problems.has_errors()).ok_or_else(|| UnusableInput::from_diagnostics(sources, problems))
 }
 
-struct FactsParser<'p> {
+pub(super) struct FactsParser<'p> {
     file_index: u32,
     /// The byte offset of each line break.
     line_ends: Vec<usize>,
@@ -135,24 +139,31 @@ struct FactsParser<'p> {
 }
 
 impl FactsParser<'_> {
-    fn location(&self, place: InputLocation) -> Location {
+    pub(super) fn location(&self, place: InputLocation) -> Location {
         let offset = if let InputLocation::At(_, span) = place { span.start } else { 0 };
         Location { file: self.file_index, line: self.line_ends.partition_point(|end| *end < offset) as u32 + 1 }
     }
 
-    fn report_error(&self, place: InputLocation, text: String, help: &str) {
+    pub(super) fn report_error(&self, place: InputLocation, text: String, help: &str) {
         self.problems.report(Diagnostic::error(code::VALUE, text, place).help(help));
     }
 
     fn parse_root(&self, mut reader: Reader<'_>) -> FactsFile {
         let _ = reader.optional("schema").u32(FACTS_SCHEMA_VERSION..=FACTS_SCHEMA_VERSION);
+        let cluster = self.parse_cluster(&mut reader);
         let (workloads, accept) = (reader.optional("workload").entries(), reader.optional("accept").entries());
         let objective = reader.optional("objective").table().map(|reader| self.parse_upgrade_limits(reader));
         reader.finish();
         let workloads = workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect_vec();
         let accepted_issues =
             accept.iter().filter_map(|(key, item)| self.parse_accepted_problem(key, item)).collect_vec();
-        FactsFile { workloads, objective: objective.unwrap_or_default(), accepted_issues, ..FactsFile::default() }
+        FactsFile {
+            cluster,
+            workloads,
+            objective: objective.unwrap_or_default(),
+            accepted_issues,
+            ..FactsFile::default()
+        }
     }
 
     /// Validates each of `keys` that the table has, and returns it as a scenario `key = value` line.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{ContainerFacts, FactsFile, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
+use super::{ContainerFacts, FactsFile, MAX_HINTS, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
 use crate::base::Collect;
 use crate::import::apps::lifecycle::hooks::hook_only_sleeps;
 use crate::import::apps::{App, PodContainer};
@@ -31,6 +31,8 @@ struct WorkloadNameResolver<'r> {
     /// Maps `NAMESPACE/NAME` and `KIND NAMESPACE/NAME` to the indexes of the workloads with that name.
     indexes: BTreeMap<String, Vec<usize>>,
     gaps: &'r mut Vec<UnsimulatedInput>,
+    /// Once no hint is left, every unmatched entry is a gap, since it may be misspelt.
+    hints_left: usize,
     messages: &'r mut Vec<Message>,
 }
 
@@ -53,8 +55,10 @@ impl WorkloadNameResolver<'_> {
             ),
             [] => {
                 let names = self.indexes.keys().filter(|known| known.contains(' ') == name.text.contains(' '));
-                let meant = did_you_mean_hint(&name.text, names.map(String::as_str));
-                let is_gap = meant.is_some() || !self.facts.covers_more;
+                let may_hint = self.hints_left > 0;
+                let meant = may_hint.then(|| did_you_mean_hint(&name.text, names.map(String::as_str))).flatten();
+                let is_gap = meant.is_some() || !self.facts.covers_more || !may_hint;
+                self.hints_left -= usize::from(may_hint && is_gap);
                 let help =
                     meant.unwrap_or_else(|| "correct the name, or remove the entry if the workload is gone".to_owned());
                 let text = format!("the input has no workload \"{}\", so these facts are not used", name.text);
@@ -81,7 +85,8 @@ impl<'f> UserOverridesByWorkload<'f> {
         messages: &mut Vec<Message>,
     ) -> Self {
         let gaps = &mut cluster.unsimulated_inputs;
-        let mut resolver = WorkloadNameResolver { facts, indexes: BTreeMap::new(), gaps, messages };
+        let mut resolver =
+            WorkloadNameResolver { facts, indexes: BTreeMap::new(), gaps, hints_left: MAX_HINTS, messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), app.kind_and_namespaced_name()] {
                 resolver.indexes.entry(name).or_default().push(index);

@@ -223,7 +223,7 @@ const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
     .report_only_when(is_headless),
     unsupported_harmless_fields(
         "sessionAffinity",
-        "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`",
+        "to approximate clients that stay on one pod, set `connections = \"keep-alive\"`",
     )
     .report_only_when(|field| !field.is_one_of(&["None"])),
     unsupported_harmless_fields(

@@ -96,9 +96,12 @@ impl UnsimulatedInput {
 
     /// Creates the gap for an entry of the facts file that matches nothing. `name` is what the entry names.
     pub(crate) fn for_fact(name: &str, warning: &Message, location: Location) -> Self {
-        let (id, fix) =
-            (replace_shell_special_chars(&format!("facts:{name}")), warning.help.clone().unwrap_or_default());
-        Self { id, message: warning.text.clone(), fix, location, object: None }
+        Self::for_unused_fact(name, warning.text.clone(), warning.help.as_deref().unwrap_or_default(), location)
+    }
+
+    pub(crate) fn for_unused_fact(name: &str, message: String, fix: &str, location: Location) -> Self {
+        let id = replace_shell_special_chars(&format!("facts:{name}"));
+        Self { id, message, fix: fix.to_owned(), location, object: None }
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.

@@ -42,6 +42,11 @@ impl<T> ValueWithOrigin<T> {
     pub(crate) fn assumed(value: T, reason: impl Into<String>) -> ValueWithOrigin<T> {
         ValueWithOrigin { value, origin: Origin::assumed(reason) }
     }
+
+    /// Whether the value was read from the input.
+    pub(crate) const fn is_read(&self) -> bool {
+        matches!(self.origin, Origin::Taken(_))
+    }
 }
 
 /// The length of the longest [`LineValue::List`] that is written on one line, in bytes.

@@ -26,6 +26,8 @@ pub struct InputFiles {
     pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
     pub(in crate::import) skipped: Vec<SkippedFile>,
     pub(in crate::import) facts: FactsFile,
+    /// The value of `--from`.
+    pub(in crate::import) start_version: Option<Version>,
     pub(in crate::import) profiles: ProductProfiles,
     /// The facts files that were met in input directories.
     pub(super) nested_facts: Vec<PathBuf>,

@@ -40,7 +40,9 @@ pub struct Input {
     /// The namespace of the objects that have none. Without it, they are in `default`, unless a reference shows that
     /// they belong to the only namespace that the input names. Also the namespace that charts are rendered for.
     pub default_namespace: Option<String>,
-    /// The target of the upgrade. Charts are rendered for the minor version before it.
+    /// The version before the upgrade, in place of the one in the input.
+    pub(crate) from: Option<Version>,
+    /// The target of the upgrade. Unless the present version is stated, charts are rendered for the one before it.
     pub to: Option<String>,
     /// The values files for the one chart among `paths`. A later file overrides an earlier one.
     pub values: Vec<PathBuf>,
@@ -78,6 +80,7 @@ impl Input {
         };
         files.messages.extend(facts.warnings);
         files.title = self.title();
+        files.start_version = self.from;
         files.default_namespace.clone_from(&self.default_namespace);
         let files =
             self.profiles.iter().fold(files.run_cross_file_checks(), |files, path| read_profile_file(files, path));
@@ -89,9 +92,7 @@ impl Input {
 
     /// Renders the directories, and follows the GitOps objects in them and in `files`.
     fn render_into(&self, files: &mut InputFiles, renderable: Vec<HelmOrKustomizeDir>, stop: &AtomicBool) {
-        let target = self.to.as_deref().and_then(parse_version_with_optional_patch);
-        let version =
-            target.map_or(DEFAULT_START_VERSION, |(to, _)| Version::new(to.major, to.minor.saturating_sub(1), 0));
+        let version = self.chart_version(files);
         let mut follower = Follower::new(self, version, stop);
         follower.follow(files);
         let has_chart_options = !self.values.is_empty() || self.release_name.is_some();
@@ -113,6 +114,19 @@ impl Input {
             follower.follow(files);
         }
         follower.finish(files);
+    }
+
+    /// The Kubernetes version that charts are rendered for. Errors in the facts file are reported later.
+    fn chart_version(&self, files: &InputFiles) -> Version {
+        let found = || discovery::discover(&self.paths, &files.nested_facts, &self.exclude).ok()?.file;
+        // A pipe can be read only once.
+        let path = self.facts.clone().or_else(found).filter(|path| path.is_file());
+        let read = |path: PathBuf| add_user_supplied_values_file(Ok(InputFiles::default()), &path, false).ok();
+        let stated = path.and_then(read).map(|files| files.facts.cluster).unwrap_or_default();
+        let asked = self.to.as_deref().and_then(parse_version_with_optional_patch).map(|(to, _)| to);
+        let before = |to: Version| Version::new(to.major, to.minor.saturating_sub(1), 0);
+        let before_target = asked.or(stated.to.map(|to| to.value)).map_or(DEFAULT_START_VERSION, before);
+        self.from.or(stated.from.map(|from| from.value)).unwrap_or(before_target)
     }
 
     /// Whether any of the paths is a kustomization or a Helm chart, which `render` applies to.

@@ -22,11 +22,15 @@ pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumptio
         AssumedValueKind::KeepAlive => "or \"keep-alive\"",
         AssumedValueKind::RequestRate => "the real requests per second",
         AssumedValueKind::Replication(_) => "the real value",
-        AssumedValueKind::Strategy
-        | AssumedValueKind::PoolOrder
+        AssumedValueKind::Strategy => {
+            return Some(format!("[cluster]\nstrategy = {}  # the real one", assumption.values.get("name")?));
+        }
+        AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => {
+            let lines: String = assumption.values.iter().map(|(key, value)| format!("\n{key} = {value}")).collect();
+            return Some(format!("[pool.{}]{lines}  # the real value", printed_key(assumption.of.first()?)));
+        }
+        AssumedValueKind::PoolOrder
         | AssumedValueKind::ExclusionLabel
-        | AssumedValueKind::NodeCount
-        | AssumedValueKind::NodeSize
         | AssumedValueKind::LoadBalancer
         | AssumedValueKind::Lameduck
         | AssumedValueKind::CpuTime

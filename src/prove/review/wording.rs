@@ -175,7 +175,7 @@ pub(super) fn cli_option_to_set_real_value(topic: AssumedValueKind, subject: &st
         AssumedValueKind::ContainerSigterm => format!("--set app.{}.on_sigterm=exit|close-idle|drain", container()),
         AssumedValueKind::Needed => format!("--set app.{}.needed=true|false", container()),
         AssumedValueKind::Probed => format!("--set app.{subject}.probed=true|false"),
-        AssumedValueKind::KeepAlive => format!("--set app.{}.connections=new|kept-alive", clients()),
+        AssumedValueKind::KeepAlive => format!("--set app.{}.connections=new|keep-alive", clients()),
         AssumedValueKind::CpuTime => format!("--set app.{subject}.hpa.cpu_time=TIME"),
         AssumedValueKind::RequestRate => format!("--set app.{}.rps=N", clients()),
         AssumedValueKind::Replication(AssumedReplicationValueKind::DataCopies) => {

@@ -127,8 +127,8 @@ fn read_client_group(
 
 fn read_client_connection_mode(values: &SettingValues) -> Connections {
     match values.choice("connections") {
-        "kept-alive" if values.choice("pool") == "last-used" => Connections::LastUsed,
-        "kept-alive" => Connections::KeptAlive { pool: values.count("pool_size") as u32 },
+        "keep-alive" | "kept-alive" if values.choice("pool") == "last-used" => Connections::LastUsed,
+        "keep-alive" | "kept-alive" => Connections::KeptAlive { pool: values.count("pool_size") as u32 },
         "stream" => Connections::Stream { count: values.count("streams") as u32 },
         _ => Connections::New,
     }

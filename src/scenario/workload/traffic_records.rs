@@ -18,10 +18,10 @@ const CLIENT_DEFAULTS_CITATION: &str = "rollproof's choice: clients default to t
 static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
     setting(
         "connections",
-        SettingKind::Choice(&["new", "kept-alive", "stream"]),
+        SettingKind::Choice(&["new", "keep-alive", "kept-alive", "stream"]),
         "\"new\"",
-        "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
-         `stream`: long-lived streams.",
+        "How clients connect. `new`: one connection per request; `keep-alive` or `kept-alive`: a pool of \
+         keep-alive connections; `stream`: long-lived streams.",
         CLIENT_DEFAULTS_CITATION,
     ),
     setting(
@@ -38,7 +38,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "connections",
         1..=100_000,
         "2",
-        "Number of keep-alive connections per client, with `connections = \"kept-alive\"` and `pool = \"fixed\"`.",
+        "Number of keep-alive connections per client, with `connections = \"keep-alive\"` and `pool = \"fixed\"`.",
         "Go net/http: DefaultMaxIdleConnsPerHost",
     ),
     count_setting(

@@ -1,0 +1,250 @@
+//! `[cluster]` and `[pool.NAME]` of a facts file. Keys that a scenario also has are spelt as in a scenario.
+
+use super::parse::FactsParser;
+use crate::base::{Collect, Version};
+use crate::config::constructors::UNITLESS_NODE_CAPACITY_WARN_BELOW;
+use crate::config::taint::Taint;
+use crate::config::{Item, Key, Reader, Resource, SettingValues, quantity};
+use crate::import::cluster::{RESERVED_NODE_POOL_NAMES, instance_types};
+use crate::import::output::{Origin, TomlLine};
+use crate::import::syntax::tree::Location;
+use crate::strategy::catalog;
+use crate::strategy::descriptor::{Descriptor, Platform};
+use crate::strategy::entry::ManagedProvider;
+
+/// The name of the node pool that the import adds for simulated clients.
+pub(in crate::import) const CLIENT_POOL: &str = "clients";
+
+// The limits of the same keys in a scenario.
+const MAX_NODES: u32 = 100_000;
+const MAX_ZONES: u32 = 100;
+const MAX_CONTROL_PLANE_NODES: u32 = 9;
+const MAX_MILLICORES: u64 = 1_000_000;
+const MAX_MEMORY_MIB: u64 = 100_000_000;
+const MAX_PODS: u32 = 10_000;
+const MAX_PRICE: f64 = 1e9;
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::import) struct Stated<T> {
+    pub(in crate::import) value: T,
+    pub(in crate::import) location: Location,
+}
+
+/// Who runs the control plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::import) enum Provider {
+    Eks,
+    Gke,
+    Aks,
+    SelfHosted,
+}
+
+impl Provider {
+    const ALL: [Provider; 4] = [Provider::Eks, Provider::Gke, Provider::Aks, Provider::SelfHosted];
+
+    pub(in crate::import) const fn name(self) -> &'static str {
+        match self {
+            Provider::Eks => "eks",
+            Provider::Gke => "gke",
+            Provider::Aks => "aks",
+            Provider::SelfHosted => "self-hosted",
+        }
+    }
+
+    /// The provider that a strategy needs. `None` if it works with several.
+    pub(in crate::import) fn of_strategy(name: &str) -> Option<Provider> {
+        let tool = Descriptor::find(name)?;
+        match tool.platform.provider() {
+            Some(ManagedProvider::Eks) => Some(Provider::Eks),
+            Some(ManagedProvider::Gke) => Some(Provider::Gke),
+            Some(ManagedProvider::Aks) => Some(Provider::Aks),
+            Some(ManagedProvider::Other) | None => {
+                (tool.platform != Platform::Any && !tool.strategy.hides_etcd).then_some(Provider::SelfHosted)
+            }
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::import) struct ClusterFacts {
+    /// Where `[cluster]` is. `None` if the file has no such table.
+    pub(super) location: Option<Location>,
+    pub(in crate::import) name: Option<Stated<String>>,
+    pub(in crate::import) from: Option<Stated<Version>>,
+    pub(in crate::import) to: Option<Stated<Version>>,
+    pub(in crate::import) provider: Option<Stated<Provider>>,
+    pub(in crate::import) strategy: StrategyFacts,
+    pub(in crate::import) replicas: Option<Stated<u32>>,
+    pub(in crate::import) zones: Option<Stated<u32>>,
+    pub(in crate::import) pools: Vec<PoolFacts>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::import) struct StrategyFacts {
+    pub(in crate::import) name: Option<Stated<&'static str>>,
+    pub(in crate::import) settings: Vec<TomlLine>,
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::import) struct PoolFacts {
+    pub(in crate::import) name: Stated<String>,
+    pub(in crate::import) count: Option<Stated<u32>>,
+    pub(in crate::import) zones: Option<Stated<u32>>,
+    pub(in crate::import) machine_type: Option<Stated<String>>,
+    /// Allocatable millicores.
+    pub(in crate::import) cpu: Option<Stated<u32>>,
+    /// Allocatable MiB.
+    pub(in crate::import) memory: Option<Stated<u32>>,
+    pub(in crate::import) max_pods: Option<Stated<u32>>,
+    pub(in crate::import) labels: Vec<Stated<(String, String)>>,
+    pub(in crate::import) taints: Vec<Stated<Taint>>,
+    pub(in crate::import) price: Option<TomlLine>,
+    pub(in crate::import) strategy: StrategyFacts,
+}
+
+impl FactsParser<'_> {
+    pub(super) fn parse_cluster(&self, root: &mut Reader<'_>) -> ClusterFacts {
+        let (table, pools) = (root.optional("cluster"), root.optional("pool").entries());
+        let mut facts = table.table().map(|reader| self.parse_cluster_table(reader)).unwrap_or_default();
+        facts.location = table.is_given().then(|| self.location(table.place()));
+        let strategy = facts.strategy.name.map(|name| name.value);
+        facts.pools = pools.iter().filter_map(|(key, item)| self.parse_pool(key, item, strategy)).collect_vec();
+        facts
+    }
+
+    fn stated<T>(&self, item: &Item<'_>, read: impl FnOnce(&Item<'_>) -> Option<T>) -> Option<Stated<T>> {
+        Some(Stated { value: read(item)?, location: self.location(item.place()) })
+    }
+
+    fn count(&self, reader: &mut Reader<'_>, key: &'static str, max: u32) -> Option<Stated<u32>> {
+        self.stated(&reader.optional(key), |item| item.u32(1..=max))
+    }
+
+    fn parse_cluster_table(&self, mut reader: Reader<'_>) -> ClusterFacts {
+        let name = self.stated(&reader.optional("name"), |item| item.name().map(str::to_owned));
+        let (from, to) = self.parse_versions(&reader.optional("version"));
+        let providers = Provider::ALL.map(|provider| (provider.name(), provider));
+        let provider = self.stated(&reader.optional("provider"), |item| item.choice(&providers));
+        let item = reader.optional("strategy");
+        let strategy = self.parse_strategy(&item, None, |tool| {
+            tool.strategy.entry.settings.iter().map(|setting| setting.key).collect_vec()
+        });
+        if let Some((provider, name)) = provider.zip(strategy.name)
+            && let Some(needed) = Provider::of_strategy(name.value).filter(|needed| *needed != provider.value)
+        {
+            let (name, needed, stated) = (name.value, needed.name(), provider.value.name());
+            let text = format!("strategy `{name}` needs the provider `{needed}`, but the provider is `{stated}`");
+            self.report_error(item.place(), text, "correct `provider` or `strategy`");
+        }
+        let (replicas, zones) = reader.optional("control_plane").table().map_or((None, None), |mut reader| {
+            let [replicas, zones] =
+                ["replicas", "zones"].map(|key| self.count(&mut reader, key, MAX_CONTROL_PLANE_NODES));
+            reader.finish();
+            (replicas, zones)
+        });
+        reader.finish();
+        ClusterFacts { name, from, to, provider, strategy, replicas, zones, ..ClusterFacts::default() }
+    }
+
+    /// Reads the present version, or a table with `from` and `to`.
+    fn parse_versions(&self, item: &Item<'_>) -> (Option<Stated<Version>>, Option<Stated<Version>>) {
+        // Unlike a scenario, accept what `kubectl version` prints, such as `v1.33.4-gke.100`.
+        let read = |item: &Item<'_>| item.value()?.as_str().and_then(crate::import::version).or_else(|| item.version());
+        let Some(mut reader) = item.is_table().then(|| item.table()).flatten() else {
+            return (self.stated(item, read), None);
+        };
+        let [from, to] = ["from", "to"].map(|key| self.stated(&reader.optional(key), read));
+        reader.finish();
+        (from, to)
+    }
+
+    /// Reads a strategy's name, or a table with `name` and the settings that `keys` allows.
+    fn parse_strategy(
+        &self,
+        item: &Item<'_>,
+        inherited: Option<&'static str>,
+        keys: fn(&Descriptor) -> Vec<&'static str>,
+    ) -> StrategyFacts {
+        let Some(mut reader) = item.is_table().then(|| item.table()).flatten() else {
+            return StrategyFacts { name: self.stated(item, |it| self.parse_strategy_name(it)), settings: Vec::new() };
+        };
+        let item = if inherited.is_some() { reader.optional("name") } else { reader.required("name") };
+        let name = self.stated(&item, |it| self.parse_strategy_name(it));
+        let tool = if item.is_given() { name.map(|name| name.value) } else { inherited };
+        let Some(tool) = tool.and_then(Descriptor::find) else {
+            reader.abandon();
+            return StrategyFacts::default();
+        };
+        let values = SettingValues::read_given_keys_and_default_the_rest(tool.strategy.entry, &keys(tool), &mut reader);
+        let settings = values.changed().filter_map(|(key, _)| self.line(&mut reader, key)).collect_vec();
+        reader.finish();
+        StrategyFacts { name, settings }
+    }
+
+    fn parse_strategy_name(&self, item: &Item<'_>) -> Option<&'static str> {
+        let found = catalog::find(item.string()?).inspect_err(|unknown| {
+            let help = unknown.nearest.map(|meant| format!("did you mean `{meant}`?"));
+            let help = help.as_deref().unwrap_or("run `rollproof list strategies` to see the available strategies");
+            self.report_error(item.place(), unknown.to_string(), help);
+        });
+        Some(found.ok()?.entry.name)
+    }
+
+    fn line(&self, reader: &mut Reader<'_>, key: &'static str) -> Option<TomlLine> {
+        let item = reader.optional(key);
+        Some(TomlLine::new(key, item.value()?.clone(), Origin::Taken(self.location(item.place()))))
+    }
+
+    fn parse_pool(&self, key: &Key, item: &Item<'_>, strategy: Option<&'static str>) -> Option<PoolFacts> {
+        let mut reader = item.table()?;
+        let name = key.name.as_str();
+        if !quantity::is_label(name) || name == CLIENT_POOL || RESERVED_NODE_POOL_NAMES.contains(&name) {
+            let reserved = RESERVED_NODE_POOL_NAMES.join(", ");
+            let help = format!("use lower-case letters, digits and `-`; {reserved} and {CLIENT_POOL} are reserved");
+            self.report_error(key.place, format!("a node pool cannot be named `{name}`"), &help);
+        }
+        let mut size = |key, of, max| {
+            let read = |item: &Item<'_>| item.resource(of, 1..=max, UNITLESS_NODE_CAPACITY_WARN_BELOW);
+            let item = reader.optional(key);
+            if item.value().and_then(|it| it.as_u64()).is_some_and(|it| it < UNITLESS_NODE_CAPACITY_WARN_BELOW) {
+                let help = "write a quantity in quotes, such as cpu = \"3900m\" or memory = \"14Gi\"";
+                self.report_error(item.place(), format!("`{}` is too small for millicores or MiB", item.path()), help);
+                return None;
+            }
+            self.stated(&item, |item| read(item)?.try_into().ok())
+        };
+        let (cpu, memory) =
+            (size("cpu", Resource::Cpu, MAX_MILLICORES), size("memory", Resource::Memory, MAX_MEMORY_MIB));
+        let label = |(key, item): &(&Key, Item<'_>)| {
+            self.stated(item, |value| Some((key.name.clone(), value.string()?.to_owned())))
+        };
+        let taint = |item: &Item<'_>| {
+            self.stated(item, |item| item.string()?.parse().map_or_else(|why: String| item.report_invalid(&why), Some))
+        };
+        let price = reader.optional("price_per_hour").f64_in_range(0.0..=MAX_PRICE);
+        let pool = PoolFacts {
+            name: Stated { value: key.name.clone(), location: self.location(key.place) },
+            count: self.count(&mut reader, "count", MAX_NODES),
+            zones: self.count(&mut reader, "zones", MAX_ZONES),
+            machine_type: self.stated(&reader.optional("machine_type"), |it| self.parse_machine_type(it)),
+            cpu,
+            memory,
+            max_pods: self.count(&mut reader, "max_pods", MAX_PODS),
+            labels: reader.optional("labels").entries().iter().filter_map(label).collect_vec(),
+            taints: reader.optional("taints").items().iter().filter_map(taint).collect_vec(),
+            price: price.and_then(|_| self.line(&mut reader, "price_per_hour")),
+            strategy: self.parse_strategy(&reader.optional("strategy"), strategy, |tool| tool.pool_keys.to_vec()),
+        };
+        reader.finish();
+        Some(pool)
+    }
+
+    fn parse_machine_type(&self, item: &Item<'_>) -> Option<String> {
+        let name = item.string()?;
+        if !instance_types::is_known(name) {
+            let text = format!("the CPU and memory of machine type `{name}` are not known");
+            self.report_error(item.place(), text, "correct the name, or replace it with `cpu` and `memory`");
+        }
+        Some(name.to_owned())
+    }
+}
