@@ -69,12 +69,13 @@ pub struct Scenario {
     pool_strategies: Option<PoolStrategies>,
     /// The runbook (a script of upgrade commands) parsed from `strategy.commands`, if there is one.
     pub(super) runbook: Option<Arc<Runbook>>,
-    control_plane_hosting: ControlPlaneHosting,
+    pub(super) control_plane_hosting: ControlPlaneHosting,
     /// The simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
     pub(crate) rebalancing: ZoneRebalancer,
     fault_percent_triggers: Vec<(usize, Ratio)>,
     /// The time limit for the upgrade without faults, from `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
+    pub(crate) max_lost_share: super::upgrade::objective::LostShares,
     /// The node pools that set `price_per_hour`, each with that price.
     pub(crate) prices: Vec<(PoolId, f64)>,
     pub(crate) ext: Arc<SpecExtension>,
@@ -128,6 +129,14 @@ impl Scenario {
             self.faults.get(index).is_some_and(|spec| fault::is_upgrade_percentage_trigger(spec.trigger))
         };
         self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
+    }
+
+    /// The objective for a run that sent this many requests, with a percentage in `max_lost` turned into a number.
+    pub(crate) fn objective_for(&self, sent: u64) -> Cow<'_, Objective> {
+        let Some(share) = self.max_lost_share.get() else { return Cow::Borrowed(&self.objective) };
+        let allowed = (u128::from(sent) * u128::from(share.ppm()) / u128::from(Ratio::ONE.ppm())) as u64;
+        let max_lost = Some(self.objective.max_lost.map_or(allowed, |most| most.min(allowed)));
+        Cow::Owned(Objective { max_lost, ..self.objective.clone() })
     }
 
     /// The strategies of the node pools that have their own `strategy` table.
@@ -479,6 +488,7 @@ fn build_scenario(
         rebalancing: parsed_parts.rebalancing,
         fault_percent_triggers: parsed_parts.faults.progress_triggers,
         max_duration: parsed_parts.objectives.max_duration,
+        max_lost_share: parsed_parts.objectives.max_lost_share,
         prices: parsed_parts.prices,
         objective: parsed_parts.objectives.without_faults,
         objective_with_faults: parsed_parts.objectives.by_fault_count,

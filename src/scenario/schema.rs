@@ -101,11 +101,10 @@ fn section_json_schema(section: &TomlTableDefinition, extra_properties: &[(&str,
             let mut take = |name: &str| inner.as_object_mut().and_then(|fields| fields.remove(name));
             let (default, about) = (take("default"), take("description"));
             let default = if optional.is_unset_by_default { Some(json!(optional.disabling_keyword)) } else { default };
-            let either = json!({
-                "description": about,
-                "default": default,
-                "anyOf": [{ "const": optional.disabling_keyword }, inner],
-            });
+            let mut choices = vec![json!({ "const": optional.disabling_keyword }), inner];
+            let percentage = json!({ "type": "string", "pattern": r"^[0-9]+(\.[0-9]+)?%$" });
+            choices.extend(optional.accepts_percentage.then_some(percentage));
+            let either = json!({ "description": about, "default": default, "anyOf": choices });
             all.insert(key, either);
         }
     }

@@ -23,7 +23,7 @@ pub struct FaultFreeReference {
 impl FaultFreeReference {
     /// Records the fault-free run of a scenario with this seed. Returns `None` if it cannot serve as a reference: it
     /// fails or puts requests at risk, or the scenario has its own faults, a runbook, rollouts, custom invariants, API
-    /// downtime limits or replicated applications.
+    /// downtime limits, a percentage in `max_lost` or replicated applications.
     ///
     /// # Errors
     /// If a simulator self-check fails.
@@ -39,7 +39,9 @@ impl FaultFreeReference {
         options: RunOptions<'_>,
     ) -> Result<Option<FaultFreeReference>, RunError> {
         let objective = &scenario.objective;
-        let totals_only = objective.max_api_gap.is_some() || objective.max_api_degraded.is_some();
+        let totals_only = objective.max_api_gap.is_some()
+            || objective.max_api_degraded.is_some()
+            || scenario.max_lost_share.get().is_some();
         // Never stop a runbook early: it names nodes and pods, so a later command can fail even after a recovery.
         if scenario.runbook().is_some() {
             return Ok(None);

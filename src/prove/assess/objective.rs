@@ -32,6 +32,7 @@ pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, 
     let mut held = scenario.clone();
     held.objective = with_faults(scenario, ask, faults, terms);
     held.max_duration = scenario.max_duration.filter(|_| faults == 0);
+    held.max_lost_share = scenario.max_lost_share.with_faults(faults);
     held
 }
 
@@ -45,6 +46,9 @@ pub(in crate::prove) fn describe_pass_criteria(
     let asks = |law: &str| objective.laws.contains(&law);
     if let Some(most) = objective.max_lost.filter(|_| asks(laws::NO_LOSS)) {
         clauses.push(format!("at most {most} requests lost"));
+    }
+    if let Some(share) = scenario.max_lost_share.get().filter(|_| asks(laws::NO_LOSS)) {
+        clauses.push(format!("at most {share} of the requests lost"));
     }
     if compares_with_no_upgrade_runs && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
         let clause =

@@ -234,6 +234,7 @@ fn scenario_with_guessed_settings_edited(
         varied.hash.clone_from(&scenario.hash);
         varied.objective.clone_from(&scenario.objective);
         varied.max_duration = scenario.max_duration;
+        varied.max_lost_share.clone_from(&scenario.max_lost_share);
         varied.assumed.clone_from(&scenario.assumed);
         varied
     });

@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use crate::base::Collect;
+use crate::base::{Collect, Ratio};
 use crate::config::constructors::define_table;
 use crate::config::{
     CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Reader, Setting, SettingValues, Table, code, nearest,
@@ -37,6 +37,8 @@ pub(crate) struct OptionalSetting {
     pub(crate) disabling_keyword: &'static str,
     /// Whether an omitted key means "no value" instead of the setting's default.
     pub(crate) is_unset_by_default: bool,
+    /// Whether a percentage such as `"0.1%"` may stand in place of the value.
+    pub(crate) accepts_percentage: bool,
 }
 
 impl Setting {
@@ -44,7 +46,7 @@ impl Setting {
     pub(crate) const fn disabled_by_default(&'static self, disabling_keyword: &'static str) -> OptionalSetting {
         let (settings, sources) = (slice::from_ref(self), slice::from_ref(&self.source));
         let entry = define_table("optional-setting", self.about, settings, sources);
-        OptionalSetting { entry, disabling_keyword, is_unset_by_default: true }
+        OptionalSetting { entry, disabling_keyword, is_unset_by_default: true, accepts_percentage: false }
     }
 
     /// Defines a setting that has its default value unless the scenario gives another value or `disabling_keyword`.
@@ -54,6 +56,10 @@ impl Setting {
 }
 
 impl OptionalSetting {
+    pub(crate) const fn or_percentage(self) -> OptionalSetting {
+        OptionalSetting { accepts_percentage: true, ..self }
+    }
+
     pub(crate) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
     }
@@ -66,14 +72,15 @@ impl OptionalSetting {
     /// `is_unset_by_default` is true.
     pub(crate) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalSettingValue {
         let item = reader.optional(self.key());
-        if !item.is_given() && self.is_unset_by_default {
-            return OptionalSettingValue { definition: self, values: None, location: None };
+        let location = item.is_given().then(|| item.place());
+        let unset = OptionalSettingValue { definition: self, values: None, percentage: None, location };
+        if !item.is_given() && self.is_unset_by_default || item.is_keyword(self.disabling_keyword) {
+            return unset;
         }
-        if item.is_keyword(self.disabling_keyword) {
-            return OptionalSettingValue { definition: self, values: None, location: Some(item.place()) };
+        if self.accepts_percentage && item.is_percentage() {
+            return OptionalSettingValue { percentage: item.ratio(), ..unset };
         }
-        let values = Some(crate::config::read(&self.entry, reader));
-        OptionalSettingValue { definition: self, values, location: item.is_given().then(|| item.place()) }
+        OptionalSettingValue { values: Some(crate::config::read(&self.entry, reader)), ..unset }
     }
 }
 
@@ -82,12 +89,16 @@ pub(crate) struct OptionalSettingValue {
     definition: &'static OptionalSetting,
     /// The parsed value, or `None` if a keyword such as `none` turns the setting off, explicitly or by default.
     pub(crate) values: Option<SettingValues>,
+    percentage: Option<Ratio>,
     location: Option<InputLocation>,
 }
 
 impl OptionalSettingValue {
     pub(crate) fn to_toml_line(&self) -> String {
         let (key, keyword) = (self.definition.key(), self.definition.disabling_keyword);
+        if let Some(percentage) = self.percentage {
+            return format!("{key} = \"{percentage}\"");
+        }
         match (&self.values, self.location) {
             (Some(values), _) => resolved(values).concat(),
             (None, Some(_)) => format!("{key} = \"{keyword}\""),
@@ -139,6 +150,11 @@ impl TableValues {
     /// Applies `getter`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
     pub(crate) fn get_setting_if_enabled<T>(&self, key: &str, getter: fn(&SettingValues, &str) -> T) -> Option<T> {
         self.setting_values_if_enabled(key).map(|values| getter(values, key))
+    }
+
+    /// The percentage that stands in place of the value of the optional setting `key`.
+    pub(crate) fn percentage(&self, key: &str) -> Option<Ratio> {
+        self.optionals.iter().find(|field| field.definition.key() == key)?.percentage
     }
 
     pub(crate) fn location_if_set(&self, key: &str) -> Option<InputLocation> {

@@ -1,7 +1,9 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
+use std::collections::BTreeMap;
+
 use super::strategy::SelectedStrategy;
-use crate::base::{Collect, DynSort, Span};
+use crate::base::{Collect, DynSort, Ratio, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::printed::printed_string;
 use crate::config::quantity::MAX_DURATION;
@@ -25,7 +27,7 @@ pub struct Limits {
 
 const ZERO_DOWNTIME_DEFAULT_CITATION: &str = "rollproof's choice: the default objective is zero downtime";
 /// The keyword that turns off one of the limits in `[objective]`, the upgrade's pass criteria.
-const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
+pub(crate) const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
 /// The scenario key that limits how long a workload may be at risk of dropping requests. If it is not set for runs with
 /// injected faults, their limit is derived from a run with the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = "max_exposed";
@@ -56,10 +58,12 @@ static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = count_setting(
     "requests",
     0..=i64::MAX as u64,
     "0",
-    "Maximum number of client requests that may be lost. `any` means no limit.",
+    "Maximum number of client requests that may be lost, or a percentage of those sent during the run, such as \
+     \"0.1%\". `any` means no limit.",
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
-.enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
+.enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD)
+.or_percentage();
 static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = duration_setting(
     "max_exposed",
     "\"0s\"",
@@ -158,6 +162,26 @@ pub(crate) struct PassCriteriaByFaultCount {
     pub(crate) by_fault_count: Vec<(u32, Objective)>,
     /// The longest time that an upgrade without faults may take and still pass.
     pub(crate) max_duration: Option<Span>,
+    pub(crate) max_lost_share: LostShares,
+}
+
+/// `max_lost` as a percentage, which [`Objective`] cannot hold, by the number of faults of each objective.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LostShares(BTreeMap<u32, Option<Ratio>>);
+
+impl LostShares {
+    /// The limit for the runs of this scenario.
+    pub(crate) fn get(&self) -> Option<Ratio> {
+        *self.0.get(&0)?
+    }
+
+    /// The limits of the scenario that stands for runs with this number of faults.
+    pub(crate) fn with_faults(&self, faults: u32) -> LostShares {
+        let nearest = self.0.range(..=faults).next_back().filter(|(number, _)| **number > 0 || faults == 0);
+        let mut shares = self.clone();
+        shares.0.insert(0, nearest.and_then(|(_, share)| *share));
+        shares
+    }
 }
 
 /// The largest number of faults `N` for which `[objective.faults.N]` can set pass criteria.
@@ -167,7 +191,8 @@ pub(crate) const MAX_FAULT_COUNT_IN_PASS_CRITERIA: u32 = 9;
 pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
     let Some(mut reader) = item.table() else {
         let plain = build_fault_free_pass_criteria(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
-        return PassCriteriaByFaultCount { without_faults: plain, by_fault_count: Vec::new(), max_duration: None };
+        let (by_fault_count, max_duration, max_lost_share) = Default::default();
+        return PassCriteriaByFaultCount { without_faults: plain, by_fault_count, max_duration, max_lost_share };
     };
     let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
     let named = read_invariant_names(ctx, &reader.optional("laws"));
@@ -176,7 +201,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     reader.finish();
     let plain = build_fault_free_pass_criteria(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
-    let mut faults = Vec::new();
+    let (mut faults, mut shares) = (Vec::new(), BTreeMap::from([(0, fields.percentage("max_lost"))]));
     for (key, item) in by_number.entries() {
         let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULT_COUNT_IN_PASS_CRITERIA).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
@@ -191,10 +216,16 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
         let named = read_invariant_names(ctx, &reader.optional("laws"));
         reader.finish();
+        shares.insert(number, fields.percentage("max_lost"));
         faults.push((number, build_pass_criteria_for_fault_count(ctx, number, &fields, named, &plain)));
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
-    PassCriteriaByFaultCount { without_faults: plain, by_fault_count: faults, max_duration }
+    PassCriteriaByFaultCount {
+        without_faults: plain,
+        by_fault_count: faults,
+        max_duration,
+        max_lost_share: LostShares(shares),
+    }
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
@@ -237,7 +268,8 @@ fn build_pass_criteria_for_fault_count(
     };
     // Write `max_exposed` (the allowed time at risk of dropping requests) only if the scenario sets it. A written
     // default would count as explicit when parsed again, and replace the limit derived from a run with no upgrade.
-    let lines = objective_entries(&objective).into_iter().filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
+    let lines = entries_with_share(&objective, fields.percentage("max_lost"))
+        .filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
     let lines =
         lines.map(|(key, value)| format!("{key} = {value}{}", toml_comment_if_defaulted(given(key)))).collect_vec();
     ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
@@ -262,6 +294,17 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
         ("max_api_gap", span(objective.max_api_gap)),
         ("max_api_degraded", span(objective.max_api_degraded)),
     ]
+}
+
+/// Like [`objective_entries`], with `share` as `max_lost` if there is one.
+pub(crate) fn entries_with_share(
+    objective: &Objective,
+    share: Option<Ratio>,
+) -> impl Iterator<Item = (&'static str, String)> {
+    objective_entries(objective).into_iter().map(move |(key, value)| match share.filter(|_| key == "max_lost") {
+        Some(share) => (key, format!("\"{share}\"")),
+        None => (key, value),
+    })
 }
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
