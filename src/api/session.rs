@@ -1,14 +1,14 @@
 //! An interactive session with a simulated cluster, as in `rollproof shell`.
 //!
-//! A session keeps no simulator state. It appends each command to a runbook and simulates that again from the start,
-//! with the same seed. So a saved session gives the same figures, and can be proved like any other runbook.
+//! A session appends each command to a runbook, and simulates that with the same seed from a checkpoint within the
+//! previous command. So a saved session gives the same figures, and can be proved like any other runbook.
 
 use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, Span};
 use crate::scenario::{Scenario, ScenarioError};
 use crate::sim::outcome::Upgrade;
-use crate::sim::runbook::{ClusterStatus, CommandResult, simulate_runbook_commands};
+use crate::sim::runbook::{Checkpoint, ClusterStatus, CommandResult, simulate_runbook_commands};
 use crate::sim::{RunError, RunOptions};
 use crate::strategy::runbook::{Runbook, RunbookStep, statement_ranges};
 
@@ -41,6 +41,8 @@ pub struct Session {
     runbook_header: String,
     /// The runbook text that this session has added, in the pieces that `undo` removes. Each ends with a newline.
     runbook_entries: Vec<String>,
+    checkpoint: Checkpoint,
+    host: Option<String>,
 }
 
 /// The result of entering commands in a simulated shell session.
@@ -87,7 +89,8 @@ impl Session {
 
     /// Starts a session on the cluster of a scenario. The scenario's own upgrade strategy does not run.
     pub fn new(cluster: Scenario, seed: u64) -> Session {
-        Session { cluster, seed, runbook_header: SAVED_RUNBOOK_HEADER.to_owned(), runbook_entries: Vec::new() }
+        let (runbook_entries, checkpoint, host) = Default::default();
+        Session { cluster, seed, runbook_header: SAVED_RUNBOOK_HEADER.to_owned(), runbook_entries, checkpoint, host }
     }
 
     /// Replaces the session's commands with those of a runbook called `file`.
@@ -95,6 +98,7 @@ impl Session {
     /// # Errors
     /// If the runbook is invalid, or does not reach its last line.
     pub fn load(&mut self, file: &str, text: &str, stop: &AtomicBool) -> Result<(), SessionError> {
+        self.checkpoint = Checkpoint::default();
         if let Some(command) = self.simulate_runbook(file, text, stop)?.failed_or_hung_command() {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
@@ -110,6 +114,7 @@ impl Session {
         entry_starts.push(text.len());
         self.runbook_header = text[..entry_starts[0]].to_owned();
         self.runbook_entries = entry_starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect_vec();
+        self.restart();
         Ok(())
     }
 
@@ -129,8 +134,10 @@ impl Session {
         let mut text = self.runbook();
         let (start, first_line) = (text.len(), text.lines().count() + 1);
         // Parse the runbook with all the new statements first, so that none is simulated if any of them is invalid.
-        self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &format!("{text}{input}"))?;
-        let (mut last_trial, mut timed_out) = (None, false);
+        if statements.len() != 1 {
+            self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &format!("{text}{input}"))?;
+        }
+        let (mut last_trial, mut timed_out, mut accepted) = (None, false, None);
         for statement in statements {
             let mut longer = format!("{text}{}", &input[statement]);
             let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
@@ -145,9 +152,10 @@ impl Session {
                 trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
             }
             let stuck = trial.failed_or_hung_command().cloned();
+            let runbook = trial.scenario.runbook().cloned();
             last_trial = Some(trial);
             match stuck {
-                None => text = longer + "\n",
+                None => (text, accepted) = (longer + "\n", runbook),
                 // Leave out of the runbook a failed `ssh` login, which opened no remote shell, and a command whose
                 // effect was not simulated.
                 Some(failed) if failed.exit_code.is_some() => break,
@@ -157,13 +165,28 @@ impl Session {
         let SimulatedRunbook { upgrade, status, .. } =
             last_trial.map_or_else(|| self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &text, stop), Ok)?;
         self.runbook_entries.extend((text.len() > start).then(|| text[start..].to_owned()));
+        accepted.iter().for_each(|runbook| self.accept(runbook));
         let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect_vec();
         Ok(SessionReply { commands, timed_out, status })
     }
 
     /// Removes the most recently entered commands from the session's runbook, and returns their text.
     pub fn undo(&mut self) -> Option<String> {
-        self.runbook_entries.pop()
+        let undone = self.runbook_entries.pop();
+        self.restart();
+        undone
+    }
+
+    /// Records that the session's runbook has grown to `runbook`.
+    fn accept(&mut self, runbook: &Runbook) {
+        self.checkpoint.share(runbook);
+        self.host.clone_from(&runbook.open_ssh_host);
+    }
+
+    /// Records that the session's runbook has changed in any other way.
+    fn restart(&mut self) {
+        self.checkpoint = Checkpoint::default();
+        self.accept(&Runbook::parse(&self.runbook()));
     }
 
     /// The commands so far, as a runbook.
@@ -182,13 +205,18 @@ impl Session {
 
     /// The node of the `ssh` session that is open, if there is one.
     pub fn host(&self) -> Option<String> {
-        Runbook::parse(&self.runbook()).open_ssh_host
+        self.host.clone()
     }
 
-    fn simulate_runbook(&self, file: &str, text: &str, stop: &AtomicBool) -> Result<SimulatedRunbook, SessionError> {
+    fn simulate_runbook(
+        &mut self,
+        file: &str,
+        text: &str,
+        stop: &AtomicBool,
+    ) -> Result<SimulatedRunbook, SessionError> {
         let scenario = self.cluster.with_verbatim_runbook(file, text)?;
         let (upgrade, status) =
-            simulate_runbook_commands(&scenario, self.seed, RunOptions { stop: Some(stop), ..RunOptions::default() })?;
+            simulate_runbook_commands(&scenario, self.seed, &mut self.checkpoint, RunOptions::cancellable(stop))?;
         Ok(SimulatedRunbook { scenario, upgrade, status })
     }
 }

@@ -133,6 +133,13 @@ impl ToolAndControllerRunners {
         self.runners.first()?.actor.as_runbook()
     }
 
+    /// See [`RunbookRun::with_runbook`].
+    pub(super) fn extend_runbook(&mut self, runbook: &Arc<crate::strategy::runbook::Runbook>) {
+        if let Some(run) = self.runbook() {
+            self.runners[0].actor = Box::new(run.with_runbook(Arc::clone(runbook)));
+        }
+    }
+
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
     pub(super) fn is_upgrade_tool_or_rollout_waiting(&self) -> bool {
         let mut tools = self.runners.iter().filter(|runner| runner.background_name.is_none());

@@ -1,6 +1,8 @@
 //! Finds the runbook command that caused an invariant violation. Also simulates a runbook only until its last command
 //! returns, without waiting for the cluster to settle.
 
+use std::sync::Arc;
+
 use super::fork::PauseReason;
 pub use super::result::commands::{CommandResult, RunbookLine};
 use super::result::outcome::{Reason, Upgrade, UpgradeResult};
@@ -8,6 +10,7 @@ use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached
 use crate::base::{Collect, Time};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
+use crate::strategy::runbook::{Runbook, RunbookRun};
 
 impl Upgrade {
     /// The last disruptive runbook command that started before `at_s`. The command running at `at_s`, such as a
@@ -80,13 +83,49 @@ impl EtcdStatus {
     }
 }
 
+/// A run that is paused within the first steps of a runbook, so that runbooks which begin with the same steps need not
+/// simulate them again.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Checkpoint {
+    shared_steps: usize,
+    /// The number of `fault` commands among those steps. A run must know all its faults from the start.
+    faults: usize,
+    run: Option<Arc<Simulation>>,
+}
+
+impl Checkpoint {
+    /// Declares that all later runbooks begin with `runbook`, which begins with the one that was declared before.
+    pub(crate) fn share(&mut self, runbook: &Runbook) {
+        self.run.take_if(|_| self.faults != runbook.faults.len());
+        (self.shared_steps, self.faults) = (runbook.steps.len(), runbook.faults.len());
+    }
+
+    /// Returns a run of the scenario that has passed as many shared steps as possible, and keeps a copy of it.
+    fn resume(&mut self, scenario: &Scenario, seed: u64, options: RunOptions<'_>) -> Result<Simulation, RunError> {
+        let Some(runbook) = scenario.runbook().filter(|runbook| runbook.faults.len() == self.faults) else {
+            return Simulation::new(scenario, seed, false);
+        };
+        let mut run = self.run.as_deref().cloned().map_or_else(|| Simulation::new(scenario, seed, false), Ok)?;
+        run.actors.extend_runbook(runbook);
+        // The event in which a step returns also starts the next, so the copy must be made during the last shared step.
+        let step = |run: &Simulation| run.actors.runbook().map_or(usize::MAX, RunbookRun::step);
+        let is_last =
+            |run: &Simulation| step(run) >= self.shared_steps.saturating_sub(1) || options.is_stop_requested();
+        if run.reach(scenario, is_last)? == Some(true) && step(&run) < self.shared_steps {
+            self.run = Some(Arc::new(run.clone()));
+        }
+        Ok(run)
+    }
+}
+
 /// Simulates a runbook until its last command returns or can never return, without waiting for the cluster to settle.
 pub(crate) fn simulate_runbook_commands(
     scenario: &Scenario,
     seed: u64,
+    checkpoint: &mut Checkpoint,
     options: RunOptions<'_>,
 ) -> Result<(Upgrade, ClusterStatus), RunError> {
-    let mut run = Simulation::new(scenario, seed, false)?;
+    let mut run = checkpoint.resume(scenario, seed, options)?;
     while run.advance(scenario, Time::NEVER)? != PauseReason::Ended {
         run.report_progress(options)?;
     }

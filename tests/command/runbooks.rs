@@ -206,3 +206,32 @@ fn the_values_of_unused_variables_are_not_stored() {
     let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", runbook).expect("the runbook is valid");
     assert!(!rollproof::scenario::document(&scenario).contains("hunter2"));
 }
+
+#[test]
+fn a_session_that_resumes_from_checkpoints_replies_as_one_that_starts_afresh() {
+    let (cluster, stop) = (crate::common::load("no-prestop", &[]), std::sync::atomic::AtomicBool::new(false));
+    let mut session = rollproof::Session::new(cluster.clone(), 2);
+    for command in [
+        "kubectl get nodes",
+        "kubectl drain workers-1 --ignore-daemonsets",
+        "kubectl get node missing",
+        "kubectl get pods; sleep 30",
+        "fault node-power-off workers-2",
+        "sleep 60",
+        "kubectl uncordon workers-1",
+        "undo",
+        "ssh master-1",
+        "exit",
+        "for node in workers-1 workers-3; do kubectl uncordon $node; done",
+        "kubectl get pods -o wide",
+    ] {
+        if command == "undo" {
+            session.undo();
+            continue;
+        }
+        let mut fresh = rollproof::Session::new(cluster.clone(), 2);
+        fresh.load("shell", &session.runbook(), &stop).unwrap();
+        assert_eq!(session.enter(command, &stop).unwrap(), fresh.enter(command, &stop).unwrap(), "{command}");
+        assert_eq!(session.host(), (command == "ssh master-1").then(|| "master-1".to_owned()));
+    }
+}

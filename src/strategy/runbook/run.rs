@@ -119,6 +119,16 @@ impl RunbookRun {
         }
     }
 
+    /// The index of the step that is running or about to.
+    pub(crate) const fn step(&self) -> usize {
+        self.step
+    }
+
+    /// This run, continued with a runbook that has the same steps up to and including the present one.
+    pub(crate) fn with_runbook(&self, runbook: Arc<Runbook>) -> RunbookRun {
+        RunbookRun { runbook, ..self.clone() }
+    }
+
     pub(crate) fn command_log(&self) -> &[RunbookCommandLogEntry] {
         &self.log
     }
