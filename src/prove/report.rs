@@ -42,6 +42,9 @@ pub struct Proof {
     pub scenario: ScenarioId,
     #[serde(skip)]
     pub(crate) input_title: Option<String>,
+    /// The scenario as TOML, for reports.
+    #[serde(skip)]
+    pub(crate) document: String,
     /// Version of the simulation model.
     pub model_version: String,
     /// A hash of sample outputs of the simulator's random number generators, as 32 hexadecimal digits. Builds with the

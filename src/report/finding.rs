@@ -91,7 +91,7 @@ pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
         UpgradeResult::Completed => format!("in {time}"),
         UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon => format!("for {time}"),
     };
-    format!("{}: {}{versions} {time}: {}", outcome.scenario.name, outcome.strategy, finding(outcome))
+    format!("{}: {}{versions} {time}: {}", outcome.title(), outcome.strategy, finding(outcome))
 }
 
 /// The oldest and the newest Kubernetes version that any node ran.

@@ -16,9 +16,13 @@ pub mod finding;
 pub mod formats;
 #[cfg(feature = "cli")]
 mod history;
+#[cfg(feature = "cli")]
+mod html;
 pub mod json;
 #[cfg(feature = "cli")]
 mod layout;
+#[cfg(feature = "cli")]
+mod proof_page;
 #[cfg(feature = "cli")]
 pub mod replay;
 pub mod safe;

@@ -14,6 +14,7 @@ mod custom_definitions;
 mod gaps;
 pub mod grid;
 mod infrastructure;
+pub(crate) mod inputs;
 mod load;
 mod platform;
 pub(crate) mod preflight;

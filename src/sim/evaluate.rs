@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::result::backdrop::Backdrop;
 use super::result::caveats::Caveats;
 use super::result::commands::{RunbookFailureCause, command_results};
 use super::result::outcome::*;
@@ -64,6 +65,7 @@ pub(super) fn build_outcome(
         faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
         scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
+        backdrop: trace.map(|_| Backdrop::new(scenario, &run.world)).unwrap_or_default(),
         impact: run.collect_client_impact(),
         verdict,
         reasons,
@@ -188,7 +190,7 @@ fn violated_invariants(
         laws::APP_QUORUM => laws::check_app_quorum(&evidence, &scenario.objective, |app| {
             scenario.accepts_finding(app, Severity::Outage)
         }),
-        _ => (law.judge)(&evidence, &scenario.objective),
+        _ => (law.judge)(&evidence, &scenario.objective_for(requests.sent)),
     };
     let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))

@@ -5,6 +5,7 @@ use super::checks::setting_checks::ToolSettingProblem;
 use super::checks::skew::SkewPolicy;
 use super::entry::{ManagedProvider, StrategyEntry};
 use super::machinery::PlanExecutor;
+use super::rollback::RollbackNote;
 use crate::base::Span;
 use crate::config::SettingValues;
 use crate::world::ids::PoolId;
@@ -34,6 +35,9 @@ pub(crate) struct Descriptor {
     pub(crate) pool_tool: Option<PoolTool>,
     /// Whether the strategy can share a cluster with the other strategies of its managed service.
     pub(crate) mixes: bool,
+    /// `None` if no source was found.
+    #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
+    pub(crate) rollback: Option<&'static RollbackNote>,
 }
 
 impl Descriptor {
@@ -52,6 +56,7 @@ impl Descriptor {
             pool_keys: &[],
             pool_tool: None,
             mixes: true,
+            rollback: None,
         }
     }
 

@@ -24,6 +24,7 @@ pub(crate) mod per_pool;
 pub mod plan_check;
 mod providers;
 pub(crate) mod rebalancing;
+pub(crate) mod rollback;
 pub(crate) mod runbook;
 mod self_hosted;
 mod shell;

@@ -87,6 +87,8 @@ so("the selected kube-proxy's endpoints are shown", (await page.$$("#services .p
 await page.selectOption("#eyes", "-1");
 so("etcd members show their term and log index", /term \d+ · log index \d+/.test(await page.textContent("#masters")));
 
+so("node cards show their zone", /zone-\d/.test(await page.textContent("#pools")));
+so("the nodes of simulated clients have no cards", !/clients/.test(await page.textContent("#pools")));
 so("the legend explains the upgrade phases", /(transition|gate|surge-wait) \([a-z ]+\)/.test(await page.textContent("#phases")));
 
 const losses = await page.evaluate(() => !document.querySelector("#loss").hidden);

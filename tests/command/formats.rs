@@ -175,7 +175,7 @@ fn write_flag_creates_the_files_and_rejects_unsupported_formats() {
     let folder = first_subdirectory(&out.join("book-ch18"));
     assert!(formats::CATALOG.iter().all(|format| folder.join(format.file).is_file()));
     let refused = run(&["prove", "scenarios/book-ch18.toml", "--write", "trace"]);
-    refused.assert_error(2, "valid formats for this command: markdown, junit, sarif");
+    refused.assert_error(2, "valid formats for this command: html, markdown, junit, sarif");
     let proved = ["prove", "scenarios/book-ch18.toml", "--faults", "0", "--seeds", "20", "--bound", "0.3"];
     run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat()).assert_code(0);
 }

@@ -439,6 +439,7 @@ impl<'a> ProofSearch<'a, '_> {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             input_title: scenario.input_title.clone(),
+            document: crate::scenario::document(scenario),
             model_version: MODEL_VERSION.to_owned(),
             samplers: rng_output_fingerprint(),
             strategy: scenario.strategy.name().to_owned(),

@@ -45,7 +45,7 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
 
 fn comparison_chart_with_title(comparison: &Comparison) -> Canvas {
     let mut canvas = draw_cost_time_chart(comparison, TITLE_HEIGHT_PX);
-    canvas.title(&format!("{}: {}", comparison.scenario.name, winner::comparison_headline(comparison)));
+    canvas.title(&format!("{}: {}", comparison.title(), winner::comparison_headline(comparison)));
     canvas
 }
 

@@ -26,7 +26,7 @@ impl HeatMap {
     /// Draws the heat map. `None` unless the comparison varies exactly two settings (factors).
     pub fn of(found: &Comparison) -> Option<HeatMap> {
         let mut canvas = draw_heat_map(found, TITLE_HEIGHT_PX)?;
-        canvas.title(&format!("{}: duration by combination", found.scenario.name));
+        canvas.title(&format!("{}: duration by combination", found.title()));
         Some(HeatMap(canvas))
     }
 

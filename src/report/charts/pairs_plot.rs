@@ -50,7 +50,7 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
         Canvas::new(CHART_WIDTH_PX, PLOT_TOP_MARGIN_PX + row_height * names.len() as i32 + PLOT_BOTTOM_MARGIN_PX);
     let first = comparison.rows.first().map_or("", |row| row.label.as_str());
     let seeds = counted(comparison.seeds, "seed");
-    canvas.title(&format!("{}: differences from {first} on the same {seeds}", comparison.scenario.name));
+    canvas.title(&format!("{}: differences from {first} on the same {seeds}", comparison.title()));
     let passing = format!("median difference, {} confidence interval", confidence_percent_text(comparison));
     let failing = "the same, for a variant that fails on seeds where the first one passes";
     let items = vec![LegendEntry::new(Swatch::Bar, BLUE, passing), LegendEntry::new(Swatch::Bar, VERMILLION, failing)];

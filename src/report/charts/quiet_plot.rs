@@ -34,7 +34,7 @@ fn draw_time_at_risk_by_fault_chart(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
     let plot_height = FAULT_ROW_HEIGHT_PX * rows.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + plot_height + 30);
-    canvas.title(&format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name));
+    canvas.title(&format!("{}: longest time at risk of dropping requests, by fault", proof.title()));
     let items = vec![
         LegendEntry::new(Swatch::Bar, BLUE, "fault without an upgrade (control run)"),
         LegendEntry::new(Swatch::Bar, VERMILLION, "fault during this upgrade"),

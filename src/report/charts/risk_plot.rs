@@ -59,7 +59,7 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     let kinds_top = PLOT_TOP_PX + PLOT_ROW_HEIGHT_PX * map.notable_periods.len() as i32 + PLOT_ROW_GROUP_GAP_PX;
     let bottom = kinds_top + PLOT_ROW_HEIGHT_PX * map.target_counts_by_kind.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + PLOT_BOTTOM_MARGIN_PX);
-    canvas.title(&format!("{}, {}: when one fault does extra harm", proof.scenario.name, proof.strategy));
+    canvas.title(&format!("{}, {}: when one fault does extra harm", proof.title(), proof.strategy));
     let shades = |color: Rgba| {
         let entry = |shade: FaultImpactOpacityLevel| {
             LegendEntry::new(Swatch::Solid, color.with_opacity(shade.opacity_percent), shade.legend_label)

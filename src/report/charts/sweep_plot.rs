@@ -47,13 +47,13 @@ impl SweepCharts {
             0 => "no fault".to_owned(),
             faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
-        Self::draw_from_seed_histograms(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
+        Self::draw_from_seed_histograms(proof.title(), sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
     /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
     /// each. The number of available colours limits how many are shown.
     pub fn of_comparison(comparison: &Comparison) -> Option<SweepCharts> {
-        let (scenario, shown, all) = (&comparison.scenario.name, SERIES_COLORS.len(), comparison.rows.len());
-        let name = if all > shown { format!("{scenario}, top {shown} of {all} variants") } else { scenario.clone() };
+        let (scenario, shown, all) = (comparison.title(), SERIES_COLORS.len(), comparison.rows.len());
+        let name = if all > shown { format!("{scenario}, top {shown} of {all} variants") } else { scenario.to_owned() };
         // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         let sweeps = comparison.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));

@@ -1,71 +1,88 @@
 //! A comparison as one HTML file, without scripts or external resources.
 
-use crate::prove::compare::Comparison;
+use std::collections::BTreeSet;
+
+use crate::base::Collect;
+use crate::prove::compare::{Comparison, VariantResult};
 use crate::report::charts::canvas::DrawError;
 use crate::report::charts::compare_plot;
 use crate::report::charts::heat_map::HeatMap;
 use crate::report::figures::counted;
+use crate::report::html::inputs::{self, Row};
+use crate::report::html::{self, Document, assumptions, definitions, figure, prose, section};
 use crate::report::layout::command;
 use crate::report::safe::escape_html;
 use crate::report::sections::compare_content::{self as content, MetricColumn, MetricTable, VariantStatus};
 use crate::report::sections::winner;
+use crate::scenario::inputs::Inputs;
 use crate::sim::outcome::Verdict;
 
 const HTML_REPORT_CSS: &str = include_str!("compare_html.css");
 
 pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, DrawError> {
-    let (name, variants) = (escape_html(&comparison.scenario.name), comparison.rows.len());
-    let chart =
-        figure_html(&compare_plot::chart_without_title(comparison).svg()?, "Cost against duration of each variant");
+    let stated = |row: &VariantResult| Some(html::stored_scenario(&row.document)?.inputs());
+    let stated = comparison.rows.iter().map(stated).collect::<Option<Vec<_>>>().unwrap_or_default();
+    let (shared, own) = split_inputs(&stated);
+    let chart = figure(&compare_plot::chart_without_title(comparison).svg()?, "Cost against duration of each variant");
     let mut body = vec![
         recommendation_html(comparison),
-        section_html("ranking", "Ranking", &table_html(comparison, &content::ranking_and_costs_table(comparison))),
+        section("ranking", "Ranking", &table_html(comparison, &content::ranking_and_costs_table(comparison))),
     ];
     let table_section = |id: &str, table: MetricTable| {
-        (!table.columns.is_empty()).then(|| section_html(id, table.title, &table_html(comparison, &table)))
+        (!table.columns.is_empty()).then(|| section(id, table.title, &table_html(comparison, &table)))
     };
     body.extend(table_section("risks", content::fault_risk_comparison_table(comparison)));
-    body.push(section_html("cost", "Cost against duration", &chart));
+    body.push(section("rollback", "How each variant rolls back", &rollbacks_html(&stated)));
+    let clients = stated.first().map(inputs::client_note).unwrap_or_default();
+    body.push(section("inputs", "Inputs of all variants", &(definitions(shared) + &clients)));
+    body.push(section("cost", "Cost against duration", &chart));
     if let Some(heat_map) = HeatMap::draw_without_title(comparison) {
-        let chart = figure_html(&heat_map.svg()?, "Duration of each combination of the two factors");
-        body.push(section_html("heat-map", "Duration by combination", &chart));
+        let chart = figure(&heat_map.svg()?, "Duration of each combination of the two factors");
+        body.push(section("heat-map", "Duration by combination", &chart));
     }
-    body.push(section_html("assumptions", "Assumptions", &comparison_method_and_notes_html(comparison)));
-    if !comparison.command.is_empty() {
-        let command =
-            format!("<pre><code>{}</code></pre>", escape_html(&command::shell_quoted_line(&comparison.command)));
-        body.push(section_html("reproduce", "Reproduce", &command));
-    }
-    body.push(section_html("variants", "Variants in detail", &variant_details_html(comparison)));
+    let assumed = assumptions::render(&comparison.caveats, &comparison.existing_problems);
+    body.push(section("assumptions", "Assumptions, as tested with the first variant", &assumed));
+    body.push(section("method", "Method", &comparison_method_and_notes_html(comparison)));
+    body.push(section("variants", "Variants in detail", &variant_details_html(comparison, &own)));
     body.extend(table_section("margins", content::safety_margins_table(comparison)));
     body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
-    Ok(format!(
-        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
-         content=\"width=device-width, initial-scale=1\">\n<meta http-equiv=\"Content-Security-Policy\" \
-         content=\"default-src 'none'; style-src 'unsafe-inline'\">\n<title>{name}: {headline}</title>\n<style>\n\
-         {HTML_REPORT_CSS}</style>\n</head>\n<body>\n\
-         <header><p class=\"eyebrow\">Upgrade comparison · {variants} variants \
-         · {seeds} each</p><h1>{name}</h1><p class=\"about\">{about}</p></header>\n<main>\n{body}</main>\n\
-         <footer>Simulated by rollproof {program}, model version {model}. Digest {digest}.</footer>\n</body>\n</html>\n\
-         ",
-        headline = escape_html(&winner::comparison_headline(comparison)),
-        seeds = counted(comparison.seeds, "seed"),
-        about = escape_html(&comparison.about),
-        body = body.concat(),
-        program = env!("CARGO_PKG_VERSION"),
-        model = escape_html(&comparison.model_version),
-        digest = escape_html(&comparison.digest),
-    ))
+    if !comparison.command.is_empty() {
+        body.push(section("reproduce", "Reproduce", &html::command(&command::shell_quoted_line(&comparison.command))));
+    }
+    let (variants, seeds) = (comparison.rows.len(), counted(comparison.seeds, "seed"));
+    let kind = format!("Upgrade comparison · {variants} variants · {seeds} each");
+    let versions = stated.iter().map(inputs::versions).collect_set();
+    let versions = versions.first().filter(|_| versions.len() == 1).map(|versions| format!(", Kubernetes {versions}"));
+    let heading = format!("{}{}", comparison.title(), versions.unwrap_or_default());
+    let (program, model, digest) = (env!("CARGO_PKG_VERSION"), &comparison.model_version, &comparison.digest);
+    let document = Document {
+        title: &format!("{}: {}", comparison.title(), winner::comparison_headline(comparison)),
+        css: HTML_REPORT_CSS,
+        header_html: html::header(&kind, None, &heading, &comparison.about),
+        main_html: body.concat(),
+        footer_html: escape_html(&format!("Simulated by rollproof {program}, model version {model}. Digest {digest}.")),
+        scripts_html: String::new(),
+    };
+    Ok(document.render())
 }
 
-fn section_html(id: &str, title: &str, content: &str) -> String {
-    format!("<section id=\"{id}\">\n<h2>{title}</h2>\n{content}\n</section>\n")
+/// Separates the inputs that all variants share from those of each variant.
+fn split_inputs(variants: &[Inputs]) -> (Vec<Row>, Vec<Vec<Row>>) {
+    let mut own = variants.iter().map(inputs::rows).collect_vec();
+    let mut shared = own.first().cloned().unwrap_or_default();
+    shared.retain(|row| own.iter().all(|rows| rows.contains(row)));
+    own.iter_mut().for_each(|rows| rows.retain(|row| !shared.contains(row)));
+    (shared, own)
 }
 
-fn figure_html(svg: &str, description: &str) -> String {
-    format!(
-        "<div class=\"scroll\" tabindex=\"0\"><figure role=\"img\" aria-label=\"{description}\">{svg}</figure></div>"
-    )
+/// One entry for each strategy that a variant or one of its node pools uses, in the order of the ranking.
+fn rollbacks_html(variants: &[Inputs]) -> String {
+    let strategies = variants.iter().flat_map(|variant| {
+        std::iter::once(&variant.strategy).chain(variant.pools.iter().filter_map(|pool| pool.strategy.as_ref()))
+    });
+    let mut seen = BTreeSet::new();
+    let tools = strategies.map(|strategy| &strategy.tool).filter(|tool| seen.insert(tool.name()));
+    definitions(tools.map(|tool| (tool.name(), inputs::rollback(tool))))
 }
 
 /// Escapes each text and wraps it in the `open` and `close` tags.
@@ -140,35 +157,35 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
 }
 
 fn comparison_method_and_notes_html(comparison: &Comparison) -> String {
-    let method = ("Method", content::ranking_method_text(comparison));
-    let notes = [method].into_iter().chain(content::assumptions_section_notes(comparison));
-    let notes: String =
-        notes.map(|(label, note)| format!("<dt>{label}</dt><dd>{}</dd>\n", escape_html(&note))).collect();
+    let method = ("Ranking", content::ranking_method_text(comparison));
+    let notes = [method].into_iter().chain(content::comparison_setup_notes(comparison));
+    let notes = definitions(notes.map(|(label, note)| (label, prose(&note))));
     let mut rows = String::new();
     for difference in &comparison.differences {
-        let (key, message) = (escape_html(&difference.key), escape_html(&difference.message));
+        let (key, message) = (escape_html(&difference.key), prose(&difference.message));
         rows += &format!("<tr><th scope=\"row\"><code>{key}</code></th><td>{message}</td></tr>\n");
     }
     let differences = match rows.is_empty() {
         true => "<p class=\"note\">No default differs between the variants, and none ignores a setting.</p>".to_owned(),
         false => format!("<h3>Differences that you did not choose</h3>\n<table class=\"differences\">\n{rows}</table>"),
     };
-    format!("<dl class=\"notes\">\n{notes}</dl>\n{differences}")
+    format!("{notes}\n{differences}")
 }
 
-fn variant_details_html(comparison: &Comparison) -> String {
-    let card = |(index, row): (usize, &crate::prove::compare::VariantResult)| {
+fn variant_details_html(comparison: &Comparison, inputs: &[Vec<Row>]) -> String {
+    let card = |(index, row): (usize, &VariantResult)| {
         let item = |line: &String| {
             let class = if line.starts_with(' ') { " class=\"nested\"" } else { "" };
             format!("<li{class}>{}</li>", escape_html(line.trim()))
         };
         format!(
-            "<article id=\"variant-{rank}\"><h3><span>{rank}. {}</span> {}</h3>\n<p class=\"settings\">{}</p>\n\
-             <ul>{}</ul></article>\n",
+            "<article id=\"variant-{rank}\"><h3><span>{rank}. {}</span> {}</h3>\n<p>{}</p>\n\
+             <ul>{}</ul>{}</article>\n",
             escape_html(&row.label),
             status_badge_html(comparison, index),
-            wrap_each_in_tags(&row.settings, "<code>", "</code> "),
+            html::codes(&row.settings),
             content::variant_detail_lines(row, comparison.seeds).iter().map(item).collect::<String>(),
+            definitions(inputs.get(index).cloned().unwrap_or_default()),
             rank = index + 1,
         )
     };

@@ -11,7 +11,7 @@ use crate::sim::outcome::Verdict;
 
 pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     let headline = winner::comparison_headline(comparison);
-    let mut blocks = vec![format!("# {}: {}", escape_md(&comparison.scenario.name), escape_md(&headline))];
+    let mut blocks = vec![format!("# {}: {}", escape_md(comparison.title()), escape_md(&headline))];
     if comparison.verdict() == Verdict::Undecided {
         blocks.push(format!("**Undecided:** {}.", content::why_undecided(comparison)));
     }

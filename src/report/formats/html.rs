@@ -1,17 +1,19 @@
-//! The `html` output format: a self-contained page that replays the run.
+//! The `html` output format: a self-contained page about a run or a proof.
 
 use super::{Format, RenderedResult, ResultOrigin};
-use crate::report::replay;
+use crate::report::{proof_page, replay};
 
 pub static FORMAT: Format = Format {
     name: "html",
     file: "report.html",
-    about: "Self-contained HTML page that replays the run: cluster state, events with their causes, and metrics",
-    of_proofs: false,
-    render: render_replay_html,
+    about: "Self-contained HTML page with the result, its inputs and assumptions, and a replay of the run",
+    of_proofs: true,
+    render: render_html,
 };
 
-fn render_replay_html(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) -> Option<String> {
-    let RenderedResult::Run(outcome, Some(trace)) = run_or_proof else { return None };
-    replay::render(outcome, trace, origin.command)
+fn render_html(result: RenderedResult<'_>, origin: ResultOrigin<'_>) -> Option<String> {
+    match result {
+        RenderedResult::Run(outcome, trace) => replay::render(outcome, trace?, origin.command),
+        RenderedResult::Proof(proof) => proof_page::render(proof, origin.command),
+    }
 }

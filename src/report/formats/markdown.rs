@@ -64,7 +64,7 @@ struct Summary<'a> {
 impl<'a> Summary<'a> {
     fn of_run(outcome: &'a Outcome) -> Summary<'a> {
         Summary {
-            name: &outcome.scenario.name,
+            name: outcome.title(),
             verdict: outcome.verdict,
             sentence: finding_list::affected_workload_count_text(outcome).map(|sentence| format!("{sentence}.")),
             findings: &outcome.findings,
@@ -76,7 +76,7 @@ impl<'a> Summary<'a> {
 
     fn of_proof(proof: &'a Proof) -> Summary<'a> {
         Summary {
-            name: &proof.scenario.name,
+            name: proof.title(),
             verdict: proof.verdict,
             sentence: Some(escape_md(&proof.finding)),
             findings: &proof.findings,

@@ -10,6 +10,9 @@ use crate::world::ids::NodeId;
 use crate::world::messages::{Fact, StepPhase};
 use crate::world::store::NodeReady;
 
+/// The one row that stands for all nodes of a provider's control plane.
+const MANAGED_CONTROL_PLANE_LABEL: &str = "managed control plane";
+
 /// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TimelineLane {
@@ -37,25 +40,26 @@ pub(crate) enum LaneKind {
 }
 
 /// Builds the timeline's rows: steps that concern no single node, then control-plane nodes, then each pool's nodes.
+/// Nodes that only host simulated clients get none.
 pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<TimelineLane> {
     let mut lanes: Vec<TimelineLane> = Vec::new();
     let mut index_by_name: BTreeMap<String, usize> = BTreeMap::new();
-    let mut lane_of: Vec<usize> = Vec::with_capacity(trace.names.nodes.len());
-    for (node, label) in trace.names.nodes.entries() {
-        let base = without_replacement_number(label);
-        let kind = match trace.names.master_of.get(node) {
-            Some(Some(_)) => LaneKind::ControlPlane,
-            Some(None) | None => LaneKind::Pool(pool_name_from_node_name(base).to_owned()),
+    for ((node, life), unready) in node_lifetimes(trace).into_iter().zip(not_ready_intervals(trace)) {
+        let base = without_replacement_number(&trace.names.nodes[node]);
+        let is_control_plane = trace.names.master_of.get(node).is_some_and(Option::is_some);
+        let (label, kind) = match (is_control_plane, outcome.backdrop.is_users(node)) {
+            (true, true) => (base, LaneKind::ControlPlane),
+            (true, false) => (MANAGED_CONTROL_PLANE_LABEL, LaneKind::ControlPlane),
+            (false, true) => (base, LaneKind::Pool(pool_name(outcome, trace, node).to_owned())),
+            (false, false) => continue,
         };
-        let index = *index_by_name.entry(base.to_owned()).or_insert_with(|| {
-            lanes.push(TimelineLane::new(base, kind));
+        let index = *index_by_name.entry(label.to_owned()).or_insert_with(|| {
+            lanes.push(TimelineLane::new(label, kind));
             lanes.len() - 1
         });
-        lane_of.push(index);
-    }
-    for ((node, life), unready) in node_lifetimes(trace).into_iter().zip(not_ready_intervals(trace)) {
-        for ((from, to), version) in life {
-            lanes[lane_of[node.index()]].add_node_version_period(from, to, version, &unready);
+        index_by_name.insert(base.to_owned(), index);
+        for ((from, to), version) in life.into_iter().filter(|_| outcome.backdrop.is_users(node)) {
+            lanes[index].add_node_version_period(from, to, version, &unready);
         }
     }
     for step in &outcome.upgrade.steps {
@@ -75,6 +79,12 @@ pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<Time
     lanes.retain(|lane| lane.kind != LaneKind::UpgradeSteps || lane.phases.iter().any(|((from, to), _)| to > from));
     lanes.dyn_sort_by(|a, b| a.kind.cmp(&b.kind));
     lanes
+}
+
+/// The name of a worker's node pool. An outcome that was simulated without a trace knows only the node's name.
+pub(crate) fn pool_name<'a>(outcome: &'a Outcome, trace: &'a Trace, node: NodeId) -> &'a str {
+    let by_name = || pool_name_from_node_name(without_replacement_number(&trace.names.nodes[node]));
+    outcome.backdrop.pool(node).unwrap_or_else(by_name)
 }
 
 /// The time at which a run's timeline starts, in seconds: just before the first upgrade step, or 0 without any step.

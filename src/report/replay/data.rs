@@ -6,38 +6,35 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use super::super::figures::{clock, format_count};
-use super::super::finding::{title, version_change_suffix, versions};
+use super::super::finding::versions;
 use super::super::safe::escaped;
 use super::changes::{self, round_to_microseconds, upgrade_phase_index};
 use super::{events, findings};
-use crate::base::{Collect, Id};
+use crate::base::{Collect, DynSort, Id};
 use crate::observe::trace::Trace;
 use crate::report::charts::palette;
-use crate::report::history::lanes::{TimelineLane, build_timeline_lanes, timeline_start_secs};
+use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes, pool_name, timeline_start_secs};
 use crate::report::history::series;
-use crate::report::sections::caveats;
 use crate::report::sections::end_state::upgrade_result_label;
-use crate::report::sections::finding_list::affected_workload_count_text;
 use crate::report::sections::hints::suggested_next_steps;
 use crate::report::sections::phase_timeline::upgrade_phase_legend_label;
-use crate::report::sections::versions::pool_name_from_node_label;
 use crate::sim::Outcome;
-use crate::sim::outcome::{Share, Verdict};
+use crate::sim::outcome::Share;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Fact, LossCause, StepPhase};
 
 /// In runs with more pods than this, the HTML replay page shows pod counts per node instead of individual pods.
 const MAX_PODS_SHOWN_INDIVIDUALLY: usize = 3_000;
 
+/// The most client groups in the table of requests. Those that were at risk for longest come first.
+const MAX_LISTED_CLIENT_GROUPS: usize = 15;
+
 /// The replay page's data. The field names are those that the script reads.
 #[derive(Serialize)]
 pub(super) struct HtmlReplayPageData {
-    pub(super) head: ReplayPageHeader,
     reasons: Vec<HtmlReplayVerdictReason>,
     findings: Vec<findings::FindingRow>,
     safe: Vec<findings::KubernetesObjectRef>,
-    /// Notes on the verdict's limitations, such as input that is not simulated or a guessed request rate.
-    scope: Vec<String>,
     next: Vec<String>,
     tables: Vec<HtmlReplaySummaryTable>,
     phases: Vec<&'static str>,
@@ -57,6 +54,9 @@ pub(super) struct HtmlReplayPageData {
     groups: Vec<String>,
     faults: Vec<String>,
     lanes: Vec<Vec<(f64, f64, usize)>>,
+    /// The row of the timeline strip that each lane belongs to.
+    #[serde(rename = "laneGroups")]
+    lane_groups: Vec<String>,
     exposures: Vec<(f64, f64)>,
     #[serde(rename = "lossTimes")]
     loss_times: Vec<(f64, u64)>,
@@ -64,16 +64,6 @@ pub(super) struct HtmlReplayPageData {
     events: Vec<Json>,
     chains: BTreeMap<usize, Vec<usize>>,
     left: usize,
-}
-
-/// The page header: title, verdict, and what identifies and reproduces the run.
-#[derive(Serialize)]
-pub(super) struct ReplayPageHeader {
-    pub(super) title: String,
-    verdict: &'static str,
-    about: String,
-    command: String,
-    identity: String,
 }
 
 #[derive(Serialize)]
@@ -105,6 +95,9 @@ struct HtmlReplayClusterNode {
     /// number.
     master: i64,
     version: String,
+    zone: Option<String>,
+    /// False for a node of a provider's control plane, or one that only hosts simulated clients.
+    own: bool,
     /// Whether the node exists at the start of the run.
     first: bool,
     /// The number of ready pods on the node at the start of the run.
@@ -127,7 +120,7 @@ struct ReplayWorkload {
     proxies: Vec<u32>,
 }
 
-pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> HtmlReplayPageData {
+pub(super) fn replay_data(outcome: &Outcome, trace: &Trace) -> HtmlReplayPageData {
     let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);
     let etcd = outcome.etcd.is_some();
@@ -136,14 +129,11 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Ht
         let (r, g, b) = palette::phase_color(phase).rgb;
         format!("#{r:02x}{g:02x}{b:02x}")
     };
-    let scope = caveats::labeled_verdict_caveat_paragraphs(&outcome.caveats, outcome.verdict);
     let (at_risk, losses) = (series::request_loss_risk_intervals(trace), series::lost_request_batches(trace));
     HtmlReplayPageData {
-        head: page_header(outcome, trace, command),
         reasons: outcome.reasons.iter().map(verdict_reason_for_html_replay).collect_vec(),
-        findings: outcome.findings.iter().map(findings::finding_row).collect_vec(),
+        findings: outcome.findings.iter().map(|it| findings::finding_row(it, outcome)).collect_vec(),
         safe: outcome.safe_workloads.iter().map(findings::to_kubernetes_object_ref).collect_vec(),
-        scope: scope.iter().map(|(label, text)| escape_control_chars(&format!("{label}: {text}"))).collect_vec(),
         next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
         tables: summary_tables(outcome),
         phases: StepPhase::ALL.iter().map(|phase| phase.name()).collect_vec(),
@@ -155,18 +145,27 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace, command: &str) -> Ht
         masters: trace.masters,
         etcd,
         detail,
-        nodes: nodes_for_html_replay(trace),
+        nodes: nodes_for_html_replay(outcome, trace),
         pods: if detail { pods_for_html_replay(trace) } else { Vec::new() },
         apps: workloads_for_html_replay(trace),
         groups: trace.names.groups.iter().map(|name| escape_control_chars(name)).collect_vec(),
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
         lanes: lanes.iter().map(phases_for_replay).collect_vec(),
+        lane_groups: lanes.iter().map(lane_group).collect_vec(),
         exposures: at_risk.iter().map(|&(a, b)| (round_to_microseconds(a), round_to_microseconds(b))).collect_vec(),
         loss_times: losses.iter().map(|mark| (round_to_microseconds(mark.to), mark.count)).collect_vec(),
         changes: changes::replay_state_changes(trace, detail, etcd),
         events: listed.events,
         chains: listed.causal_chains,
         left: listed.omitted_count,
+    }
+}
+
+fn lane_group(lane: &TimelineLane) -> String {
+    match &lane.kind {
+        LaneKind::UpgradeSteps => "whole pools".to_owned(),
+        LaneKind::ControlPlane => "control plane".to_owned(),
+        LaneKind::Pool(name) => escape_control_chars(name),
     }
 }
 
@@ -179,25 +178,6 @@ fn phases_for_replay(lane: &TimelineLane) -> Vec<(f64, f64, usize)> {
 
 pub(super) fn escape_control_chars(text: &str) -> String {
     escaped(text).into_owned()
-}
-
-fn page_header(outcome: &Outcome, trace: &Trace, command: &str) -> ReplayPageHeader {
-    let between = version_change_suffix(outcome, Some(trace));
-    let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
-    let tally = affected_workload_count_text(outcome).map(|tally| format!("{}: {tally}", scenario.name));
-    let (hash, events) = (&scenario.hash, format_count(outcome.events));
-    let identity = format!("scenario hash {hash}, model version {model_version}, {events} events, run digest {digest}");
-    ReplayPageHeader {
-        title: escape_control_chars(&tally.unwrap_or_else(|| title(outcome, Some(trace)))),
-        verdict: match outcome.verdict {
-            Verdict::Holds => "holds",
-            Verdict::Refuted => "refuted",
-            Verdict::Undecided => "undecided",
-        },
-        about: escape_control_chars(&format!("{}: strategy {strategy}{between}, seed {seed}", scenario.name)),
-        command: escape_control_chars(command),
-        identity: escape_control_chars(&identity),
-    }
 }
 
 /// Parses lines such as `600.011 s web-1 is evicted`. A line without a timestamp gets the time `fallback`, in seconds.
@@ -218,7 +198,7 @@ fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> HtmlR
     }
 }
 
-fn nodes_for_html_replay(trace: &Trace) -> Vec<HtmlReplayClusterNode> {
+fn nodes_for_html_replay(outcome: &Outcome, trace: &Trace) -> Vec<HtmlReplayClusterNode> {
     let (mut launched, mut registered) = (BTreeSet::new(), BTreeSet::new());
     for record in &trace.records {
         match record.fact {
@@ -245,9 +225,11 @@ fn nodes_for_html_replay(trace: &Trace) -> Vec<HtmlReplayClusterNode> {
         let version = if is_upgraded_in_place { oldest_version.or(final_version) } else { final_version };
         HtmlReplayClusterNode {
             name: escape_control_chars(name),
-            pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name_from_node_label(name)) },
+            pool: if master.is_some() { String::new() } else { escape_control_chars(pool_name(outcome, trace, node)) },
             master: master.map_or(-1, |master| i64::from(master.0)),
             version: version.map_or(String::new(), |version| version.to_string()),
+            zone: outcome.backdrop.zone(node).as_deref().map(escape_control_chars),
+            own: outcome.backdrop.is_users(node),
             first: !launched.contains(&node),
             pods: ready[node.index()],
         }
@@ -293,7 +275,14 @@ fn summary_tables(outcome: &Outcome) -> Vec<HtmlReplaySummaryTable> {
     };
     let requests = &outcome.requests;
     let mut users = vec![row(&["client group", "sent", "lost", "time at risk"])];
-    users.extend(requests.by_client.iter().map(share));
+    let mut groups = requests.by_client.iter().collect_vec();
+    groups.dyn_sort_by(|(_, a), (_, b)| b.exposed_s.total_cmp(&a.exposed_s));
+    let more = groups.split_off(groups.len().min(MAX_LISTED_CLIENT_GROUPS));
+    users.extend(groups.into_iter().map(share));
+    if !more.is_empty() {
+        let sum = |of: fn(&Share) -> u64| format_count(more.iter().map(|(_, share)| of(share)).sum());
+        users.push(vec![format!("{} more", more.len()), sum(|it| it.sent), sum(|it| it.lost), String::new()]);
+    }
     let mut causes = vec![row(&["cause", "requests"])];
     causes.extend(requests.by_cause.iter().map(|(cause, lost)| vec![escape_control_chars(cause), format_count(*lost)]));
     if causes.len() == 1 {

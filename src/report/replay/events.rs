@@ -1,5 +1,6 @@
 //! The replay page's event list: a description of each event and a link to its cause.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
@@ -8,7 +9,7 @@ use super::super::safe::escaped;
 use super::changes::round_to_microseconds;
 use crate::base::Collect;
 use crate::observe::tell;
-use crate::observe::trace::{Record, Trace};
+use crate::observe::trace::{DisplayNames, Record, Trace};
 use crate::world::ids::NodeId;
 use crate::world::messages::{Fact, UpgradeUnit};
 
@@ -98,6 +99,29 @@ pub(super) fn is_etcd_event(fact: &Fact) -> bool {
     )
 }
 
+/// Whether a trace event concerns one etcd member, API server or leader, none of which a provider shows.
+fn is_internal_to_control_plane(fact: &Fact) -> bool {
+    is_etcd_event(fact)
+        || matches!(
+            fact,
+            Fact::ServerReady { .. }
+                | Fact::ServerStopping { .. }
+                | Fact::ServerStopped { .. }
+                | Fact::ServerInRotation { .. }
+                | Fact::LeaseTaken { .. }
+                | Fact::LeaseLost { .. }
+        )
+}
+
+/// Renames the nodes of a managed control plane, so that a reader does not look for them in the cluster.
+fn with_provider_names(names: &DisplayNames) -> DisplayNames {
+    let mut renamed = names.clone();
+    for (node, _) in names.master_of.entries().filter(|(_, master)| master.is_some()) {
+        renamed.nodes[node] = format!("the provider's {}", names.nodes[node]);
+    }
+    renamed
+}
+
 /// The events that the HTML replay page lists, their causal chains, and the number of omitted events.
 pub(super) struct HtmlReplayEventList {
     /// One JSON array for each listed event: `[time, category, description, index of the event that caused it or -1]`.
@@ -113,8 +137,9 @@ pub(super) fn build_html_replay_event_list(
     include_pods: bool,
     include_etcd: bool,
 ) -> HtmlReplayEventList {
-    let describe = |record: &Record| match include_etcd || !is_etcd_event(&record.fact) {
-        true => tell::fact(&record.fact, &trace.names),
+    let names = if include_etcd { Cow::Borrowed(&trace.names) } else { Cow::Owned(with_provider_names(&trace.names)) };
+    let describe = |record: &Record| match include_etcd || !is_internal_to_control_plane(&record.fact) {
+        true => tell::fact(&record.fact, &names),
         false => String::new(),
     };
     // Note only whether each trace record has a description, without keeping the text. A trace can have millions of

@@ -1,3 +1,33 @@
+// The parts that only a run's page has.
+// Like `make`, but sets what the text has in backticks as code.
+const prose = (tag, className, text) => {
+  const element = make(tag, className), parts = text.split("`");
+  element.append(...(parts.length % 2 ? parts.map((part, place) => (place % 2 ? make("code", "", part) : part)) : [text]));
+  return element;
+};
+$("why").hidden = !data.reasons.length;
+$("why").open = !data.findings.length;
+for (const reason of data.reasons) {
+  const block = make("div", "reason");
+  const line = make("p");
+  line.append(make("b", "", reason.law), " at " + clock(reason.at) + ": " + reason.message);
+  block.append(line);
+  if (reason.chain.length) block.append(chainList(reason.chain));
+  $("reasons").append(block);
+}
+for (const next of data.next) $("next-steps").append(prose("p", "next", "→ " + next));
+for (const table of data.tables) {
+  const element = make("table");
+  element.append(make("caption", "", table.title));
+  table.rows.forEach((row, place) => {
+    const line = make("tr");
+    row.forEach((cell, column) => line.append(make(place || !table.head ? "td" : "th", column ? "number" : "", cell)));
+    element.append(line);
+  });
+  $("tables").append(element);
+}
+addEventListener("beforeprint", () => { $("safe").open = true; });
+
 // The findings table: sorting, filtering by namespace, and jumping to a finding's time in the replay.
 {
   const SEVERITIES = ["blocks", "outage", "errors", "violation", "warning"];
@@ -23,14 +53,14 @@
   const rowOf = (finding) => {
     const label = finding.accepted && finding.severity !== "warning" ? "accepted" : finding.severity;
     const severity = make("span", "severity " + label, label);
-    const problem = [make("div", "", finding.problem)];
+    const problem = [prose("div", "", finding.problem)];
     if (finding.at !== null) {
       const jump = make("button", "jump", "replay at " + clock(finding.at).replace(/\.\d+$/, ""));
       jump.type = "button";
       jump.addEventListener("click", () => { pause(); seek(finding.at); reveal(); });
       problem.push(jump);
     } else if (finding.afterUnblocking) problem.push(make("div", "soft", "once nothing blocks the drains"));
-    const cause = [make("div", "", finding.description)];
+    const cause = [prose("div", "", finding.description)];
     if (finding.chain.length) {
       const events = make("details");
       events.append(make("summary", "soft", "events"));
@@ -41,7 +71,7 @@
     element.append(
       cell("Severity", severity),
       cell("Workload", make("b", "", finding.name), make("div", "soft", [finding.kind, finding.location].filter(Boolean).join(" · "))),
-      cell("Problem", ...problem), cell("Cause", ...cause), cell("Fix", finding.fix),
+      cell("Problem", ...problem), cell("Cause", ...cause), cell("Fix", prose("div", "", finding.fix)),
     );
     return element;
   };

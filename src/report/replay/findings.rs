@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::data::{CausalChainStepJsonTuple, escape_control_chars, parse_causal_chain};
+use crate::sim::Outcome;
 use crate::sim::findings::{Finding, ObjectName};
 
 /// One row of the replay page's findings table. Field names are those that the page's script reads.
@@ -39,9 +40,13 @@ pub(super) fn to_kubernetes_object_ref(object: &ObjectName) -> KubernetesObjectR
     }
 }
 
-pub(super) fn finding_row(finding: &Finding) -> FindingRow {
+pub(super) fn finding_row(finding: &Finding, outcome: &Outcome) -> FindingRow {
+    let mut object = to_kubernetes_object_ref(&finding.object);
+    if finding.workload.is_none() && finding.object.qualified() == outcome.scenario.name {
+        object.name = escape_control_chars(outcome.title());
+    }
     FindingRow {
-        object: to_kubernetes_object_ref(&finding.object),
+        object,
         severity: finding.severity.name(),
         accepted: finding.accepted,
         location: finding.location.as_deref().map(escape_control_chars),

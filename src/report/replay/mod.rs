@@ -1,7 +1,6 @@
 //! A self-contained HTML page that replays a run, with inline styles, script and data.
 //!
-//! The data is JSON in an element that browsers do not execute, and the script inserts only text, never markup. The
-//! page's content security policy forbids all network access.
+//! The data is JSON in an element that browsers do not execute, and the script inserts only text, never markup.
 
 mod changes;
 mod data;
@@ -9,39 +8,99 @@ mod events;
 mod findings;
 
 use super::charts::timeline;
+use super::figures::{clock, counted, format_count};
+use super::finding::{finding, version_change_suffix};
+use super::html::{self, Document, assumptions, inputs, section};
 use super::safe::escape_html;
+use super::sections::finding_list::affected_workload_count_text;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
+use crate::sim::outcome::FiredFault;
 
-const REPLAY_PAGE_HTML_TEMPLATE: &str = include_str!("page.html");
-const REPLAY_PAGE_CSS: &str = include_str!("page.css");
-const REPLAY_PAGE_JAVASCRIPT: &str = concat!(include_str!("page.js"), include_str!("findings.js"));
+const FINDINGS_HTML: &str = include_str!("findings.html");
+const FINDINGS_SCRIPT: &str = include_str!("findings.js");
+const PLAYER_HTML: &str = include_str!("player.html");
+const PLAYER_SCRIPT: &str = include_str!("page.js");
+/// The most injected faults that the header names. The replay lists all.
+const MAX_HEADER_FAULTS: usize = 8;
 
 /// Renders the replay page. `command` reproduces the run. Returns `None` only because of a bug, since no I/O is
 /// involved.
 pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String> {
-    let replay_data = data::replay_data(outcome, trace, command);
-    let timeline_svg = timeline::svg(outcome, trace).ok()?;
-    let parts = [
-        ("title", escape_html(&replay_data.head.title)),
-        ("style", REPLAY_PAGE_CSS.to_owned()),
-        ("picture", timeline_svg),
-        ("data", escape_embedded_json(&serde_json::to_string(&replay_data).ok()?)),
-        ("script", REPLAY_PAGE_JAVASCRIPT.to_owned()),
+    let player = Player::new(outcome, trace)?;
+    let picture = html::figure(&timeline::svg(outcome, trace).ok()?, "Timeline of the upgrade");
+    let main = [
+        FINDINGS_HTML.to_owned(),
+        section("inputs", "Inputs", &outcome.backdrop.inputs.as_deref().map(inputs::render).unwrap_or_default()),
+        section("assumptions", "Assumptions", &assumptions::render(&outcome.caveats, &outcome.existing_problems)),
+        player.section(""),
+        section("metrics", "Metrics", "<div class=\"tables\" id=\"tables\"></div>"),
+        section("timeline", "Timeline", &picture),
+        section("reproduce", "Reproduce", &html::command(command)),
     ];
-    Some(fill_template(REPLAY_PAGE_HTML_TEMPLATE, &parts))
+    let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
+    let title =
+        format!("{}: {}", outcome.title(), affected_workload_count_text(outcome).unwrap_or_else(|| finding(outcome)));
+    let shown = match outcome.runs {
+        1 => format!("One run, with seed {seed}"),
+        runs => format!("{}; the figures and the replay show seed {seed}", counted(runs, "run")),
+    };
+    let with =
+        if outcome.overrides.is_empty() { String::new() } else { format!(" with {}", outcome.overrides.join(", ")) };
+    let about = format!("Strategy {strategy}{}. {shown}{with}.", version_change_suffix(outcome, Some(trace)));
+    let (program, hash, events) = (env!("CARGO_PKG_VERSION"), &scenario.hash, format_count(outcome.events));
+    let identity = format!(
+        "Simulated by rollproof {program}, model version {model_version}. Scenario {hash}, {events} events, digest \
+         {digest}."
+    );
+    let document = Document {
+        title: &title,
+        css: Player::CSS,
+        header_html: html::header("Simulated upgrade", Some(outcome.verdict), &title, &about) + &faults(outcome),
+        main_html: main.concat(),
+        footer_html: escape_html(&identity),
+        scripts_html: Player::scripts(FINDINGS_SCRIPT),
+    };
+    Some(document.render())
 }
 
-/// Replaces the `{{name}}` placeholders in a template. Inserted text is not scanned for further placeholders.
-fn fill_template(page: &str, parts: &[(&str, String)]) -> String {
-    let mut pieces = page.split("{{");
-    let mut text = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
-        let (name, rest) = piece.split_once("}}").unwrap_or(("", piece));
-        text.extend(parts.iter().filter(|(part, _)| *part == name).map(|(_, part)| part.as_str()));
-        text.push_str(rest);
+/// Names the faults that were injected, and those that should have been.
+fn faults(outcome: &Outcome) -> String {
+    let fired = |fault: &FiredFault| {
+        let times = if fault.times > 1 { format!(", {} in all", counted(fault.times, "time")) } else { String::new() };
+        let late = if fault.during_upgrade { "" } else { ", after the upgrade had ended" };
+        format!("Fault injected at {}: {}{times}{late}.", clock(fault.at_s), fault.fault)
+    };
+    let missed = outcome.never_struck.iter().map(|fault| format!("Fault never injected: {fault}."));
+    let all = outcome.faults_fired.iter().map(fired).chain(missed);
+    let more = all.clone().count().checked_sub(MAX_HEADER_FAULTS + 1).map(|more| format!("And {} more.", more + 1));
+    all.take(MAX_HEADER_FAULTS)
+        .chain(more)
+        .map(|text| format!("<p class=\"fault\">{}</p>", escape_html(&text)))
+        .collect()
+}
+
+/// The interactive replay of one run, as parts of a page.
+pub(super) struct Player {
+    json: String,
+}
+
+impl Player {
+    pub(super) const CSS: &str = include_str!("page.css");
+
+    pub(super) fn new(outcome: &Outcome, trace: &Trace) -> Option<Player> {
+        Some(Player { json: escape_embedded_json(&serde_json::to_string(&data::replay_data(outcome, trace)).ok()?) })
     }
-    text
+
+    pub(super) fn section(&self, introduction_html: &str) -> String {
+        let data = format!("<script type=\"application/json\" id=\"data\">{}</script>", self.json);
+        section("replay", "Replay", &[introduction_html, PLAYER_HTML, &data].concat())
+    }
+
+    /// The script element. `more` may use what the player's script defines.
+    pub(super) fn scripts(more: &str) -> String {
+        format!("<script>\n{PLAYER_SCRIPT}{more}</script>\n")
+    }
 }
 
 /// Escapes JSON for embedding in a `<script>` element, so that it cannot open or close a tag.
@@ -59,12 +118,6 @@ fn escape_embedded_json(json: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn placeholders_inside_inserted_text_are_not_expanded() {
-        let parts = [("a", "{{b}}".to_owned()), ("b", "B".to_owned())];
-        assert_eq!(fill_template("<{{a}}|{{b}}|{{c}}>", &parts), "<{{b}}|B|>");
-    }
 
     #[test]
     fn embedded_json_cannot_close_the_script_element() {

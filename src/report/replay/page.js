@@ -122,15 +122,7 @@ const stateAt = (to) => {
   return forward(copy(marks[low]), to);
 };
 
-// ---- header and static sections -------------------------------------------------------------------------------------
-const head = data.head;
-$("verdict").textContent = head.verdict.toUpperCase();
-$("verdict").classList.add(head.verdict);
-$("title").textContent = head.title;
-$("about").textContent = head.about;
-$("command").textContent = head.command;
-$("identity").textContent = head.identity;
-
+// ---- causal chains and legends --------------------------------------------------------------------------------------
 // Times in causal chains are rounded to milliseconds, so match events within a tolerance.
 const eventOf = (at, text) => data.events.findIndex(([exact, , words]) => words === text && Math.abs(exact - at) < 0.002);
 const chainList = (lines) => {
@@ -150,28 +142,6 @@ const chainList = (lines) => {
   }
   return list;
 };
-$("why").hidden = !data.reasons.length;
-$("why").open = !data.findings.length;
-for (const line of data.scope) $("scope").append(make("p", "", line));
-for (const reason of data.reasons) {
-  const block = make("div", "reason");
-  const line = make("p");
-  line.append(make("b", "", reason.law), " at " + clock(reason.at) + ": " + reason.message);
-  block.append(line);
-  if (reason.chain.length) block.append(chainList(reason.chain));
-  $("reasons").append(block);
-}
-for (const next of data.next) $("next-steps").append(make("p", "next", "→ " + next));
-for (const table of data.tables) {
-  const element = make("table");
-  element.append(make("caption", "", table.title));
-  table.rows.forEach((row, place) => {
-    const line = make("tr");
-    row.forEach((cell, column) => line.append(make(place || !table.head ? "td" : "th", column ? "number" : "", cell)));
-    element.append(line);
-  });
-  $("tables").append(element);
-}
 const legend = (className, letter, words) => {
   const item = make("span");
   item.append(make("span", "pod " + className, letter), words);
@@ -190,9 +160,9 @@ if ($("phases").children.length < 2) $("phases").remove();
 
 // ---- cluster view ---------------------------------------------------------------------------------------------------
 const places = new Map();
-const pools = [...new Set(data.nodes.filter((n) => n.master < 0).map((n) => n.pool))];
+const pools = [...new Set(data.nodes.filter((n) => n.master < 0 && n.own).map((n) => n.pool))];
 // Count only the initial nodes, because a replacement takes the place of an old node.
-const crowded = data.nodes.filter((n) => n.first).length > 60;
+const crowded = data.nodes.filter((n) => n.first && n.own).length > 60;
 const letters = data.apps.map((a, i) => (data.apps.length <= 26 ? a.name[0] || "?" : String(i)));
 const podsOf = data.nodes.map(() => []);
 data.pods.forEach((pod, id) => { if (pod.node >= 0) podsOf[pod.node].push(id); });
@@ -259,6 +229,7 @@ const drawPods = (element, s, n) => {
   }));
 };
 const CUT = ["", "kubelet cannot reach the API", "kube-proxy cannot reach the API", "kubelet and kube-proxy cannot reach the API"];
+const stateChips = (s, n) => [[nodeWord(s, n)], ...(data.nodes[n].zone ? [[data.nodes[n].zone, "zone"]] : [])];
 const cutChips = (s, n) => (s.power[n] === 3 && s.cut.get(n) ? [[CUT[s.cut.get(n)], "bad"]] : []);
 const drawMasters = (s) => {
   const parent = $("masters");
@@ -270,13 +241,13 @@ const drawMasters = (s) => {
   for (let m = 0; m < MASTERS; m += 1) {
     const all = data.nodes.map((_, n) => n).filter((n) => data.nodes[n].master === m);
     const n = all.filter((node) => s.power[node] > 0).pop() ?? all[0];
-    if (n === undefined) continue;
+    if (n === undefined || !data.nodes[n].own) continue;
     if (m >= data.masters && !shownNode(s, n)) { unplace("m" + m); continue; }
     const element = card(parent.children[1], "m" + m, n);
     set(element, "className", "card " + nodeClass(s, n));
     set(element.label, "textContent", data.nodes[n].name);
     set(element.version, "textContent", s.version[n]);
-    const member = s.member[m], server = s.server[m], wanted = [[nodeWord(s, n)]];
+    const member = s.member[m], server = s.server[m], wanted = stateChips(s, n);
     if (s.phase[n] >= 0) wanted.push([PHASES[s.phase[n]], "phase"]);
     wanted.push(...cutChips(s, n));
     const where = " · term " + member.term + " · log index " + count(member.entry);
@@ -290,8 +261,9 @@ const drawMasters = (s) => {
     const up = s.quorum ? s.quorum[0] : data.masters, voters = s.quorum ? s.quorum[1] : data.masters;
     const spare = up - (Math.floor(voters / 2) + 1);
     words.push("etcd: " + up + " of " + voters + " voting members up, " + (spare < 0 ? "NO QUORUM" : "failure tolerance " + spare));
-  } else words.push("etcd is not observable (managed control plane)");
-  if (s.api) words.push("API: " + s.api[0] + " of " + s.api[1] + " servers in rotation are responding");
+  } else words.push("managed by the provider");
+  if (s.api && data.etcd) words.push("API: " + s.api[0] + " of " + s.api[1] + " servers in rotation are responding");
+  else if (s.api) words.push(s.api[0] === 0 ? "API unavailable" : s.api[0] < s.api[1] ? "some API requests fail" : "API available");
   for (const [kind, [served, all]] of Object.entries(s.clients)) if (served < all) words.push(count(all - served) + " of " + count(all) + " " + kind + " cannot reach the API");
   for (const f of s.faults) words.push("active fault: " + data.faults[f]);
   set(parent.status, "textContent", words.join(" · "));
@@ -321,14 +293,14 @@ const drawPools = (s) => {
         if (!cell) { cell = make("span", "cell"); places.set(key, cell); putInOrder(block.cards, cell, n); }
         set(cell, "className", "cell " + is + (data.nodes[n].first && s.version[n] === data.nodes[n].version ? "" : " new"));
         const pods = data.detail ? podsOf[n].filter((p) => s.pods[p] === POD.READY).length : s.onNode[n];
-        set(cell, "title", data.nodes[n].name + " " + s.version[n] + ": " + nodeWord(s, n) + ", " + pods + " pods ready");
+        set(cell, "title", data.nodes[n].name + " " + s.version[n] + ": " + stateChips(s, n).map(([word]) => word).join(", ") + ", " + pods + " pods ready");
         continue;
       }
       const element = card(block.cards, key, n);
       set(element, "className", "card " + is);
       set(element.label, "textContent", data.nodes[n].name);
       set(element.version, "textContent", s.version[n]);
-      const wanted = [[nodeWord(s, n)]];
+      const wanted = stateChips(s, n);
       if (s.phase[n] >= 0) wanted.push([PHASES[s.phase[n]], "phase"]);
       wanted.push(...cutChips(s, n));
       chips(element.chips, wanted);
@@ -359,7 +331,7 @@ const lostInAll = stateAt(data.end).lost;
 const shownGroups = data.groups.map((_, g) => g).sort((a, b) => lostInAll[b] - lostInAll[a]).slice(0, GROUPS_MAX).sort((a, b) => a - b);
 const drawTraffic = (s) => {
   const parent = $("traffic");
-  if (!parent.firstChild) parent.append(make("h3", "", "Client traffic"));
+  if (!parent.firstChild && shownGroups.length) parent.append(make("h3", "", "Client traffic"));
   shownGroups.forEach((g) => {
     const group = data.groups[g], element = row(parent, "g" + g);
     set(element.label, "textContent", group);
@@ -411,14 +383,14 @@ const eyesChoice = (parent) => {
   const label = make("label", "soft", "show endpoints from "), choice = make("select");
   choice.id = "eyes";
   const all = make("option", "", "EndpointSlices"); all.value = "-1";
-  choice.append(all, ...nodes.map((n) => { const option = make("option", "", "kube-proxy on " + data.nodes[n].name); option.value = n; return option; }));
+  choice.append(all, ...nodes.map((n) => { const option = make("option", "", "kube-proxy on " + data.nodes[n].name + (data.nodes[n].own ? "" : " (simulated)")); option.value = n; return option; }));
   choice.addEventListener("change", () => { eyes = Number(choice.value); draw(); });
   label.append(choice);
   parent.append(label);
 };
 const drawServices = (s) => {
   const parent = $("services");
-  if (!parent.firstChild) { parent.append(make("h3", "", "Services")); eyesChoice(parent); }
+  if (!parent.firstChild && shownApps.length) { parent.append(make("h3", "", "Services")); eyesChoice(parent); }
   shownApps.forEach((a) => {
     const app = data.apps[a];
     const element = row(parent, "s" + a);
@@ -451,28 +423,64 @@ const drawServices = (s) => {
 // ---- timeline strip: upgrade phases, lost requests and time at risk -------------------------------------------------
 const span = () => [data.start, data.end];
 const strip = $("strip");
+const STRIP = { top: 3, phases: 54, row: 14, axis: 15, groups: 4 };
+const TICKS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 43200, 86400];
+// The lanes that have phases, by node group. The last row takes all groups that do not fit.
+const stripRows = [];
+data.lanes.forEach((lane, place) => {
+  if (!lane.length) return;
+  const label = data.laneGroups[place];
+  let row = stripRows.find((known) => known.label === label);
+  if (!row && stripRows.length < STRIP.groups) stripRows.push((row = { label, lanes: [] }));
+  if (!row) (row = stripRows.at(-1)).label = "other pools";
+  row.lanes.push(lane);
+});
+const faultTimes = data.changes.filter(([, code, , struck]) => code === "fault" && struck).map(([at]) => at);
+// The width of the row labels, which the slider leaves free too.
+const gutter = () => parseFloat(getComputedStyle($("scrub")).marginLeft);
 const drawStrip = () => {
-  const ratio = window.devicePixelRatio || 1, width = strip.clientWidth, height = 84;
+  const ratio = window.devicePixelRatio || 1, width = strip.clientWidth, height = strip.clientHeight, left = gutter();
   if (!width) return;
   strip.width = width * ratio; strip.height = height * ratio;
-  const g = strip.getContext("2d"), style = getComputedStyle(document.documentElement);
-  const color = (name) => style.getPropertyValue(name).trim();
+  const g = strip.getContext("2d");
+  // Only a computed colour has the theme applied.
+  const use = (name) => { strip.style.color = "var(" + name + ")"; g.fillStyle = getComputedStyle(strip).color; };
+  const [from, to] = span(), x = (t) => left + ((t - from) / (to - from)) * (width - left);
+  const bar = (a, b, y, tall) => g.fillRect(Math.max(left, x(a)), y, Math.max(1.5, x(b) - Math.max(left, x(a))), tall);
+  const atRisk = STRIP.top + STRIP.phases, lost = atRisk + STRIP.row, bottom = height - STRIP.axis;
+  const each = STRIP.phases / Math.max(1, stripRows.length);
   g.scale(ratio, ratio);
-  g.fillStyle = color("--ground"); g.fillRect(0, 0, width, height);
-  const [from, to] = span(), x = (t) => ((t - from) / (to - from)) * width;
-  const lanes = Math.max(1, Math.min(data.lanes.length, 12)), each = 52 / lanes;
-  data.lanes.forEach((lane, place) => {
-    const y = 4 + (place % lanes) * each;
-    for (const [a, b, phase] of lane) {
-      g.fillStyle = data.phaseColors[phase];
-      g.fillRect(x(a), y, Math.max(1, x(b) - x(a)), Math.max(1.5, each - 1));
-    }
+  g.font = "11px system-ui, sans-serif"; g.textBaseline = "middle";
+  use("--ground"); g.fillRect(left, 0, width, bottom);
+  use("--soft");
+  stripRows.forEach((row, place) => g.fillText(row.label, 0, STRIP.top + (place + 0.5) * each, left - 6));
+  g.fillText("at risk", 0, atRisk + STRIP.row / 2);
+  g.fillText("requests lost", 0, lost + STRIP.row / 2);
+  g.fillText(to >= 3600 ? "time (h:min:s)" : "time (min:s)", 0, bottom + 9);
+  const tick = TICKS.find((step) => x(from + step) - left >= 70) ?? to - from;
+  g.textAlign = "center";
+  for (let at = Math.ceil(from / tick) * tick; x(at) < width - 24; at += tick) {
+    g.fillRect(x(at), bottom, 1, 3);
+    if (x(at) > left + 14) g.fillText(clock(at).replace(/\.\d+$/, ""), x(at), bottom + 10);
+  }
+  stripRows.forEach((row, place) => {
+    const lanes = Math.min(row.lanes.length, Math.floor(each / 3)), tall = (each - 2) / lanes;
+    row.lanes.forEach((lane, index) => {
+      for (const [a, b, phase] of lane) {
+        g.fillStyle = data.phaseColors[phase];
+        bar(a, b, STRIP.top + place * each + (index % lanes) * tall, tall - 0.5);
+      }
+    });
   });
-  g.fillStyle = color("--leaving");
-  for (const [a, b] of data.exposures) g.fillRect(x(a), 60, Math.max(1, x(b) - x(a)), 6);
-  g.fillStyle = color("--lost");
-  for (const [a] of data.lossTimes) g.fillRect(x(a) - 1, 66, 2.5, 16);
-  g.fillStyle = color("--text"); g.fillRect(x(now) - 1, 0, 2, height);
+  use("--leaving");
+  for (const [a, b] of data.exposures) bar(a, b, atRisk + 3, STRIP.row - 6);
+  use("--lost");
+  for (const [a] of data.lossTimes) bar(a, a, lost + 1, STRIP.row - 2);
+  use("--bad");
+  for (const at of faultTimes) g.fillRect(x(at), 0, 1, bottom);
+  g.textAlign = "right";
+  if (faultTimes.length) g.fillText("fault", x(faultTimes[0]) - 3, atRisk + STRIP.row / 2);
+  use("--text"); g.fillRect(x(now) - 1, 0, 2, bottom);
 };
 
 // ---- event list -----------------------------------------------------------------------------------------------------
@@ -594,7 +602,7 @@ $("loss").addEventListener("click", nextLoss);
 $("loss").hidden = !data.lossTimes.length;
 $("speed").addEventListener("change", (event) => { speed = Number(event.target.value); });
 $("scrub").addEventListener("input", (event) => { pause(); const [from, to] = span(); seek(from + (Number(event.target.value) / 1000) * (to - from)); });
-strip.addEventListener("click", (event) => { pause(); const [from, to] = span(); seek(from + (event.offsetX / strip.clientWidth) * (to - from)); });
+strip.addEventListener("click", (event) => { pause(); const [from, to] = span(); seek(from + Math.max(0, (event.offsetX - gutter()) / (strip.clientWidth - gutter())) * (to - from)); });
 $("find").addEventListener("input", filter);
 $("kind").addEventListener("change", filter);
 list.addEventListener("scroll", drawList);
@@ -611,7 +619,9 @@ document.addEventListener("keydown", (event) => {
 });
 const dark = () => document.documentElement.dataset.theme === "dark";
 document.documentElement.dataset.theme = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
-$("theme").addEventListener("click", () => { document.documentElement.dataset.theme = dark() ? "light" : "dark"; drawStrip(); });
+const theme = Object.assign(make("button", "", "◐"), { id: "theme", type: "button", ariaLabel: "Switch between light and dark theme" });
+document.querySelector("header").append(theme);
+theme.addEventListener("click", () => { document.documentElement.dataset.theme = dark() ? "light" : "dark"; drawStrip(); });
 window.addEventListener("resize", () => { drawStrip(); drawList(); });
 const linked = () => { const found = /^#t=([0-9.]+)$/.exec(location.hash); return found ? Number(found[1]) : null; };
 window.addEventListener("hashchange", () => { const at = linked(); if (at !== null && Math.abs(at - now) > 1e-6) seek(at); });

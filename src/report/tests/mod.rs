@@ -23,6 +23,7 @@ fn empty_outcome() -> Outcome {
         faults_fired: Vec::new(),
         existing_problems: Vec::new(),
         scaled_to_zero: Vec::new(),
+        backdrop: Default::default(),
         impact: Default::default(),
         verdict: Verdict::Holds,
         reasons: Vec::new(),

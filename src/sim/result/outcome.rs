@@ -52,6 +52,8 @@ pub struct Outcome {
     /// affect the verdict only if they block a drain or make an outage worse.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub existing_problems: Vec<String>,
+    #[serde(skip)]
+    pub(crate) backdrop: super::backdrop::Backdrop,
     /// The workloads that start with no replicas.
     #[serde(skip)]
     pub(crate) scaled_to_zero: Vec<String>,

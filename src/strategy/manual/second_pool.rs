@@ -9,6 +9,7 @@ use crate::strategy::machinery::parts::{
     SCRIPT_POLL, blue_green, kubectl_drain_step, node_ready, replaced_masters, surge_first,
 };
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 
@@ -28,6 +29,7 @@ pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
         (Role::PostDrainDelay, "soak"),
         (Role::EmptyDir, "delete_emptydir_data"),
     ],
+    rollback: Some(&rollback::SECOND_POOL),
     ..Descriptor::new(&BLUE_GREEN_MANUAL)
 };
 
@@ -48,6 +50,7 @@ pub(crate) static CANARY: Descriptor = Descriptor {
         (Role::EmptyDir, "delete_emptydir_data"),
     ],
     check: |values, _| vec![check_nonzero(values, "canary")],
+    rollback: Some(&rollback::SECOND_POOL),
     ..Descriptor::new(&CANARY_POOL)
 };
 

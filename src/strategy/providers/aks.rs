@@ -8,6 +8,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_within, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 use crate::world::messages::StepPhase;
 
@@ -42,6 +43,7 @@ pub(crate) static ROLLING: Descriptor = Descriptor {
         "spot",
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_rolling_upgrade_plan(values)))),
+    rollback: Some(&rollback::AKS_ROLLING),
     ..Descriptor::new(&AKS_ROLLING)
 };
 
@@ -64,6 +66,7 @@ pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
     check: |values, _| vec![check_nonzero(values, "drain_batch_size")],
     pool_keys: &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_blue_green_plan(values)))),
+    rollback: Some(&rollback::AKS_BLUE_GREEN),
     ..Descriptor::new(&AKS_BLUE_GREEN)
 };
 

@@ -10,6 +10,7 @@ use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::reverting_control_plane;
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 
 /// The `eks-auto` strategy.
@@ -27,6 +28,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     roles: &[(Role::Workers, "budget"), (Role::DrainTimeout, "termination_grace_period")],
     pool_keys: &["budget", "termination_grace_period", "command_timeout"],
     pool_tool: Some(PoolTool::Plan(eks_auto_mode_upgrade_tool)),
+    rollback: Some(&rollback::EKS_AUTO),
     ..Descriptor::new(&EKS_AUTO)
 };
 

@@ -8,6 +8,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, reverting_control_plane};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 use crate::world::messages::StepPhase;
 
@@ -35,6 +36,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         "parallel_pools",
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(eks_managed_upgrade_plan(values, true)))),
+    rollback: Some(&rollback::EKS),
     ..Descriptor::new(&EKS_MANAGED)
 };
 

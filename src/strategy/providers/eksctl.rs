@@ -8,6 +8,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, blue_green, reverting_control_plane};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 
 /// The `eksctl` strategy.
@@ -29,6 +30,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     ],
     pool_keys: &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
     pool_tool: Some(PoolTool::Plan(eksctl_upgrade_tool)),
+    rollback: Some(&rollback::EKS),
     ..Descriptor::new(&EKSCTL)
 };
 

@@ -11,6 +11,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_then_force, managed_control_plane};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 
 /// The `gke-blue-green` strategy.
@@ -39,6 +40,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         "parallel_pools",
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gke_blue_green_plan(values)))),
+    rollback: Some(&rollback::GKE_BLUE_GREEN),
     ..Descriptor::new(&GKE_BLUE_GREEN)
 };
 

@@ -10,6 +10,7 @@ use crate::strategy::machinery::parts::{
     WATCH_POLL, drain_then_force, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
 };
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 
 /// The `gke-surge` strategy.
@@ -31,6 +32,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     },
     pool_keys: &["max_surge", "max_unavailable", "drain_limit", "node_timeout", "spot", "parallel_pools"],
     pool_tool: Some(PoolTool::Plan(executor)),
+    rollback: Some(&rollback::GKE_SURGE),
     ..Descriptor::new(&GKE_SURGE)
 };
 

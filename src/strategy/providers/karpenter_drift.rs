@@ -10,6 +10,7 @@ use crate::strategy::drain::{DrainSettings, PdbBypass};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 
 /// The `karpenter-drift` strategy.
@@ -28,6 +29,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     check: |values, _| vec![check_schedule(values)],
     pool_keys: &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
     pool_tool: Some(PoolTool::Plan(karpenter_drift_tool)),
+    rollback: Some(&rollback::KARPENTER),
     ..Descriptor::new(&KARPENTER_DRIFT)
 };
 

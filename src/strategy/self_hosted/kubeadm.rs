@@ -8,6 +8,7 @@ use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::START;
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
@@ -31,6 +32,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     ],
     pool_keys: &["workers_at_once", "drain_timeout"],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeadm_upgrade_plan(values)))),
+    rollback: Some(&rollback::KUBEADM),
     ..Descriptor::new(&KUBEADM)
 };
 

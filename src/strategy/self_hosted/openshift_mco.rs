@@ -9,6 +9,7 @@ use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 use crate::world::messages::ControlPlaneProcess;
 
@@ -26,6 +27,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     roles: &[(Role::Workers, "max_unavailable")],
     pool_keys: &["max_unavailable"],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(openshift_upgrade_plan(values)))),
+    rollback: Some(&rollback::OPENSHIFT),
     ..Descriptor::new(&OPENSHIFT_MCO)
 };
 

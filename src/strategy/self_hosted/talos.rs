@@ -8,6 +8,7 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{NON_ETCD_STATIC_PODS, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
+use crate::strategy::rollback;
 use crate::strategy::start::START;
 use crate::world::messages::StepPhase;
 
@@ -37,6 +38,7 @@ pub(crate) static OS: Descriptor = Descriptor {
         (Role::DrainTimeout, "drain_timeout"),
         (Role::Evicts, "drain"),
     ],
+    rollback: Some(&rollback::TALOS_OS),
     ..Descriptor::new(&TALOS_OS)
 };
 

@@ -1,0 +1,64 @@
+//! The limits of a verdict as sentences, for a reader who does not run the command.
+
+use super::{note, prose};
+use crate::base::Collect;
+use crate::import::FACTS_FILE;
+use crate::sim::caveats::{Assumption, Caveats, Coverage};
+
+/// The most entries of each list. The JSON result has all.
+const MAX_ITEMS: usize = 20;
+
+/// Lists gaps, assumptions, unused input and the problems that the cluster already had. Empty if there are none.
+pub(in crate::report) fn render(caveats: &Caveats, existing_problems: &[String]) -> String {
+    let gaps = |accepted: bool| caveats.gaps.iter().filter(move |gap| gap.accepted == accepted);
+    let assumed = |flips: Option<bool>| {
+        let own = caveats.assumptions.iter().filter(|it| outcome(it) == flips);
+        own.map(sentences).collect_vec()
+    };
+    let lists = [
+        (
+            "Not simulated, and could hide a failure",
+            gaps(false)
+                .map(|gap| format!("{}. To resolve this: {}", gap.message_with_file_and_line(), gap.fix))
+                .collect_vec(),
+        ),
+        ("Assumed, and the result depends on it", assumed(Some(true))),
+        ("Assumed; a worse value was tested and does no harm", assumed(Some(false))),
+        ("Assumed, and not tested with a worse value", assumed(None)),
+        ("Not simulated, and accepted", gaps(true).map(|gap| gap.message_with_file_and_line()).collect_vec()),
+        ("Not judged", Vec::from_iter(coverage(caveats.coverage))),
+        ("Input that was not used", caveats.unused.clone()),
+        ("Commands that failed without stopping the runbook", caveats.failed_commands.clone()),
+        ("Problems before the upgrade", existing_problems.to_vec()),
+    ];
+    let mut html: String = lists.iter().map(|(title, items)| list(title, items)).collect();
+    if caveats.assumptions.iter().any(|assumption| assumption.fact.is_some()) {
+        html += &note(&format!("State the real values in `{FACTS_FILE}` to replace assumptions."));
+    }
+    html
+}
+
+/// Whether another value changes the result. `None` if that is not known.
+fn outcome(assumption: &Assumption) -> Option<bool> {
+    assumption.consequence.as_ref().map(|_| true).or(assumption.flips_verdict)
+}
+
+fn sentences(assumption: &Assumption) -> String {
+    let consequence = assumption.consequence.as_ref().map(|text| format!(" {text}."));
+    format!("{}.{}", assumption.message, consequence.unwrap_or_default())
+}
+
+fn coverage(Coverage { workloads, with_clients }: Coverage) -> Option<String> {
+    (with_clients < workloads).then(|| {
+        format!("Requests are judged for {with_clients} of {workloads} workloads, because the rest have no clients.")
+    })
+}
+
+fn list(title: &str, items: &[String]) -> String {
+    if items.is_empty() {
+        return String::new();
+    }
+    let more = (items.len() > MAX_ITEMS).then(|| format!("and {} more in `result.json`", items.len() - MAX_ITEMS));
+    let items: String = items.iter().take(MAX_ITEMS).chain(&more).map(|it| format!("<li>{}</li>", prose(it))).collect();
+    format!("<h3>{title}</h3>\n<ul class=\"prose\">{items}</ul>\n")
+}

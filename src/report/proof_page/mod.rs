@@ -1,0 +1,184 @@
+//! A proof as one HTML page, for a review board.
+
+use super::charts::risk_plot;
+use super::figures::{counted, format_count, listed};
+use super::html::{self, Document, assumptions, definitions, inputs, note, paragraph, prose, section};
+use super::replay::Player;
+use super::safe::escape_html;
+use super::sections::risk_text;
+use crate::base::Collect;
+use crate::config::escape::shell_quote;
+use crate::config::printed::printed_value;
+use crate::prove::Proof;
+use crate::prove::counterexample::with_faults;
+use crate::prove::levels::FaultCountVerdict;
+use crate::prove::risk::{Chance, FlawFix, Risk};
+use crate::scenario::{self, Scenario};
+use crate::sim::findings::Finding;
+use crate::sim::outcome::PREFLIGHT;
+use crate::sim::{self, RunOptions};
+
+const CSS: &str = include_str!("page.css");
+/// The copies of the scenarios that `prove` saves beside the page.
+const SCENARIO_FILE: &str = "scenario.toml";
+const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
+const REPLAY_NOTE: &str = "Commands that name one of the saved scenarios work in the directory of this page.";
+
+/// Renders the page, for which it simulates one failing run again. `command` repeats the proof. Returns `None` only
+/// because of a bug.
+pub(super) fn render(proof: &Proof, command: &str) -> Option<String> {
+    let scenario = html::stored_scenario(&proof.document);
+    let stated = scenario.as_ref().map(Scenario::inputs);
+    let risks = |all: &[Risk]| all.iter().map(|risk| risk_card(risk, scenario.as_ref())).collect::<String>();
+    let plot = if risk_plot::has_marks(proof) { Some(risk_plot::svg(proof).ok()?) } else { None };
+    let plot = plot.map(|svg| html::figure(&svg, "The times in the upgrade at which each kind of fault does harm"));
+    let player = replay(proof, scenario.as_ref());
+    let residual = "Residual risks: harm that the plan does not cause";
+    let main = [
+        section("levels", "Result by number of faults", &levels(proof)),
+        section("findings", "Findings without faults", &findings(&proof.findings)),
+        section("flaws", "Flaws: harm that the plan can avoid", &risks(&proof.risks.flaws)),
+        section("residual-risks", residual, &risks(&proof.risks.residual_risks)),
+        section("risk-plot", "When a fault does harm", &plot.unwrap_or_default()),
+        section("inputs", "Inputs", &stated.as_ref().map(inputs::render).unwrap_or_default()),
+        section("assumptions", "Assumptions", &assumptions::render(&proof.caveats, &proof.existing_problems)),
+        section("scope", "What was tested", &scope(proof)),
+        player.as_ref().map(|(about, player)| player.section(about)).unwrap_or_default(),
+        section("reproduce", "Reproduce", &(html::command(command) + &note(REPLAY_NOTE))),
+    ];
+    let versions = stated.map(|stated| format!(", Kubernetes {}", inputs::versions(&stated))).unwrap_or_default();
+    let heading = format!("{}: {}{versions}", proof.title(), proof.strategy);
+    let (program, model, hash) = (env!("CARGO_PKG_VERSION"), &proof.model_version, &proof.scenario.hash);
+    let digest = &proof.digest;
+    let identity =
+        format!("Simulated by rollproof {program}, model version {model}. Scenario {hash}, digest {digest}.");
+    let document = Document {
+        title: &heading,
+        css: &[player.as_ref().map_or("", |_| Player::CSS), CSS].concat(),
+        header_html: html::header("Upgrade proof", Some(proof.verdict), &heading, &proof.finding),
+        main_html: main.concat(),
+        footer_html: escape_html(&identity),
+        scripts_html: player.map(|_| Player::scripts("")).unwrap_or_default(),
+    };
+    Some(document.render())
+}
+
+fn levels(proof: &Proof) -> String {
+    let row = |level: &FaultCountVerdict| {
+        format!(
+            "<tr><th scope=\"row\">{}</th><td>{}</td><td>{}</td></tr>\n",
+            risk_text::fault_count_label(level.faults),
+            level.verdict.map(html::verdict_badge).unwrap_or_default(),
+            prose(&risk_text::fault_count_result_summary(level)),
+        )
+    };
+    let totals = [("a flaw", proof.risks.flaw_total), ("a residual risk", proof.risks.residual_total)];
+    let total = |(harm, chance): (&str, Option<Chance>)| {
+        let chance = risk_text::format_chance_with_interval(chance?);
+        Some(paragraph(&format!("Chance per upgrade that one fault triggers {harm}: {chance}.")))
+    };
+    let notes = risk_text::skipped_fault_injections_note(proof).into_iter();
+    let notes = notes.chain(risk_text::assumed_fault_rate_footnote(proof));
+    format!(
+        "<table>\n{}</table>\n{}{}{}",
+        proof.levels.iter().map(row).collect::<String>(),
+        proof.undecided.iter().map(|why| paragraph(&format!("Undecided: {why}"))).collect::<String>(),
+        totals.into_iter().filter_map(total).collect::<String>(),
+        notes.map(|text| note(&text)).collect::<String>(),
+    )
+}
+
+fn findings(findings: &[Finding]) -> String {
+    if findings.is_empty() {
+        return String::new();
+    }
+    let row = |finding: &Finding| {
+        format!(
+            "<tr><td>{}</td><td><b>{}</b><div class=\"soft\">{}</div></td><td>{}</td><td>{}</td><td>{}</td></tr>\n",
+            if finding.accepted { "accepted" } else { finding.severity.name() },
+            if finding.object.namespace.is_some() || finding.workload.is_some() {
+                escape_html(&finding.object.qualified())
+            } else {
+                escape_html(&finding.object.kind)
+            },
+            escape_html(finding.location.as_deref().unwrap_or_default()),
+            prose(&finding.problem),
+            prose(&finding.description()),
+            prose(&finding.advice()),
+        )
+    };
+    let head = ["Severity", "Object", "Problem", "Cause", "Fix"].map(|name| format!("<th scope=\"col\">{name}</th>"));
+    let (head, rows) = (head.concat(), findings.iter().map(row).collect::<String>());
+    format!("<div class=\"scroll\" tabindex=\"0\"><table>\n<thead><tr>{head}</tr></thead>\n{rows}</table></div>")
+}
+
+fn risk_card(risk: &Risk, scenario: Option<&Scenario>) -> String {
+    let kinds = risk.by_fault.iter().map(|trigger| trigger.kind.as_str()).collect_vec();
+    let fix = |fix: &FlawFix| {
+        let status = if fix.tested { "tested" } else { "not confirmed" };
+        format!("{} ({status}) {}", prose(&fix.description), html::codes(&fix.set))
+    };
+    let window = risk_text::describe_fault_vulnerability_window(risk).map(|text| prose(&format!("window of {text}")));
+    let replay = scenario.and_then(|scenario| {
+        let faults = with_faults(scenario, &risk.example.faults).get("fault").map(printed_value)?;
+        let command = run_command(SCENARIO_FILE, risk.example.seed, &["--set", &format!("fault={faults}")]);
+        Some(html::command(&command))
+    });
+    let rows = [
+        ("File", escape_html(risk.location.as_deref().unwrap_or_default())),
+        ("Command", risk.runbook.as_ref().map(|line| prose(&line.to_string())).unwrap_or_default()),
+        ("Cause", prose(&risk.explanation)),
+        ("Faults", escape_html(&listed(&kinds))),
+        ("Worst run", prose(&risk_text::describe_worst_run_impact(risk))),
+        ("Chance", window.unwrap_or_else(|| "not measured".to_owned())),
+        ("Fix", risk.fix.as_ref().map(fix).unwrap_or_default()),
+        ("Replay", replay.unwrap_or_default()),
+    ];
+    format!("<article><h3>{}</h3>\n{}</article>\n", prose(&risk.title), definitions(rows))
+}
+
+fn run_command(file: &str, seed: u64, more: &[&str]) -> String {
+    let seed = seed.to_string();
+    let words = ["rollproof", "run", file, "--seed", &seed].into_iter().chain(more.iter().copied());
+    words.map(shell_quote).collect_vec().join(" ")
+}
+
+fn scope(proof: &Proof) -> String {
+    let scope = &proof.scope;
+    let kinds = scope.kinds.iter().filter(|kind| !scope.without_target.contains(kind)).collect_vec();
+    let faults = match scope.faults {
+        0 => "none".to_owned(),
+        most => format!("up to {} per run: {}", counted(most.into(), "fault"), listed(&kinds)),
+    };
+    let runs = format_count(proof.levels.iter().map(|level| level.runs).sum());
+    let (bound, confidence) = (scope.bound, scope.confidence);
+    let runs = format!("{runs}; sampled runs test for a failure rate below {bound}, at a confidence of {confidence}");
+    let objectives = proof.objectives.iter().map(|held| {
+        (format!("Objective, {}", risk_text::fault_count_label(held.faults)), prose(&held.says.join("; ")))
+    });
+    let rows = [("Injected faults".to_owned(), escape_html(&faults)), ("Runs".to_owned(), runs)];
+    definitions(rows.into_iter().chain(objectives))
+}
+
+/// The replay of the counterexample, or else of the first flaw, with HTML that says which run it is.
+fn replay(proof: &Proof, scenario: Option<&Scenario>) -> Option<(String, Player)> {
+    // A pre-flight failure has no events to show.
+    let (about, scenario, seed) = match proof.counterexample.as_ref().filter(|found| found.law != PREFLIGHT) {
+        Some(found) => {
+            let reduced = match found.shrunk.is_empty() {
+                true => String::new(),
+                false => note(&format!("The scenario was reduced to show this: {}.", found.shrunk.join("; "))),
+            };
+            let command = html::command(&run_command(COUNTEREXAMPLE_FILE, found.seed, &[]));
+            let about = paragraph(&format!("The counterexample: {}.", found.message)) + &reduced + &command;
+            (about, html::stored_scenario(&found.scenario)?, found.seed)
+        }
+        None => {
+            let (flaw, base) = (proof.risks.flaws.first()?, scenario?);
+            let faulted = scenario::from_table(&base.name, with_faults(base, &flaw.example.faults), &base.own).ok()?;
+            (paragraph(&format!("The worst run of this flaw: {}.", flaw.title)), faulted, flaw.example.seed)
+        }
+    };
+    let run = sim::run(&scenario, seed, RunOptions { trace: true, ..RunOptions::default() }).ok()?;
+    Some((about, Player::new(&run.outcome, run.trace.as_ref()?)?))
+}

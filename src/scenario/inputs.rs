@@ -1,0 +1,116 @@
+//! What a report states about its scenario, so that a reader needs no other file.
+#![cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
+
+use std::collections::BTreeMap;
+
+use super::Scenario;
+use super::assumed::AssumedValueKind;
+use super::upgrade::objective::{UNLIMITED_THRESHOLD_KEYWORD, entries_with_share};
+use crate::base::{Collect, Version};
+use crate::config::SettingValues;
+use crate::config::printed::{printed_string, printed_value};
+use crate::strategy::descriptor::Descriptor;
+use crate::strategy::entry::ManagedProvider;
+use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
+use crate::world::ids::PoolId;
+use crate::world::spec::PoolSpec;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Inputs {
+    pub(crate) from: Version,
+    pub(crate) to: Version,
+    /// `None` for a self-hosted control plane.
+    pub(crate) provider: Option<ManagedProvider>,
+    pub(crate) control_plane_nodes: u32,
+    pub(crate) control_plane_zones: u32,
+    /// Omits the pools that only host simulated clients.
+    pub(crate) pools: Vec<PoolInputs>,
+    pub(crate) client_pools: Vec<String>,
+    pub(crate) workloads: usize,
+    pub(crate) replicas: u64,
+    pub(crate) strategy: StrategyInputs,
+    pub(crate) is_strategy_assumed: bool,
+    /// The limits that apply, as `KEY = VALUE`.
+    pub(crate) objective: Vec<String>,
+    /// Each `[[fault]]` as an inline table.
+    pub(crate) faults: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct PoolInputs {
+    pub(crate) spec: PoolSpec,
+    pub(crate) is_count_assumed: bool,
+    pub(crate) is_size_assumed: bool,
+    /// `None` if the pool follows the cluster's strategy and settings.
+    pub(crate) strategy: Option<StrategyInputs>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct StrategyInputs {
+    pub(crate) tool: Descriptor,
+    /// The settings that the scenario gives, and the defaults of those with a role, as `KEY = VALUE`.
+    pub(crate) settings: Vec<String>,
+}
+
+impl StrategyInputs {
+    fn new(tool: Descriptor, values: &SettingValues) -> StrategyInputs {
+        let given = values.changed().filter(|(key, _)| *key != RUNBOOK_COMMANDS_SETTING_KEY);
+        let defaults = tool.strategy.entry.settings.iter().filter(|setting| {
+            values.given(setting.key).is_none() && tool.roles.iter().any(|(_, key)| *key == setting.key)
+        });
+        let all = given.chain(defaults.map(|setting| (setting.key, setting.default)));
+        StrategyInputs { tool, settings: all.map(|(key, value)| format!("{key} = {value}")).collect_vec() }
+    }
+}
+
+impl Scenario {
+    /// Whether a node pool, or the control plane for `None`, has nodes that the user would see in the real cluster.
+    pub(crate) fn is_users_node_group(&self, pool: Option<PoolId>) -> bool {
+        match pool {
+            Some(_) => self.ext.layout.is_visible_to_scheduler(&self.spec, pool),
+            None => !self.spec.control_plane.managed,
+        }
+    }
+
+    /// The zone of each node that the scenario lists with one.
+    pub(crate) fn zones_by_node_name(&self) -> BTreeMap<&str, &str> {
+        let plane = self.table.child_table("cluster").and_then(|cluster| cluster.child_table("control_plane"));
+        let nodes = self.table.tables_in_array("node_pool").chain(plane).flat_map(|it| it.tables_in_array("nodes"));
+        nodes.filter_map(|node| node.get("name")?.as_str().zip(node.get("zone")?.as_str())).collect_map()
+    }
+
+    pub(crate) fn inputs(&self) -> Inputs {
+        let (spec, plane) = (&self.spec, &self.spec.control_plane);
+        let is_assumed = |topic, name: &str| {
+            self.assumed.iter().any(|it| it.topic == topic && it.applies_to.iter().any(|known| known == name))
+        };
+        let pool = |(id, pool): (PoolId, &PoolSpec)| PoolInputs {
+            spec: pool.clone(),
+            is_count_assumed: is_assumed(AssumedValueKind::NodeCount, &pool.name),
+            is_size_assumed: is_assumed(AssumedValueKind::NodeSize, &pool.name),
+            strategy: (self.pool_strategies().iter().find(|own| own.pool == id))
+                .map(|own| StrategyInputs::new(*own.tool, &own.values)),
+        };
+        let (pools, client_pools): (Vec<_>, Vec<_>) =
+            spec.pools.entries().partition(|(id, _)| self.is_users_node_group(Some(*id)));
+        let unlimited = printed_string(UNLIMITED_THRESHOLD_KEYWORD);
+        let limits = entries_with_share(&self.objective, self.max_lost_share.get()).filter(|(_, it)| *it != unlimited);
+        let limits = limits.chain(self.max_duration.map(|most| ("max_duration", printed_string(&most.to_string()))));
+        let faults = self.table.get("fault").and_then(|faults| faults.as_array());
+        Inputs {
+            from: plane.from,
+            to: plane.to,
+            provider: self.control_plane_hosting.provider(),
+            control_plane_nodes: plane.replicas,
+            control_plane_zones: plane.zones.min(plane.replicas),
+            pools: pools.into_iter().map(pool).collect_vec(),
+            client_pools: client_pools.into_iter().map(|(_, pool)| pool.name.clone()).collect_vec(),
+            workloads: spec.apps.len(),
+            replicas: spec.apps.iter().map(|app| u64::from(app.replicas)).sum(),
+            strategy: StrategyInputs::new(self.strategy.descriptor(), &self.strategy.values),
+            is_strategy_assumed: self.assumed.iter().any(|it| it.topic == AssumedValueKind::Strategy),
+            objective: limits.map(|(key, value)| format!("{key} = {value}")).collect_vec(),
+            faults: faults.into_iter().flatten().map(printed_value).collect_vec(),
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! What the pictures of a traced run show beside its result.
+#![cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
+
+use std::collections::BTreeMap;
+
+use crate::base::{Collect, IdVec};
+use crate::scenario::Scenario;
+use crate::scenario::inputs::Inputs;
+use crate::world::cluster::World;
+use crate::world::ids::{NodeId, PoolId, ZoneId};
+
+/// Empty for a run without a trace.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Backdrop {
+    pub(crate) inputs: Option<Box<Inputs>>,
+    nodes: IdVec<NodeId, Site>,
+    pools: IdVec<PoolId, String>,
+    /// The names that the input gives to zones.
+    zones: BTreeMap<ZoneId, String>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Site {
+    pool: Option<PoolId>,
+    zone: ZoneId,
+    is_users: bool,
+}
+
+/// Tracing a run must not change what its outcome is equal to.
+impl PartialEq for Backdrop {
+    fn eq(&self, _: &Backdrop) -> bool {
+        true
+    }
+}
+
+impl Backdrop {
+    pub(in crate::sim) fn new(scenario: &Scenario, world: &World) -> Backdrop {
+        let (nodes, stated) = (world.cloud().instances(), scenario.zones_by_node_name());
+        let sites = nodes.iter().map(|it| Site {
+            pool: it.pool,
+            zone: it.zone,
+            is_users: scenario.is_users_node_group(it.pool),
+        });
+        Backdrop {
+            inputs: Some(Box::new(scenario.inputs())),
+            nodes: sites.collect(),
+            pools: scenario.spec.pools.iter().map(|pool| pool.name.clone()).collect(),
+            zones: nodes
+                .iter()
+                .filter_map(|it| Some((it.zone, (*stated.get(it.label.as_str())?).to_owned())))
+                .collect_map(),
+        }
+    }
+
+    /// The name of a worker's node pool.
+    pub(crate) fn pool(&self, node: NodeId) -> Option<&str> {
+        Some(&self.pools[self.nodes.get(node)?.pool?])
+    }
+
+    /// The node's zone as a fault's `target` names it, after its name in the input if that differs.
+    pub(crate) fn zone(&self, node: NodeId) -> Option<String> {
+        let zone = self.nodes.get(node)?.zone;
+        let target = format!("zone-{}", zone.0 + 1);
+        Some(match self.zones.get(&zone).filter(|name| **name != target) {
+            Some(name) => format!("{name} ({target})"),
+            None => target,
+        })
+    }
+
+    /// False for a node of a provider's control plane, or one that only hosts simulated clients.
+    pub(crate) fn is_users(&self, node: NodeId) -> bool {
+        self.nodes.get(node).is_none_or(|site| site.is_users)
+    }
+}
