@@ -35,14 +35,7 @@ pub(super) fn build_outcome(
     let requests = collect_request_statistics(run);
     let workloads = evidence::collect_workload_problems(run, ending);
     let mut reasons = violated_invariants(scenario, run, ending, &requests, &workloads, trace);
-    let mut open = Vec::new();
-    for (law, shown) in run.custom_invariants.shown(run.world.now()) {
-        let (list, breach) = match shown {
-            InvariantFailure::Broken(breach) => (&mut reasons, breach),
-            InvariantFailure::NotExercised(breach) => (&mut open, breach),
-        };
-        list.push(invariant_violation_to_failure_reason(law, breach, trace));
-    }
+    let mut open = judge_custom_invariants(run, trace, &mut reasons);
     let upgrade = build_upgrade_result_summary(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
     let preflight = preflight::judge(scenario, run, ending, &mut reasons);
@@ -96,6 +89,19 @@ pub(super) fn build_outcome(
         sim_seconds: now.secs_f64(),
         digest: run.digest.hex(),
     }
+}
+
+/// Adds the broken custom invariants to `reasons`, and returns those that the run did not exercise.
+fn judge_custom_invariants(run: &Simulation, trace: Option<&Trace>, reasons: &mut Vec<Reason>) -> Vec<Reason> {
+    let mut open = Vec::new();
+    for (law, shown) in run.custom_invariants.shown(run.world.now()) {
+        let (list, breach) = match shown {
+            InvariantFailure::Broken(breach) => (&mut *reasons, breach),
+            InvariantFailure::NotExercised(breach) => (&mut open, breach),
+        };
+        list.push(invariant_violation_to_failure_reason(law, breach, trace));
+    }
+    open
 }
 
 fn collect_api_statistics(run: &Simulation) -> ApiFigures {
