@@ -40,6 +40,10 @@ pub(crate) struct ScenarioArgs {
     #[command(flatten)]
     pub(crate) sources: ManifestInputArgs,
 
+    /// Kubernetes version before the upgrade, such as 1.35 [default: from the input]
+    #[arg(long, env = "ROLLPROOF_FROM", value_name = "VERSION", help_heading = SCENARIO_HELP_HEADING)]
+    pub(crate) from: Option<String>,
+
     /// Kubernetes version to upgrade to, such as 1.36
     ///
     /// The default is the scenario's, or for manifests the next minor version.
