@@ -36,6 +36,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("repaired.json", 13, "no-pre-stop-repaired holds"),
         ("one-process.json", 14, "no-pre-stop-repaired holds"),
         ("containers.json", 15, "no-pre-stop-repaired holds"),
+        ("every-sync.json", 16, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

@@ -41,8 +41,13 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 
 fn workspace() -> TestDir {
     let dir = TestDir::with_files(&[("storefront/web.yaml", SAFE)]);
-    for file in fs::read_dir(repository_root().join("scenarios/shop")).unwrap().map(Result::unwrap) {
-        dir.write(format!("scenarios/shop/{}", file.file_name().display()), fs::read(file.path()).unwrap());
+    for file in
+        fs::read_dir(repository_root().join("scenarios/shop")).expect("the output is readable").map(Result::unwrap)
+    {
+        dir.write(
+            format!("scenarios/shop/{}", file.file_name().display()),
+            fs::read(file.path()).expect("the output is readable"),
+        );
     }
     dir
 }

@@ -16,7 +16,7 @@ fn page(manifests: &str, arguments: &[&str]) -> (String, PathBuf, TestDir) {
     let output = project.run_args(&[arguments, &["k8s", "--write", "html", "--out", "out"]].concat());
     assert!(matches!(output.code, Some(0 | 1 | 3)), "{}", output.text());
     let folder = first_subdirectory(&project.join("out/tickets"));
-    (fs::read_to_string(folder.join("report.html")).unwrap(), folder, project)
+    (fs::read_to_string(folder.join("report.html")).expect("the page was written"), folder, project)
 }
 
 fn assert_states_inputs(page: &str) {

@@ -33,7 +33,7 @@ impl Sharing {
         let spec = &scenario.spec;
         let mut linked: IdVec<AppId, IdSet<AppId>> = spec.apps.ids().map(|_| IdSet::default()).collect();
         let mut link = |apps: &[AppId]| {
-            apps.iter().for_each(|one| apps.iter().for_each(|other| _ = linked[*one].set_membership(*other, true)));
+            apps.iter().for_each(|one| apps.iter().for_each(|other| linked[*one].set_membership(*other, true)));
         };
         spec.apps.ids().for_each(|app| link(&[app]));
         spec.budgets.iter().for_each(|budget| link(&budget.apps));

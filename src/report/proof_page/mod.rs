@@ -37,7 +37,7 @@ pub(super) fn render(proof: &Proof, command: &str) -> Option<String> {
     let main = [
         section("levels", "Result by number of faults", &levels(proof)),
         section("findings", "Findings without faults", &findings(&proof.findings)),
-        section("flaws", "Flaws: harm that the plan can avoid", &risks(&proof.risks.flaws)),
+        section("flaws", "Flaws: harm that the plan can avoid", &risks(&proof.risks.merged_flaws())),
         section("residual-risks", residual, &risks(&proof.risks.residual_risks)),
         section("risk-plot", "When a fault does harm", &plot.unwrap_or_default()),
         section("inputs", "Inputs", &stated.as_ref().map(inputs::render).unwrap_or_default()),
@@ -77,13 +77,14 @@ fn levels(proof: &Proof) -> String {
         let chance = risk_text::format_chance_with_interval(chance?);
         Some(paragraph(&format!("Chance per upgrade that one fault triggers {harm}: {chance}.")))
     };
+    let overall = risk_text::total_chance(proof).map(|text| paragraph(&format!("Total chance per upgrade: {text}.")));
     let notes = risk_text::skipped_fault_injections_note(proof).into_iter();
     let notes = notes.chain(risk_text::assumed_fault_rate_footnote(proof));
     format!(
         "<table>\n{}</table>\n{}{}{}",
         proof.levels.iter().map(row).collect::<String>(),
         proof.undecided.iter().map(|why| paragraph(&format!("Undecided: {why}"))).collect::<String>(),
-        totals.into_iter().filter_map(total).collect::<String>(),
+        overall.into_iter().chain(totals.into_iter().filter_map(total)).collect::<String>(),
         notes.map(|text| note(&text)).collect::<String>(),
     )
 }
@@ -126,6 +127,7 @@ fn risk_card(risk: &Risk, scenario: Option<&Scenario>) -> String {
     });
     let rows = [
         ("File", escape_html(risk.location.as_deref().unwrap_or_default())),
+        ("Workloads", escape_html(&listed(&risk.workloads))),
         ("Command", risk.runbook.as_ref().map(|line| prose(&line.to_string())).unwrap_or_default()),
         ("Cause", prose(&risk.explanation)),
         ("Faults", escape_html(&listed(&kinds))),

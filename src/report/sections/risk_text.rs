@@ -46,7 +46,7 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
         let label = format!("  {sign} {:<9} ", fault_count_label(level.faults));
         page.styled_line(tone, &label, &fault_count_result_summary(level));
     }
-    total_chance(proof).iter().for_each(|text| page.paragraph("  ", text));
+    total_chance(proof).iter().for_each(|text| page.paragraph("  ", &format!("total chance per upgrade: {text}")));
     skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
             (false, false) => format!("; {what} at least {}, over the budget of {most}", format_odds(low)),
         })
     });
-    Some(format!("total chance per upgrade: {odds}{}", judged.unwrap_or_default()))
+    Some(odds + &judged.unwrap_or_default())
 }
 
 /// A note that says how many of the possible faults (by kind, target and time) or pairs of faults were simulated.
@@ -93,14 +93,21 @@ pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
     })
 }
 
+/// The colour and sign of each flaw, and the note beside their heading.
+pub(crate) fn flaw_style(proof: &Proof) -> (ColorRole, &'static str, &'static str) {
+    match proof.risks.are_accepted() {
+        true => (ColorRole::Warning, "  ! ", "harm that the plan can avoid; within the risk budget"),
+        false => (ColorRole::Failure, "  ✗ ", "harm that the plan can avoid"),
+    }
+}
+
 pub(crate) fn print_avoidable_fault_risks(page: &mut Page, proof: &Proof) {
     let flaws = proof.risks.merged_flaws();
     if flaws.is_empty() {
         return;
     }
-    let accepted = if proof.risks.are_accepted() { "; within the risk budget" } else { "" };
-    page.heading("FLAWS", &format!("harm that the plan can avoid{accepted}"));
-    let (tone, sign) = if accepted.is_empty() { (ColorRole::Failure, "  ✗ ") } else { (ColorRole::Warning, "  ! ") };
+    let (tone, sign, note) = flaw_style(proof);
+    page.heading("FLAWS", note);
     for (index, flaw) in flaws.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST).enumerate() {
         page.styled_line(tone, sign, &flaw.title);
         for (label, text) in

@@ -83,8 +83,8 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
              with --baseline FILE --update-baseline."
         }
         (Verdict::Refuted, Some(found)) if found.faults > 0 => {
-            "Run `rollproof advise --faults 1` on this scenario to search for a fix, or accept the impact: \
-             [objective.faults.1] sets how much harm one fault may cause."
+            "Run `rollproof advise --faults 1` on this scenario to search for a fix, or accept unlikely flaws with \
+             --max-chance."
         }
         (Verdict::Refuted, _) => "Run `rollproof advise` on the same input to find and test fixes.",
         (Verdict::Undecided, _) => caveats::advice_for_undecided_verdict(&proof.caveats)

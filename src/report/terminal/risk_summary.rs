@@ -2,19 +2,24 @@
 
 use crate::prove::Proof;
 use crate::prove::risk::Risk;
+use crate::report::figures::listed;
 use crate::report::layout::page::{ColorRole, Page};
-use crate::report::sections::risk_text::{describe_fault_rate, format_fix_with_test_status, format_odds};
+use crate::report::sections::risk_text::{describe_fault_rate, flaw_style, format_fix_with_test_status, format_odds};
 
 /// The most residual risks that are named. Flaws refute the plan, so all of them are.
 const MAX_RESIDUAL_RISKS: usize = 3;
 
 pub(super) fn print(page: &mut Page, proof: &Proof) {
-    let (flaws, residual) = (&proof.risks.flaws, &proof.risks.residual_risks);
+    let (flaws, residual) = (&proof.risks.merged_flaws(), &proof.risks.residual_risks);
+    let (tone, sign, note) = flaw_style(proof);
     if !flaws.is_empty() {
-        page.heading("FLAWS", "harm that the plan can avoid");
+        page.heading("FLAWS", note);
     }
     for flaw in flaws {
-        page.title(ColorRole::Failure, "  ✗ ", &flaw.title, chance(flaw).as_deref());
+        page.title(tone, sign, &flaw.title, chance(flaw).as_deref());
+        if !flaw.workloads.is_empty() {
+            page.title(ColorRole::Dim, "    in:  ", &listed(&flaw.workloads), None);
+        }
         let (label, text) = match &flaw.fix {
             Some(fix) => ("    fix: ", format_fix_with_test_status(fix)),
             None => ("    why: ", flaw.explanation.clone()),

@@ -260,7 +260,13 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
     let max_lost_share = LostShares(shares);
-    PassCriteriaByFaultCount { without_faults: plain, by_fault_count: faults, max_duration, max_lost_share, risk_budget }
+    PassCriteriaByFaultCount {
+        without_faults: plain,
+        by_fault_count: faults,
+        max_duration,
+        max_lost_share,
+        risk_budget,
+    }
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
