@@ -420,8 +420,8 @@ fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
         for (long, found) in options_in_help(&help(command)).into_iter().filter(|(long, _)| options.contains(long)) {
             // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
             // --write` takes different formats from `run --write`. `ROLLPROOF_SEEDS` sizes proofs, and not `run`.
-            // `measure --facts` writes the file, so a variable must not select it.
-            if [("import", "strict"), ("compare", "write"), ("run", "seeds"), ("measure", "facts")]
+            // `measure --facts` writes the file, so a variable must not select it. `init --from` names a scenario.
+            if [("import", "strict"), ("compare", "write"), ("run", "seeds"), ("measure", "facts"), ("init", "from")]
                 .contains(&(command, &long))
             {
                 continue;
