@@ -45,6 +45,8 @@ use capacity::NodeProvider;
 /// The cluster as the input describes it. Each field comes from the most authoritative source that has it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cluster {
+    /// Whether the facts file has a `[pool.NAME]`.
+    pub(super) has_stated_pools: bool,
     pub(super) name: Option<ValueWithOrigin<String>>,
     pub(super) version: Option<ValueWithOrigin<Version>>,
     /// The version to which a Terraform plan upgrades the cluster.

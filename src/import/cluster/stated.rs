@@ -77,6 +77,7 @@ impl Cluster {
             Some(Provider::Aks) => NodeProvider::Aks { version: Some(start_version(self, request).value) },
             Some(Provider::SelfHosted) | None => NodeProvider::Other,
         };
+        self.has_stated_pools = !facts.pools.is_empty();
         self.add_stated_pools(&facts.pools);
         for fact in &facts.pools {
             match self.pools.iter_mut().find(|pool| pool.is_named(&fact.name.value)) {

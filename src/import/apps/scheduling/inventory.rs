@@ -19,6 +19,8 @@ type Labels = [(String, String)];
 pub(crate) struct NodeInventory {
     /// Whether the labels come from Node objects, so that a missing label is known to be absent.
     pub(crate) has_real_labels: bool,
+    /// Whether the facts file lists node pools. They are then the user's, so a selector must not be ignored.
+    pub(crate) has_stated_pools: bool,
     pub(crate) all_have_zones: bool,
     pub(crate) names: BTreeSet<String>,
     /// Every taint that prevents pods from being scheduled on some node.
@@ -59,6 +61,7 @@ impl NodeInventory {
             has_real_labels: nodes().next().is_some()
                 && nodes().all(|node| node.has_node_object)
                 && cluster.pools.iter().all(|pool| !pool.nodes.is_empty()),
+            has_stated_pools: cluster.has_stated_pools,
             all_have_zones: nodes().all(|node| node.zone.is_some()),
             names: nodes().map(|node| node.name.clone()).collect_set(),
             taints,
@@ -71,6 +74,13 @@ impl NodeInventory {
     /// Whether the input shows which nodes have the label `key`.
     pub(crate) fn has_node_data_for_label(&self, key: &str) -> bool {
         self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
+    }
+
+    /// Whether the facts file lists the pools, but not a label by which a selector could tell their nodes apart.
+    pub(crate) fn lacks_stated_label(&self, key: &str) -> bool {
+        let is_uniform =
+            key.ends_with("kubernetes.io/os") || key.ends_with("kubernetes.io/arch") && self.pools.len() == 1;
+        self.has_stated_pools && !is_uniform && !self.has_node_data_for_label(key)
     }
 
     /// Whether the labels and taints of some node pool allow a pod with these node selector terms and tolerations. True

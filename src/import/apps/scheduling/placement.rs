@@ -52,6 +52,8 @@ fn import_node_selector(
     let location = selector.unwrap_or(app.pod_spec).location();
     let is_unknown = |key: &&str| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key);
     let unknown = terms.iter().flat_map(Selector::keys).find(is_unknown).map(str::to_owned);
+    let unstated =
+        terms.iter().flat_map(Selector::keys).find(|key| inventory.lacks_stated_label(key)).map(str::to_owned);
     let names_nodes = |rule: &LabelRequirement| {
         matches!(rule.operator, SelectorOperator::In(_))
             && [HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY].contains(&rule.key.as_str())
@@ -78,6 +80,12 @@ fn import_node_selector(
             let gap = UnsimulatedInput::for_unsupported_field("nodeSelector", &app.object, message, fix);
             app.table.unsimulated_inputs.push(gap.with_location(location));
         }
+    } else if let Some(key) = unstated.filter(|_| app.workload_kind != WorkloadKind::DaemonSet) {
+        let message =
+            format!("{} is simulated as fitting any node: no pool states the label `{key}`", app.object.display_name());
+        let fix = "add it to the `labels` of its pools in the facts file, or add the Node objects to the input";
+        let gap = UnsimulatedInput::for_unsupported_field("nodeSelector", &app.object, message, fix);
+        app.table.unsimulated_inputs.push(gap.with_location(location));
     } else if let Some(key) = unknown {
         let reason = format!("the input has no Nodes, so the selector on `{key}` is ignored");
         app.table.add_line_with_assumed_value("node_selector", value, reason);
