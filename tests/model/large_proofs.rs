@@ -14,7 +14,7 @@ const WORKLOADS: u32 = 20;
 
 /// An EKS cluster whose workloads all follow good practice. Each odd one is called by the one before it.
 fn sound_cluster(overrides: &[&str]) -> Scenario {
-    let mut text = "schema = 1\n[strategy]\nname = 'eks-managed'\n[cluster]\n\
+    let mut text = "schema = 1\nname = 'sound'\n[strategy]\nname = 'eks-managed'\n[cluster]\n\
                     version = { from = '1.33.4', to = '1.34.2' }\ncontrol_plane.hidden = true\n\
                     [[node_pool]]\nname = 'clients'\ncount = 1\nupgrade = false\nruns_apps = false\n"
         .to_owned();
@@ -103,4 +103,28 @@ fn a_risk_budget_never_accepts_a_failure_without_faults() {
     let scenario = sound_cluster(&["app.w7.pre_stop='0s'", "objective.max_chance=0.9"]);
     let proof = proof(&scenario, "pod-crash", 2);
     assert_eq!((proof.verdict, proof.risks.budget), (Verdict::Refuted, None));
+}
+
+#[test]
+fn a_flaw_that_depends_on_the_placement_is_found_although_the_enumerated_seed_lacks_it() {
+    let with = |app: u32| {
+        let keys = ["replicas=3", "pdb.max_unavailable=2", "spread='none'", "readiness.initial_delay='200s'"];
+        sound_cluster(&keys.map(|key| format!("app.w{app}.{key}")).each_ref().map(String::as_str))
+    };
+    let is_lucky = |app: &u32| run(&with(*app), 1).pods.min_ready[&format!("w{app}")] > 1;
+    let app = (0..WORKLOADS).find(is_lucky).expect("some workload keeps two pods with seed 1");
+    let found = proof(&with(app), "pod-crash", 2);
+    let flaw = found.risks.flaws.iter().find(|flaw| flaw.id == format!("total-outage/w{app}"));
+    assert!(flaw.is_some_and(|flaw| flaw.worst.seed > 1), "{:#?}", found.risks.flaws);
+    assert!(found.batches.iter().any(|(name, tally)| name == "low-points" && tally.refuted > 0));
+}
+
+#[test]
+fn a_proof_says_so_if_a_limit_on_lost_requests_leaves_those_under_faults_unjudged() {
+    let text = |overrides: &[&str]| {
+        let found = proof(&sound_cluster(overrides), "orchestrator-crash", 2);
+        rollproof::report::prove_text::render(&found, &rollproof::report::text::Style::default())
+    };
+    assert!(text(&["objective.max_lost=10"]).contains("requests are not judged under faults"));
+    assert!(!text(&[]).contains("requests are not judged under faults"));
 }

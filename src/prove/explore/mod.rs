@@ -4,6 +4,7 @@ pub mod alike;
 mod fault_order;
 pub(super) mod forks;
 pub mod instants;
+mod low_points;
 pub mod pairs;
 pub mod sampled;
 pub(super) mod screening;

@@ -104,7 +104,7 @@ pub(super) fn simulate(
     let judge = |index: usize| -> RunSummaryResult {
         let own = &injected[index..=index];
         if let Some((outcome, stopped_early)) = &together {
-            let share = share_of(outcome, apps[index], simulator.scenario);
+            let share = share_of(outcome, apps[index]);
             let summary = simulator.catch(ENUMERATED_SEED, own, || simulator.summarize(share, *stopped_early, own))?;
             if summary.is_ordinary() {
                 return Ok(summary);
@@ -121,15 +121,13 @@ fn harms_only(outcome: &Outcome, apps: &[AppId]) -> bool {
         && outcome.impact.workloads.keys().all(|app| apps.contains(app))
 }
 
-/// The outcome of a shared run, with only the harm to `app`.
-fn share_of(outcome: &Outcome, app: AppId, scenario: &Scenario) -> Outcome {
+/// The outcome of a shared run, with only the time at risk of `app`. If it has any, the run's lost requests stay.
+fn share_of(outcome: &Outcome, app: AppId) -> Outcome {
     let mut own = outcome.clone();
     own.impact.workloads.retain(|other, _| *other == app);
-    let requests = outcome.requests.by_app.get(&scenario.spec.apps[app].name);
-    own.requests.lost = requests.map_or(outcome.requests.lost, |share| share.lost);
     own.requests.exposed_s = own.impact.workloads.get(&app).map_or(0.0, |harm| harm.time_at_risk.as_secs_f64());
     if own.impact.workloads.is_empty() {
-        (own.verdict, own.reasons) = (Verdict::Holds, Vec::new());
+        (own.verdict, own.reasons, own.requests.lost) = (Verdict::Holds, Vec::new(), 0);
     }
     own
 }

@@ -9,10 +9,10 @@ use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{
     PausedRunAndFaultToInject, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
 };
-use super::shared;
 use super::shortcuts::{
     DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
 };
+use super::{low_points, shared};
 use crate::base::Collect;
 use crate::prove::options::InjectionCoverage;
 use crate::prove::progress::SINGLE_FAULT_PROGRESS_LABEL;
@@ -133,6 +133,7 @@ fn run_single_fault_batches(
         skipped.left_out = skipped_before + forks.skipped_injections;
         injections_done += forks.enumerated_injections;
     }
+    totals.add_tally(&low_points::search(context, runner)?);
     Ok(true)
 }
 

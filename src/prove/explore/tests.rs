@@ -1,4 +1,4 @@
-//! Compares the shortcuts of a large search with the plain search, which runs every injection point alone to its end.
+//! Compares the shortcuts of a search with the plain search, which runs every injection point alone to its end.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -36,17 +36,28 @@ fn cluster(strategy: &str, replicas: &[u32]) -> Scenario {
     with_objective_for(&scenario, &ProveOptions::default(), 1, &[])
 }
 
-/// The workloads in which this kind of fault causes a flaw, and the number of injection points that were simulated.
-fn flaws(scenario: &Scenario, kind: &str, coverage: InjectionCoverage) -> (BTreeSet<Option<String>>, u64) {
+/// The flaws that this kind of fault causes, by invariant and workload, and the number of injection points simulated.
+fn flaws(
+    scenario: &Scenario,
+    kind: &str,
+    coverage: InjectionCoverage,
+    size: fn(u64, u64) -> SearchSize,
+) -> (BTreeSet<(String, Option<String>)>, u64) {
     let targeted_faults = &TargetedFault::all(&ask::kinds(&[kind.to_owned()]).unwrap(), &scenario.spec);
     let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
     let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
-    let context = SingleFaultSearchContext::sized(inputs, |_, _| SearchSize::Large).unwrap();
+    let context = SingleFaultSearchContext::sized(inputs, size).unwrap();
     let mut exec = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
     let mut runner = BatchRunner::new(&mut exec).unwrap();
     let runs = search_single_faults(&context, false, &mut runner).unwrap().tally.runs;
     let found = runner.violations_of_batches(|_| true).groups.into_iter().map(|group| group.key);
-    (found.filter(|key| key.class == HarmAvoidability::Flaw).map(|key| key.workload).collect(), runs)
+    (
+        found
+            .filter(|key| key.class == HarmAvoidability::Flaw)
+            .map(|key| (key.harm.unwrap().0, key.workload))
+            .collect(),
+        runs,
+    )
 }
 
 proptest! {
@@ -59,10 +70,13 @@ proptest! {
         others in prop::collection::vec(2_u32..=3, 3),
     ) {
         let scenario = cluster(strategy, &[&others[..], &[2]].concat());
-        let (fast, few) = flaws(&scenario, kind, InjectionCoverage::Classes);
-        let (plain, many) = flaws(&scenario, kind, InjectionCoverage::Every);
-        prop_assert_eq!(&fast, &plain);
+        let (plain, many) = flaws(&scenario, kind, InjectionCoverage::Every, SearchSize::of);
+        prop_assert!(kind != "pod-crash" || plain.iter().any(|(_, app)| app.as_deref() == Some("w3")), "{:?}", plain);
+        prop_assert_eq!(&flaws(&scenario, kind, InjectionCoverage::Classes, SearchSize::of).0, &plain);
+
+        // The classes of a large search can miss a rare race that violates another invariant, but no weak workload.
+        let (large, few) = flaws(&scenario, kind, InjectionCoverage::Classes, |_, _| SearchSize::Large);
+        prop_assert!(large.is_subset(&plain) && plain.difference(&large).all(|(_, app)| app.is_none()), "{:?} {:?}", large, plain);
         prop_assert!(few < many / 2, "{} of {}", few, many);
-        prop_assert!(kind != "pod-crash" || plain.contains(&Some("w3".to_owned())), "{:?}", plain);
     }
 }
