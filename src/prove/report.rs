@@ -45,6 +45,9 @@ pub struct Proof {
     /// The scenario as TOML, for reports.
     #[serde(skip)]
     pub(crate) document: String,
+    /// Whether a limit on lost requests has left the runs with faults without any limit on their traffic.
+    #[serde(skip)]
+    pub(crate) ignores_requests: bool,
     /// Version of the simulation model.
     pub model_version: String,
     /// A hash of sample outputs of the simulator's random number generators, as 32 hexadecimal digits. Builds with the

@@ -158,7 +158,7 @@ fn shell_completions_and_man_pages_cover_the_subcommands() {
     }
     home.run("man").assert_code(0).assert_stdout_has(".TH rollproof 1").assert_stdout_has("rollproof\\-prove(1)");
     home.run("man run").assert_code(0).assert_stdout_has("rollproof\\-run").assert_stdout_has("\\-\\-seed");
-    home.run("man walk").assert_error(2, "valid commands: init, run, prove");
+    home.run("man walk").assert_error(2, "valid commands: run, advise, compare");
 }
 
 #[test]

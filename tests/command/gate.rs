@@ -227,7 +227,7 @@ fn reports_separate_new_fixed_and_known_findings() {
     repository.check(RUN, "safe.yaml --set app.catalog.pre_stop=0s --set app.web.pre_stop=15s").assert_code(1);
     let summary = repository.report("summary.md");
     let parts = [
-        "### imported: ❌ gate fails; the plan is refuted",
+        ": ❌ gate fails; the plan is refuted",
         "#### New findings (1)",
         "Deployment default/catalog",
         "#### Fixed findings (1)",

@@ -226,7 +226,7 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
 
 #[test]
 fn expected_lab_answers_match_the_program_output() {
-    let run = |words: &[&str]| TestDir::new().run_args(words).stdout;
+    let run = |words: &[&str]| TestDir::new().run_args(&[words, &["--full"]].concat()).stdout;
     let home = TestDir::new();
     let file = |lab: &Lab| home.write(format!("{}.toml", lab.slug), lab.start).to_string_lossy().into_owned();
     let flow = run(&["run", &file(&lab::exercises::version_flow::LAB)]);

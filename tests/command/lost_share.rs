@@ -62,3 +62,10 @@ fn a_percentage_for_one_fault_applies_only_to_faulted_runs() {
     assert_eq!([0, 1, 2].map(|faults| verdict(&faulted, faults)), [Verdict::Holds, Verdict::Refuted, Verdict::Refuted]);
     assert_eq!([0, 1].map(|faults| verdict(&["objective.max_lost=0%"], faults)), [Verdict::Refuted, Verdict::Holds]);
 }
+
+#[test]
+fn a_tolerated_loss_names_the_workload_that_lost_the_largest_share() {
+    let quiet = "--set app.quiet.replicas=1 --set app.quiet.traffic.users={from='pool:clients',rps=1}";
+    let run = TestDir::new().run(&format!("run no-prestop --seed 1 --no-out --set objective.max_lost=50% {quiet}"));
+    run.assert_code(0).assert_says("most affected: quiet lost");
+}

@@ -90,7 +90,7 @@ fn verification_ignores_the_message_of_a_violation_and_nothing_else() {
 #[test]
 fn partial_results_saved_by_the_last_release_can_be_merged() {
     let home = TestDir::new();
-    home.run_args(&["merge", &fixture_path("shards").to_string_lossy()])
+    home.run_args(&["merge", &fixture_path("shards").to_string_lossy(), "--full"])
         .assert_code(1)
         .assert_has("REFUTED")
         .assert_has("PodDisruptionBudget web")

@@ -121,7 +121,7 @@ fn unsimulated_input_is_accepted_by_flag_env_var_or_scenario_key_but_not_by_a_wr
         &format!("accept = [\"terraform\"]{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}{other}"),
     );
     input.run(&["run"], &[]).assert_code(3);
-    output_of(input.dir.command("run plan.toml").env("ROLLPROOF_ACCEPT", "unrendered"))
+    output_of(input.dir.command("run plan.toml --full").env("ROLLPROOF_ACCEPT", "unrendered"))
         .assert_code(0)
         .assert_says("rollproof run plan.toml --accept unrendered");
     input.run(&["run"], &["--accept", "unrendred"]).assert_code(2).assert_says("did you mean `unrendered`?");

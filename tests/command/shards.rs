@@ -84,7 +84,11 @@ fn merged_proof_shards_with_a_risk_budget_equal_an_unsharded_run() {
     let command = "prove plan.toml --kinds etcd-member-stop --bound 0.1 --max-chance 0.5 --mtbf 30d";
     assert_merge_equals_unsharded(command);
     let home = temp_workspace();
-    assert!(home.run(command).assert_code(0).stdout.contains("within the budget of 50%"));
+    home.run(&format!("{command} --baseline base.json --update-baseline"))
+        .assert_code(0)
+        .assert_says("within the budget of 50%");
+    home.run(&format!("{command} --baseline base.json")).assert_code(0);
+    home.run(&format!("{} --baseline base.json", command.replace("30d", "1m"))).assert_code(1);
     home.run(&command.replace("30d", "1m")).assert_code(1);
     expect_rejected(&home, &format!("{command} --faults 2"));
 }

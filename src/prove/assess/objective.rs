@@ -36,6 +36,12 @@ pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, 
     held
 }
 
+/// Whether `plain` limits lost requests, while `faulted`, its copy for runs with faults, does not judge requests.
+pub(in crate::prove) fn ignores_requests(plain: &Scenario, faulted: &Scenario) -> bool {
+    let limits_loss = |it: &Scenario| it.objective.max_lost.is_some() || it.max_lost_share.get().is_some();
+    limits_loss(plain) && !limits_loss(faulted) && faulted.objective.max_exposed.is_none()
+}
+
 /// Describes each pass criterion of a scenario (its `[objective]` table).
 pub(in crate::prove) fn describe_pass_criteria(
     scenario: &Scenario,

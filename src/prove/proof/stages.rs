@@ -9,7 +9,7 @@ use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::classify::{HarmClassifier, has_explicit_request_loss_window_limit};
-use crate::prove::assess::objective::{describe_pass_criteria, with_objective_for};
+use crate::prove::assess::objective::{describe_pass_criteria, ignores_requests, with_objective_for};
 use crate::prove::assess::outage;
 use crate::prove::assess::risk::{Budget, FailureRate, FaultVulnerabilityMeasurements, RiskPlotData, Risks};
 use crate::prove::assess::violations::Violations;
@@ -503,6 +503,7 @@ impl<'a> ProofSearch<'a, '_> {
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             input_title: scenario.input_title.clone(),
             document: crate::scenario::document(scenario),
+            ignores_requests: self.setups.first().is_some_and(|setup| ignores_requests(scenario, &setup.scenario)),
             model_version: MODEL_VERSION.to_owned(),
             samplers: rng_output_fingerprint(),
             strategy: scenario.strategy.name().to_owned(),

@@ -197,7 +197,9 @@ impl Observation {
         let risks = flaws.chain(proof.risks.residual_risks.iter().map(|risk| (risk, counts && proof.caveats.strict)));
         let risks = risks.map(|(risk, refutes)| (risk.id.clone(), Problem::of_risk(risk, refutes, runs))).collect_map();
         let [flaws, residual_risks] = [&proof.risks.flaws, &proof.risks.residual_risks].map(|risks| {
+            // A flaw within the risk budget is not stored as known, so that it fails the gate once it is over budget.
             let mut stored = StoredRisk::from_risks(risks);
+            stored.retain(|risk| counts || proof.risks.flaws.iter().all(|flaw| flaw.id != risk.id));
             stored.dyn_sort_by(|one, other| one.id.cmp(&other.id));
             stored
         });

@@ -46,6 +46,9 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
         let label = format!("  {sign} {:<9} ", fault_count_label(level.faults));
         page.styled_line(tone, &label, &fault_count_result_summary(level));
     }
+    if proof.ignores_requests {
+        page.paragraph("  ", "requests are not judged under faults; set objective.faults.1.max_lost to judge them");
+    }
     total_chance(proof).iter().for_each(|text| page.paragraph("  ", &format!("total chance per upgrade: {text}")));
     skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }

@@ -82,6 +82,12 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
             "No change to the plan removes a residual risk. Run the command without --strict, or accept the result \
              with --baseline FILE --update-baseline."
         }
+        (Verdict::Refuted, Some(found)) if found.faults > 0 && proof.over_after.is_some() => {
+            "The time budget ran out, so there may be more flaws, and no risk budget applies. Run without --time-budget."
+        }
+        (Verdict::Refuted, Some(found)) if found.faults > 0 && proof.risks.budget.is_some() => {
+            "Apply the fixes, or run `rollproof advise --faults 1` on this scenario to search for more."
+        }
         (Verdict::Refuted, Some(found)) if found.faults > 0 => {
             "Run `rollproof advise --faults 1` on this scenario to search for a fix, or accept unlikely flaws with \
              --max-chance."

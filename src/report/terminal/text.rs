@@ -3,7 +3,7 @@
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, DynSort};
 use crate::observe::trace::Trace;
-use crate::report::figures::{counted, format_duration, instant};
+use crate::report::figures::{counted, format_count, format_duration, instant};
 use crate::report::finding::{finding, version_change_suffix};
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{Page, verdict_tone_and_label};
@@ -14,7 +14,7 @@ use crate::report::sections::{
 };
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
-use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
+use crate::sim::outcome::{ApiFigures, Share, UpgradeResult, Verdict};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::ReportDestination as Read;
@@ -124,6 +124,15 @@ fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) 
     page.verdict(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
     let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
+    // A limit on all requests can hide the outage of a quiet workload.
+    let share = |it: &Share| it.lost as f64 / it.sent.max(1) as f64;
+    let worst = outcome.requests.by_app.iter().max_by(|(_, one), (_, other)| share(one).total_cmp(&share(other)));
+    let is_tolerated =
+        outcome.verdict == Verdict::Holds && outcome.findings.is_empty() && outcome.requests.by_app.len() > 1;
+    if let Some((name, worst)) = worst.filter(|(_, worst)| is_tolerated && worst.lost > 0) {
+        let (lost, sent) = (format_count(worst.lost), format_count(worst.sent));
+        page.paragraph("  ", &format!("most affected: {name} lost {lost} of {sent} ({:.1}%)", share(worst) * 100.0));
+    }
 }
 
 /// Names the run that the remaining sections describe, unless the report has only one.
