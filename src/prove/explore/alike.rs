@@ -40,9 +40,9 @@ const MAX_DISTINCT_POOL_SIZE: u32 = 3;
 /// Decides which shortcuts a search takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::prove) enum SearchSize {
-    /// Every injection point is simulated.
+    /// Every injection point is simulated, each in a run of its own.
     Small,
-    /// Only a few of each class of injection points are simulated.
+    /// Only a few of each class of injection points are simulated, and pod faults share runs.
     Medium,
     /// Node pools that are alike also share their classes, and pods need not return to the same nodes.
     Large,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::alike::SearchSize;
 use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{
     PausedRunAndFaultToInject, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
@@ -154,7 +155,8 @@ pub(super) fn run_injection_batch(
             })
         });
         let indices = indices.collect_vec();
-        let sets = shared::pack(context, &distinct, reference.is_some());
+        // A second fault shifts the timings, which can hide a narrow race. A small search can afford to avoid that.
+        let sets = shared::pack(context, &distinct, reference.is_some() && context.size != SearchSize::Small);
         let simulate = |set: &Vec<usize>| {
             let set = set.iter().map(|index| distinct[*index]).collect_vec();
             shared::simulate(context, context.inputs.simulator(reference), &set)

@@ -74,7 +74,7 @@ proptest! {
         prop_assert!(kind != "pod-crash" || plain.iter().any(|(_, app)| app.as_deref() == Some("w3")), "{:?}", plain);
         prop_assert_eq!(&flaws(&scenario, kind, InjectionCoverage::Classes, SearchSize::of).0, &plain);
 
-        // The classes of a large search can miss a rare race that violates another invariant, but no weak workload.
+        // A large search can miss a rare race that violates another invariant, but no weak workload.
         let (large, few) = flaws(&scenario, kind, InjectionCoverage::Classes, |_, _| SearchSize::Large);
         prop_assert!(large.is_subset(&plain) && plain.difference(&large).all(|(_, app)| app.is_none()), "{:?} {:?}", large, plain);
         prop_assert!(few < many / 2, "{} of {}", few, many);

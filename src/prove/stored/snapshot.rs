@@ -192,14 +192,15 @@ impl Observation {
             format!("runs with {faults} were not tested, because fewer faults refute the plan{help}")
         }));
         let runs = tallies(true).map(|tally| tally.runs).sum();
+        // A flaw within the risk budget is neither a problem nor stored as known, so it is new once it is over budget.
         let counts = !proof.risks.are_accepted();
-        let flaws = proof.risks.flaws.iter().map(|risk| (risk, counts));
+        let open_flaws = if counts { &proof.risks.flaws[..] } else { &[] };
+        it.accepted.extend(proof.risks.flaws.iter().filter(|_| !counts).map(|flaw| flaw.id.clone()));
+        let flaws = open_flaws.iter().map(|risk| (risk, true));
         let risks = flaws.chain(proof.risks.residual_risks.iter().map(|risk| (risk, counts && proof.caveats.strict)));
         let risks = risks.map(|(risk, refutes)| (risk.id.clone(), Problem::of_risk(risk, refutes, runs))).collect_map();
-        let [flaws, residual_risks] = [&proof.risks.flaws, &proof.risks.residual_risks].map(|risks| {
-            // A flaw within the risk budget is not stored as known, so that it fails the gate once it is over budget.
+        let [flaws, residual_risks] = [open_flaws, &proof.risks.residual_risks].map(|risks| {
             let mut stored = StoredRisk::from_risks(risks);
-            stored.retain(|risk| counts || proof.risks.flaws.iter().all(|flaw| flaw.id != risk.id));
             stored.dyn_sort_by(|one, other| one.id.cmp(&other.id));
             stored
         });
