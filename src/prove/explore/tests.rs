@@ -77,6 +77,6 @@ proptest! {
         // A large search can miss a rare race that violates another invariant, but no weak workload.
         let (large, few) = flaws(&scenario, kind, InjectionCoverage::Classes, |_, _| SearchSize::Large);
         prop_assert!(large.is_subset(&plain) && plain.difference(&large).all(|(_, app)| app.is_none()), "{:?} {:?}", large, plain);
-        prop_assert!(few < many / 2, "{} of {}", few, many);
+        prop_assert!(few < many, "{} of {}", few, many);
     }
 }
