@@ -154,6 +154,17 @@ impl LabDefinition {
         self.number.map_or_else(|| self.name.clone(), |number| number.to_string())
     }
 
+    pub(crate) fn has_runbook(&self) -> bool {
+        self.starting_files.contains_key(RUNBOOK_FILE)
+    }
+
+    /// The arguments that make `rollproof run` select the lab's cluster, in a student's directory.
+    pub(crate) fn cluster_arguments(&self) -> Vec<String> {
+        let input = if self.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) { LAB_SCENARIO_FILE_NAME } else { "." };
+        let target = self.target_version.iter().flat_map(|to| ["--to", to.as_str()]);
+        [input].into_iter().chain(target).map(str::to_owned).collect_vec()
+    }
+
     /// The files that a student edits: the runbook first, and the answers last.
     pub(crate) fn files_to_edit(&self) -> Vec<&str> {
         let (runbook, others): (Vec<&str>, Vec<&str>) =

@@ -18,10 +18,10 @@ pub(crate) struct LabSubmission {
     pub(crate) files: FileSet,
 }
 
-pub(super) struct ScenarioWithWarnings {
-    pub(super) scenario: Scenario,
+pub(crate) struct ScenarioWithWarnings {
+    pub(crate) scenario: Scenario,
     /// The warnings from importing the student's Kubernetes manifests, formatted for a terminal.
-    pub(super) warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl LabSubmission {
@@ -72,20 +72,24 @@ impl LabSubmission {
     /// # Errors
     /// Returns the formatted errors of the scenario, manifests or runbook.
     pub(super) fn load_scenario(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        let mut loaded = if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
-            let (path, text) = (self.file_path(LAB_SCENARIO_FILE_NAME), self.file_text(LAB_SCENARIO_FILE_NAME));
-            let scenario = scenario::parse(&path, text, &[], None);
-            ScenarioWithWarnings { scenario: scenario.map_err(|refused| format!("{refused:#}"))?, warnings: Vec::new() }
-        } else {
-            self.scenario_from_manifests(lab)?
-        };
-        if lab.starting_files.contains_key(RUNBOOK_FILE) {
+        let mut loaded = self.load_cluster(lab)?;
+        if lab.has_runbook() {
             // Name the runbook without its directory. The name is part of the scenario's hash, and students with
             // identical runbooks should share one cached grade.
             let with_runbook = loaded.scenario.with_runbook(RUNBOOK_FILE, self.file_text(RUNBOOK_FILE));
             loaded.scenario = with_runbook.map_err(|refused| format!("{refused:#}"))?;
         }
         Ok(loaded)
+    }
+
+    /// Like [`LabSubmission::load_scenario`], but leaves out the lab's runbook.
+    pub(crate) fn load_cluster(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
+        if !lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
+            return self.scenario_from_manifests(lab);
+        }
+        let (path, text) = (self.file_path(LAB_SCENARIO_FILE_NAME), self.file_text(LAB_SCENARIO_FILE_NAME));
+        let scenario = scenario::parse(&path, text, &[], None).map_err(|refused| format!("{refused:#}"))?;
+        Ok(ScenarioWithWarnings { scenario, warnings: Vec::new() })
     }
 
     fn scenario_from_manifests(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {

@@ -28,6 +28,7 @@ mod import;
 mod import_traffic;
 mod lab_authoring;
 mod lab_grading;
+mod lab_shell;
 mod lab_texts;
 mod labs;
 mod lost_share;

@@ -92,7 +92,10 @@ Examples:
   rollproof shell book-ch18
 
   # Continue a saved session on your own manifests
-  rollproof shell manifests/ --runbook upgrade.sh";
+  rollproof shell manifests/ --runbook upgrade.sh
+
+  # Open the cluster of the lab in the current directory
+  rollproof shell";
 
 pub(super) const RARE_SUBCOMMAND_HELP_EXAMPLES: &str = "\
 Examples:
@@ -181,6 +184,11 @@ Examples:
 
   # Grade a directory that a student handed in for lab 2
   rollproof lab check class/ada/lab-2 --lab 2";
+
+pub(super) const LAB_WATCH_HELP_EXAMPLES: &str = "\
+Examples:
+  # Check the lab in the directory lab1 whenever you save one of its files
+  rollproof lab watch lab1";
 
 pub(super) const LAB_HINT_HELP_EXAMPLES: &str = "\
 Examples:

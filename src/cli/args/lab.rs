@@ -30,6 +30,17 @@ pub(crate) enum LabAction {
         #[arg(long)]
         lab: Option<PathBuf>,
     },
+    /// Check your solution whenever you save one of its files, until you press Ctrl-C
+    #[command(after_help = examples::LAB_WATCH_HELP_EXAMPLES)]
+    Watch {
+        /// Directory created by `rollproof lab start`
+        #[arg(default_value = ".")]
+        dir: PathBuf,
+
+        /// Path of the teacher's lab folder, if it has moved since the lab was started
+        #[arg(long)]
+        lab: Option<PathBuf>,
+    },
     /// Show the next hint for a lab
     #[command(after_help = examples::LAB_HINT_HELP_EXAMPLES)]
     Hint {

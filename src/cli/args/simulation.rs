@@ -170,6 +170,7 @@ pub(crate) struct RunArgs {
 
 /// Command-line arguments of `rollproof shell`.
 #[derive(Debug, clap::Args)]
+#[command(mut_args(optional_in_lab))]
 pub(crate) struct ShellArgs {
     #[command(flatten)]
     pub(crate) input: ScenarioArgs,
@@ -177,6 +178,15 @@ pub(crate) struct ShellArgs {
     /// Random seed; the same seed and commands reproduce the same session
     #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) seed: u64,
+}
+
+/// Lets `rollproof shell` start without a scenario. `mut_arg` would change the order of the positional arguments.
+fn optional_in_lab(arg: clap::Arg) -> clap::Arg {
+    if arg.get_id() != "scenario" {
+        return arg;
+    }
+    let help = "Manifest file or directory, scenario file, or built-in example [default: the lab in this directory]";
+    arg.required_unless_present(clap::builder::Resettable::Reset).help(help).long_help(None)
 }
 
 /// Command-line arguments of `rollproof prove`.

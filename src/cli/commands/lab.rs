@@ -1,6 +1,7 @@
 //! `rollproof lab`: lists and checks exercises, and shows hints and reference solutions.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabWithDefects, builtin, review};
 use rollproof::report::safe::escaped;
@@ -14,6 +15,9 @@ use crate::cli::input::student_dir::{self, HINTS_USED_COUNT_FILE_NAME, LabIdInSt
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
 
+/// How often `lab watch` reads the student's files. An estimate of a delay that a person does not notice.
+const WATCH_INTERVAL: Duration = Duration::from_millis(200);
+
 pub(crate) fn run_lab_command(args: &Args, lab_args: &LabArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let format = args.output;
     match &lab_args.action {
@@ -23,7 +27,8 @@ pub(crate) fn run_lab_command(args: &Args, lab_args: &LabArgs, terminal: &mut Te
         },
         Some(LabAction::Start(start)) => lab_start::set_up_student_dirs(start, format, terminal)?,
         Some(LabAction::Check { dir, lab }) => return grade_student_dir(dir, lab.as_deref(), format, terminal),
-        Some(LabAction::Hint { dir, lab }) => show_hint(dir, lab.as_deref(), format, terminal)?,
+        Some(LabAction::Watch { dir, lab }) => watch(dir, lab.as_deref(), format, terminal)?,
+        Some(LabAction::Hint { dir, lab }) => show_hint(dir, &own_lab(dir, lab.as_deref())?, format, terminal)?,
         Some(LabAction::Status { dir, lab, csv }) => {
             lab_status::print_class_progress(dir, lab, *csv, format, terminal)?
         }
@@ -56,6 +61,46 @@ fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabExe
     })
 }
 
+/// Like [`select_lab_to_grade`], but fails if the directory holds another lab.
+fn own_lab(dir: &Path, lab_argument: Option<&Path>) -> Result<LabDefinition, Failure> {
+    let LabExerciseToGrade { lab, different_lab_in_student_dir } = select_lab_to_grade(dir, lab_argument)?;
+    match different_lab_in_student_dir {
+        Some(other) => Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab")),
+        None => Ok(lab),
+    }
+}
+
+/// Grades the directory now and after each change of the lab's files, until the user presses Ctrl-C.
+fn watch(
+    dir: &Path,
+    lab_argument: Option<&Path>,
+    format: OutputFormat,
+    terminal: &mut Terminal,
+) -> Result<(), Failure> {
+    let lab = own_lab(dir, lab_argument)?;
+    // Compare contents, because modification times are coarse on some file systems.
+    let read = || student_dir::read_submission(dir, &lab).map(|it| it.files).map_err(|failure| failure.to_string());
+    let (mut graded, mut previous) = (None, read());
+    while !terminal.ctrl_c_flag().is_set() {
+        // An editor may empty or rename a file while it saves, so wait until two reads agree.
+        let current = read();
+        if current == previous && graded.as_ref() != Some(&current) {
+            match grade_student_dir(dir, lab_argument, format, terminal) {
+                Ok(_) => {}
+                Err(failure) if failure.exit_code() == Exit::BadInput => {
+                    terminal.print_stderr(failure.to_string().trim_end());
+                }
+                Err(failure) => return Err(failure),
+            }
+            terminal.print_note("\nSave a file to check again, or press Ctrl-C to stop.\n");
+            graded = Some(previous);
+        }
+        previous = current;
+        std::thread::sleep(WATCH_INTERVAL);
+    }
+    Ok(())
+}
+
 fn grade_student_dir(
     dir: &Path,
     lab_argument: Option<&Path>,
@@ -80,7 +125,7 @@ fn grade_student_dir(
 
 /// Prints notes on which files are not graded and which lab definition is used. `is_lab_from_dir` is true if the lab
 /// was identified from the directory's files instead of `--lab`.
-fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, terminal: &Terminal) {
+pub(super) fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, terminal: &Terminal) {
     for file in student_dir::extra_manifests_and_scripts(dir, lab) {
         let editable = lab.files_to_edit().join(" or ");
         let note = format!("note: {file} is not graded; put your solution in {editable}");
@@ -97,19 +142,15 @@ fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, t
     }
 }
 
-fn show_hint(
+pub(super) fn show_hint(
     dir: &Path,
-    lab_argument: Option<&Path>,
+    lab: &LabDefinition,
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let LabExerciseToGrade { lab, different_lab_in_student_dir } = select_lab_to_grade(dir, lab_argument)?;
-    if let Some(other) = different_lab_in_student_dir {
-        return Err(lab_folder::path_error(dir, &format!("holds lab {}", escaped(&other)), "omit --lab"));
-    }
     // Choose the lab's next hint, or its last hint again if the student has seen them all.
     let hint_count = lab.hints.len();
-    let number = (student_dir::hints_used(dir, &lab) + 1).min(hint_count);
+    let number = (student_dir::hints_used(dir, lab) + 1).min(hint_count);
     let hint = number.checked_sub(1).map(|index| lab_text::format_lab_hint(&lab.hints[index]));
     let position = (number, hint_count);
     terminal.print(&match (format, &hint) {

@@ -1,7 +1,7 @@
 //! The instructions of a lab, as the README in a student's directory.
 
 use crate::base::Collect;
-use crate::lab::{LAB_ANSWERS_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, RUNBOOK_FILE, StudentEditableKeys};
+use crate::lab::{LAB_ANSWERS_FILE, LabDefinition, RUNBOOK_FILE, StudentEditableKeys};
 use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::safe::wrapped;
 
@@ -53,10 +53,8 @@ fn editable_files_markdown(lab: &LabDefinition) -> String {
 }
 
 fn commands_section_markdown(lab: &LabDefinition) -> String {
-    let input = if lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) { LAB_SCENARIO_FILE_NAME } else { "." };
-    let mut run = format!("rollproof run {input}");
-    run.extend(lab.target_version.iter().map(|to| format!(" --to {to}")));
-    let has_runbook = lab.starting_files.contains_key(RUNBOOK_FILE);
+    let mut run = format!("rollproof run {}", lab.cluster_arguments().join(" "));
+    let has_runbook = lab.has_runbook();
     run.extend(has_runbook.then(|| format!(" --runbook {RUNBOOK_FILE}")));
     let in_shell = has_runbook.then_some(" In `rollproof shell`, type `replay` instead.");
     [

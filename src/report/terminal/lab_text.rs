@@ -85,6 +85,19 @@ pub fn checked(
 
 /// The result of `lab check` for the student's directory `dir`.
 pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path, style: TerminalStyle) -> String {
+    let argument = (dir != Path::new(".")).then(|| dir.to_string_lossy().into_owned());
+    let words = ["rollproof", "lab", "hint"].map(str::to_owned).into_iter().chain(argument).collect_vec();
+    render_grade(lab, grade, dir, &shell_quoted_line(&words), style)
+}
+
+/// Like [`render_lab_grade`], with the command that shows a hint.
+pub(crate) fn render_grade(
+    lab: &LabDefinition,
+    grade: &LabGrade,
+    dir: &Path,
+    hint_command: &str,
+    style: TerminalStyle,
+) -> String {
     let mut page = Page::new(style);
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
@@ -113,9 +126,7 @@ pub(crate) fn render_lab_grade(lab: &LabDefinition, grade: &LabGrade, dir: &Path
         }
     }
     if !grade.passed() && !lab.hints.is_empty() {
-        let dir = (dir != Path::new(".")).then(|| dir.to_string_lossy().into_owned());
-        let words = ["rollproof", "lab", "hint"].map(str::to_owned).into_iter().chain(dir).collect_vec();
-        page.paragraph("  ", &format!("For a hint, run: {}", shell_quoted_line(&words)));
+        page.paragraph("  ", &format!("For a hint, run: {hint_command}"));
     }
     page.finish()
 }

@@ -21,7 +21,7 @@ const TAB_COMPLETIONS_BY_PREVIOUS_WORD: [(&str, &str); 19] = [
     (
         "",
         "kubectl kops ssh sudo kubeadm apt-get apt-mark apt-cache systemctl reboot etcdctl sleep fault \
-         undo save replay history help exit",
+         undo save replay history clear check hint reload help exit",
     ),
     ("kubectl", "get cordon uncordon drain delete rollout wait version"),
     ("get", "nodes pods deployments statefulsets daemonsets pdb"),

@@ -1,6 +1,7 @@
 //! `rollproof shell`: simulates commands as they are typed, and saves them as a runbook.
 
 mod input;
+mod lab;
 mod saving;
 
 use std::ops::ControlFlow;
@@ -27,6 +28,7 @@ use crate::cli::input::{runbook, source};
 use crate::cli::output::result::render_run_report;
 use crate::cli::output::terminal::Terminal;
 use input::{CommandReader, ReadLineOutcome};
+use lab::OpenLab;
 use saving::SessionFiles;
 
 const SHELL_HELP_TEXT: &str = include_str!("help.txt");
@@ -34,6 +36,8 @@ const SHELL_HELP_TEXT: &str = include_str!("help.txt");
 const HTML_REPLAY_FILE: &str = "replay.html";
 /// The name that reports show for a shell session's runbook until the user saves it to a file.
 const UNSAVED_RUNBOOK_NAME: &str = "shell";
+/// The ANSI sequences that move the cursor to the top left corner and erase the screen.
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct InteractiveShellOptions {
@@ -46,7 +50,7 @@ pub(crate) struct InteractiveShellOptions {
     pub(crate) is_json: bool,
 }
 
-/// Runs the shell on the cluster of a scenario.
+/// Runs the shell on the cluster of a scenario or, without one, of the lab in the current directory.
 pub(crate) fn run_interactive_shell_subcommand(
     args: &Args,
     flags: &args::ShellArgs,
@@ -60,32 +64,42 @@ pub(crate) fn run_interactive_shell_subcommand(
         let help = "omit --strategy and ROLLPROOF_STRATEGY";
         return Err(Failure::with_help("in the shell, your commands are the strategy", help));
     }
+    let (seed, is_json) = (flags.seed, args.output == OutputFormat::Json);
+    if flags.input.scenario.is_none() && flags.input.sources.context.is_none() {
+        let mut lab = OpenLab::find(&flags.input)?;
+        let cluster = lab.load_cluster(terminal)?;
+        let (file, scenario_args) = (lab.runbook_path(), lab.definition.cluster_arguments());
+        let options = InteractiveShellOptions { seed, file, scenario_args, is_json };
+        return run_interactive_shell(&cluster, Some(lab), &options, terminal);
+    }
     runbook::read_at_most_one_runbook(&flags.input.runbook)?;
     let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.input.clone() };
     let options = InteractiveShellOptions {
-        seed: flags.seed,
+        seed,
         file: flags.input.runbook.first().cloned(),
         scenario_args: source::input_and_override_args(&without_runbook),
-        is_json: args.output == OutputFormat::Json,
+        is_json,
     };
     // Select the `runbook` strategy before loading the scenario, so that `--set` can change that strategy's settings.
     let mut runbook_args = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
     runbook_args.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
     let cluster = source::load_scenario(&runbook_args, terminal)?;
     terminal.print_warnings(&cluster);
-    run_interactive_shell(&cluster, &options, terminal)
+    run_interactive_shell(&cluster, None, &options, terminal)
 }
 
-/// Reads and simulates commands until the input ends. Exits 2 if piped input had a line that was not accepted.
-pub(crate) fn run_interactive_shell(
+/// Reads and simulates commands until the input ends. Exits 2 if piped input had a line that was not accepted, and
+/// otherwise 1 if its last `check` failed.
+fn run_interactive_shell(
     cluster: &Scenario,
+    lab: Option<OpenLab>,
     options: &InteractiveShellOptions,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let session = Session::new(cluster.clone(), options.seed);
     let input = CommandReader::open()?;
     let (file, runbooks, replays, last_saved_runbook) = Default::default();
-    let mut shell = Shell { session, options, file, runbooks, replays, last_saved_runbook, input, terminal };
+    let mut shell = Shell { session, lab, options, file, runbooks, replays, last_saved_runbook, input, terminal };
     shell.start(cluster)?;
     let mut exit = Exit::Success;
     while let Some(command) = shell.read_command()? {
@@ -106,11 +120,13 @@ pub(crate) fn run_interactive_shell(
         let finished = shell.simulate_whole_runbook()?;
         shell.terminal.print(&json::render(&finished.outcome))?;
     }
-    Ok(exit)
+    let fails_check = shell.reads_commands_from_pipe() && shell.lab.is_some_and(|lab| lab.failed_last_check);
+    Ok(if fails_check && exit == Exit::Success { Exit::CheckFailed } else { exit })
 }
 
 struct Shell<'s> {
     session: Session,
+    lab: Option<OpenLab>,
     options: &'s InteractiveShellOptions,
     /// The file that the session was last loaded from or saved to.
     file: Option<PathBuf>,
@@ -133,21 +149,23 @@ impl Shell<'_> {
         if self.options.is_json { Ok(()) } else { self.terminal.print(&lines) }
     }
 
+    /// Replaces the session with a new one on `cluster`.
     fn start(&mut self, cluster: &Scenario) -> Result<(), Failure> {
+        self.session = Session::new(cluster.clone(), self.options.seed);
         self.file.clone_from(&self.options.file);
-        if let Some(file) = self.file.as_deref().and_then(|path| runbook::read_runbook_from_file_or_builtin(path).ok())
-        {
-            let loaded = self.session.load(&file.name, &file.text, self.terminal.ctrl_c_flag().flag());
-            loaded.map_err(|error| match error {
-                SessionError::Invalid(refused) => refused.into(),
-                other => self.session_error_to_failure(other),
-            })?;
-            // Forget the runbook's path if it names a built-in runbook instead of a file, so that `save` does not write
-            // there.
-            self.file.take_if(|path| !path.exists());
-            self.file.iter().for_each(|path| self.runbooks.remember(path));
+        match self.load_runbook() {
+            // A student needs the shell most when the lab's runbook fails.
+            Err(failure) if self.lab.is_some() && failure.exit_code() == Exit::BadInput => {
+                self.terminal.print_stderr(failure.to_string().trim_end());
+                self.runbooks = SessionFiles::default();
+                self.print("The shell starts without the commands of that file.")?;
+            }
+            loaded => loaded?,
         }
         self.last_saved_runbook = self.session.runbook();
+        if let Some(lab) = &mut self.lab {
+            lab.saved_commands = self.session.runbook();
+        }
         let status = self.simulate_command("")?.status;
         let control_plane = &cluster.spec.control_plane;
         let goal = if control_plane.from == control_plane.to {
@@ -157,7 +175,25 @@ impl Shell<'_> {
         };
         self.print(&format!("Simulated cluster {}: Kubernetes {}{goal}.", cluster.name, control_plane.from))?;
         self.print("Nothing that you type is executed. Try `kubectl get nodes`, or `help`.")?;
+        if let Some(id) = self.lab.as_ref().map(|lab| lab.definition.id()) {
+            self.print(&format!("This is lab {id}. Type `check` to test your solution, or `hint`."))?;
+        }
         self.print_status(status)
+    }
+
+    fn load_runbook(&mut self) -> Result<(), Failure> {
+        let file = self.file.as_deref().and_then(|path| runbook::read_runbook_from_file_or_builtin(path).ok());
+        let Some(file) = file else { return Ok(()) };
+        let loaded = self.session.load(&file.name, &file.text, self.terminal.ctrl_c_flag().flag());
+        loaded.map_err(|error| match error {
+            SessionError::Invalid(refused) => refused.into(),
+            other => self.session_error_to_failure(other),
+        })?;
+        // Forget the runbook's path if it names a built-in runbook instead of a file, so that `save` does not write
+        // there.
+        self.file.take_if(|path| !path.exists());
+        self.file.iter().for_each(|path| self.runbooks.remember(path));
+        Ok(())
     }
 
     /// Reads lines until they form a whole command. `None` at the end of the input.
@@ -187,13 +223,15 @@ impl Shell<'_> {
     }
 
     /// Returns whether the interactive shell may exit. If a user at a terminal has unsaved commands, the first call
-    /// prints a warning and returns false.
+    /// prints a warning and returns false. In a lab without a runbook, the commands are not part of the solution.
     fn confirm_exit_if_unsaved(&mut self) -> Result<bool, Failure> {
         let runbook = self.session.runbook();
         let is_unsaved = std::mem::replace(&mut self.last_saved_runbook, runbook) != self.last_saved_runbook
-            && !self.reads_commands_from_pipe();
+            && !self.reads_commands_from_pipe()
+            && self.lab.as_ref().is_none_or(|lab| lab.definition.has_runbook());
         if is_unsaved {
-            self.print("Your commands are not saved. Type `save FILE` to keep them, or `exit` again.")?;
+            let save = if self.file.is_some() { "save" } else { "save FILE" };
+            self.print(&format!("Your commands are not saved. Type `{save}` to keep them, or `exit` again."))?;
         }
         Ok(!is_unsaved)
     }
@@ -203,6 +241,11 @@ impl Shell<'_> {
         let rest = rest.trim();
         match (name, rest) {
             ("", _) => {}
+            ("clear", "") if self.reads_commands_from_pipe() || self.options.is_json => {}
+            ("clear", "") => self.terminal.print(CLEAR_SCREEN)?,
+            ("check", "") | ("rollproof", "lab check") => self.check()?,
+            ("hint", "") | ("rollproof", "lab hint") => self.hint()?,
+            ("reload", "") => self.reload()?,
             ("help", _) => self.print(SHELL_HELP_TEXT)?,
             ("history", "") => self.print(self.session.runbook().trim_start_matches(SAVED_RUNBOOK_HEADER))?,
             ("undo", "") => self.undo()?,
@@ -214,6 +257,7 @@ impl Shell<'_> {
                 }
             }
             _ => {
+                self.report_changed_files()?;
                 let reply = self.simulate_command(command)?;
                 self.print_reply(&reply)?;
             }
@@ -312,6 +356,7 @@ impl Shell<'_> {
         self.runbooks.write(&path, &runbook)?;
         self.last_saved_runbook = runbook;
         self.file = Some(path);
+        self.report_changed_files()?;
         self.print(&format!("Saved {}.\n\n", self.runbook_display_name()))?;
         let finished = self.simulate_whole_runbook()?;
         let page = render_run_report(self.terminal, &finished, self.reproduce_command_line());

@@ -1,0 +1,123 @@
+//! The shell in a lab's directory: opens the student's cluster, and runs `check`, `hint` and `reload`.
+
+use std::path::{Path, PathBuf};
+
+use rollproof::lab::{FileSet, LabDefinition, LabGrader, RUNBOOK_FILE};
+use rollproof::report::lab_text;
+use rollproof::scenario::Scenario;
+
+use super::{Shell, format_error};
+use crate::base::Collect;
+use crate::cli::args::{OutputFormat, ScenarioArgs};
+use crate::cli::commands::lab::{print_grading_notes, show_hint};
+use crate::cli::exit::Failure;
+use crate::cli::input::source;
+use crate::cli::input::student_dir::{self, LabIdInStudentDir};
+use crate::cli::output::terminal::Terminal;
+
+/// The lab in the current directory.
+pub(super) struct OpenLab {
+    pub(super) definition: LabDefinition,
+    /// The student's files when the shell last read them.
+    files: FileSet,
+    /// The session's runbook when it was last loaded from the lab's runbook file, or saved to it.
+    pub(super) saved_commands: String,
+    pub(super) failed_last_check: bool,
+}
+
+fn dir() -> &'static Path {
+    Path::new(".")
+}
+
+impl OpenLab {
+    /// Identifies the lab. `input` must not change its cluster, because `check` would then grade another one.
+    pub(super) fn find(input: &ScenarioArgs) -> Result<OpenLab, Failure> {
+        if LabIdInStudentDir::read(dir())?.is_none() {
+            let help = "name manifests or a scenario, as in `rollproof shell book-ch18`";
+            return Err(Failure::with_help("the shell needs a cluster, and this directory holds no lab", help));
+        }
+        if let Some(option) = source::input_and_override_args(input).first() {
+            let message = format!("{option} does not apply to a lab, whose files define the cluster");
+            return Err(Failure::with_help(&message, &format!("omit {option}, or name manifests or a scenario")));
+        }
+        let definition = student_dir::load_lab_identified_by_student_dir(dir())?;
+        Ok(OpenLab { definition, files: FileSet::new(), saved_commands: String::new(), failed_last_check: false })
+    }
+
+    /// Builds the cluster from the student's files, as grading does.
+    pub(super) fn load_cluster(&mut self, terminal: &Terminal) -> Result<Scenario, Failure> {
+        let submission = student_dir::read_submission(dir(), &self.definition)?;
+        let loaded = submission.load_cluster(&self.definition).map_err(Failure::Input)?;
+        loaded.warnings.iter().for_each(|warning| terminal.print_note(warning));
+        self.files = submission.files;
+        Ok(loaded.scenario)
+    }
+
+    pub(super) fn runbook_path(&self) -> Option<PathBuf> {
+        self.definition.has_runbook().then(|| RUNBOOK_FILE.into())
+    }
+
+    /// The files of the cluster and the runbook that changed since the last call, other than by saving `commands`.
+    fn take_changed_files(&mut self, commands: &str) -> Vec<String> {
+        // `check` and `reload` report a file that cannot be read.
+        let Ok(now) = student_dir::read_submission(dir(), &self.definition) else { return Vec::new() };
+        if now.files.get(RUNBOOK_FILE).is_some_and(|text| text == commands) {
+            commands.clone_into(&mut self.saved_commands);
+            self.files.insert(RUNBOOK_FILE.to_owned(), commands.to_owned());
+        }
+        let before = std::mem::replace(&mut self.files, now.files);
+        let names = self.definition.starting_files.keys();
+        names.filter(|name| before.get(*name) != self.files.get(*name)).cloned().collect_vec()
+    }
+}
+
+fn needs_lab(command: &str) -> Failure {
+    let help = "run `rollproof shell` without arguments in a directory that `rollproof lab start` created";
+    Failure::Input(format_error(&format!("`{command}` is available only in a lab"), Some(help)))
+}
+
+impl Shell<'_> {
+    /// Grades the student's files. Commands that are not saved yet take the place of the lab's runbook.
+    pub(super) fn check(&mut self) -> Result<(), Failure> {
+        let lab = self.lab.as_mut().ok_or_else(|| needs_lab("check"))?;
+        print_grading_notes(dir(), &lab.definition, true, self.terminal);
+        let mut submission = student_dir::read_submission(dir(), &lab.definition)?;
+        let commands = self.session.runbook();
+        let is_unsaved = lab.definition.has_runbook() && commands != lab.saved_commands;
+        if is_unsaved {
+            submission.files.insert(RUNBOOK_FILE.to_owned(), commands);
+        }
+        let stop = self.terminal.ctrl_c_flag().flag();
+        let grade = LabGrader::new_explaining_failures(stop).grade(&lab.definition, &submission)?;
+        lab.failed_last_check = !grade.passed();
+        if !self.options.is_json {
+            let style = self.terminal.color_and_width();
+            self.terminal.print(&lab_text::render_grade(&lab.definition, &grade, dir(), "hint", style))?;
+        }
+        if grade.passed() && is_unsaved {
+            self.print(&format!("\nType `save` to write your commands to {RUNBOOK_FILE}, or they will not count."))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn hint(&mut self) -> Result<(), Failure> {
+        let lab = self.lab.as_ref().ok_or_else(|| needs_lab("hint"))?;
+        if self.options.is_json { Ok(()) } else { show_hint(dir(), &lab.definition, OutputFormat::Text, self.terminal) }
+    }
+
+    /// Starts again from the student's files. The session stays as it is if they are invalid.
+    pub(super) fn reload(&mut self) -> Result<(), Failure> {
+        let cluster = self.lab.as_mut().ok_or_else(|| needs_lab("reload"))?.load_cluster(self.terminal)?;
+        self.start(&cluster)
+    }
+
+    /// Says once after each edit that the simulated cluster no longer matches the student's files.
+    pub(super) fn report_changed_files(&mut self) -> Result<(), Failure> {
+        let Some(lab) = &mut self.lab else { return Ok(()) };
+        let changed = lab.take_changed_files(&self.session.runbook());
+        if changed.is_empty() {
+            return Ok(());
+        }
+        self.print(&format!("(you changed {}; type `reload` to start again from your files)", changed.join(" and ")))
+    }
+}
