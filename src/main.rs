@@ -2,6 +2,7 @@
 
 /// Faster than the system allocator, with which `rollproof prove` spends 1/7 of its search time copying and freeing the
 /// simulated cluster for each injected fault.
+#[cfg(not(target_family = "wasm"))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

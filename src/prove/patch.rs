@@ -244,6 +244,12 @@ impl Patch {
         component.into_iter().chain(self.helm().map(HelmPatch::files)).flatten().collect_vec()
     }
 
+    /// The patch as edits of `files`, from which it was made.
+    #[cfg(feature = "playground")]
+    pub(crate) fn source_edits(&self, files: &InputFiles) -> crate::import::patch::source_edits::SourceEdits {
+        crate::import::patch::source_edits::SourceEdits::between(files, &self.draft.patched_input)
+    }
+
     /// The file name of the script in [`Patch::files`] that applies the patch with kubectl.
     pub const SCRIPT: &'static str = APPLY_SCRIPT_FILE_NAME;
 

@@ -178,6 +178,11 @@ pub(crate) struct ShellArgs {
     /// Random seed; the same seed and commands reproduce the same session
     #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) seed: u64,
+
+    /// Answer one request of the playground's terminal in this directory
+    #[cfg(feature = "playground")]
+    #[arg(long, value_name = "DIR", hide = true)]
+    pub(crate) step: Option<PathBuf>,
 }
 
 /// Lets `rollproof shell` start without a scenario. `mut_arg` would change the order of the positional arguments.
@@ -324,6 +329,11 @@ pub(crate) struct AdviseArgs {
     /// patched manifests
     #[arg(long, value_name = "DIR", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) patch: Option<PathBuf>,
+
+    /// Write the patch to this file as edits of the input files, for the playground's editor
+    #[cfg(feature = "playground")]
+    #[arg(long, value_name = "FILE", hide = true)]
+    pub(crate) edits: Option<PathBuf>,
 }
 
 /// Command-line arguments of `rollproof compare`.

@@ -70,6 +70,10 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         verified.require_fault_tolerance(patch, &advice);
     }
     drop(progress);
+    #[cfg(feature = "playground")]
+    if let Some((file, (patch, manifests))) = options.edits.as_ref().zip(patch.as_ref().zip(manifests)) {
+        init::create_file(file, &rollproof::report::json::render(&patch.source_edits(&manifests.files)))?;
+    }
     let delivery = patch.as_ref().map(|patch| WrittenPatch::new(patch, verified.as_ref()));
     write_fixes_and_print_advice(args, options, &source, advice, delivery, terminal)
 }

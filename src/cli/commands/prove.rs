@@ -247,8 +247,8 @@ fn run_proof_search(
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
         // Start a thread that sets `stop` on Ctrl-C or when the wall-clock time budget ends. Simulations poll only that
-        // flag.
-        scope.spawn(|| {
+        // flag. Without threads, as in WebAssembly, the search still checks the budget between batches.
+        let _watcher = std::thread::Builder::new().spawn_scoped(scope, || {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.is_set() || is_over_budget(), Ordering::Relaxed);
                 std::thread::sleep(TIMEOUT_AND_CTRL_C_POLL_INTERVAL);

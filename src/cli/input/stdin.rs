@@ -20,7 +20,7 @@ pub(crate) fn read_stdin(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
     }
     let (sender, receiver) = channel();
     // Read stdin in a separate thread, because Ctrl-C does not interrupt a blocking read.
-    std::thread::spawn(move || {
+    let reader = std::thread::Builder::new().spawn(move || {
         let (mut bytes, mut stdin) = (Vec::new(), io::stdin().lock());
         let read = stdin.by_ref().take(MAX_BYTES + 1).read_to_end(&mut bytes).and_then(|read| {
             let more = read as u64 > MAX_BYTES && is_manifests(&bytes) && names_a_kind(&bytes);
@@ -29,6 +29,7 @@ pub(crate) fn read_stdin(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
         // Ignore a failed send. It happens only after Ctrl-C, when the main thread no longer waits for stdin.
         let _ = sender.send(read.map(|_| bytes));
     });
+    reader.map_err(|error| stdin_read_failure(&error))?;
     loop {
         match receiver.recv_timeout(CTRL_C_POLL_INTERVAL) {
             Ok(Ok(bytes)) => return Ok(bytes),

@@ -20,6 +20,13 @@ fn bar_on_stderr() -> ProgressBar {
     ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ))
 }
 
+/// Tells the playground's page how far the work is. The page provides this device, and draws its own progress bar.
+fn report_to_page(stage: &str, done: u64, total: u64) {
+    if cfg!(target_family = "wasm") {
+        let _ = std::fs::write("/dev/progress", format!("{done} {total} {stage}"));
+    }
+}
+
 fn set_template(bar: &ProgressBar, template: &str) {
     if let Ok(style) = ProgressStyle::with_template(template) {
         bar.set_style(style);
@@ -91,6 +98,7 @@ impl StageProgress {
     /// Updates the progress bar: `done` of `total` tasks, such as simulation runs, are complete in the step named
     /// `stage_name`. `total` is 0 if it is unknown.
     pub(crate) fn set_stage_progress(&self, stage_name: &str, done: u64, total: u64) {
+        report_to_page(stage_name, done, total);
         let (mut stage, elapsed) = (self.lock_state(), self.bar.elapsed());
         let counters_template = match (done, total) {
             (0, 0) => "",
@@ -171,6 +179,7 @@ impl RunSpinner {
 
     /// Sets the spinner's label to the stage name and the run number, `done + 1` of `total`.
     pub(crate) fn set_stage(&self, stage_name: &str, done: u64, total: u64) {
+        report_to_page(stage_name, done, total);
         let label = format!("{stage_name}, {} of {total}", total.min(done + 1));
         self.show(&label);
         *self.label.lock().unwrap_or_else(PoisonError::into_inner) = label;

@@ -78,7 +78,8 @@ impl OutputDir {
     /// Writes a chart as `NAME.svg` and `NAME.png`.
     pub(crate) fn write_chart(&self, name: &str, svg: &str, png: &[u8]) -> Result<(), Failure> {
         self.write(&format!("{name}.svg"), svg.as_bytes())?;
-        self.write(&format!("{name}.png"), png)
+        // WebAssembly draws no PNG.
+        if png.is_empty() { Ok(()) } else { self.write(&format!("{name}.png"), png) }
     }
 
     /// Like [`OutputDir::write`], but fails instead of replacing an existing file, even one that appears meanwhile.

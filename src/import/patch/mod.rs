@@ -12,6 +12,8 @@ pub(crate) mod helm;
 mod planner;
 mod pods;
 mod selectors;
+#[cfg(feature = "playground")]
+pub(crate) mod source_edits;
 mod yaml;
 
 use std::collections::BTreeMap;

@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use rayon::prelude::*;
 
 use super::tally::{BatchResult, FaultKeys, RunAggregator, RunSummary, RunTotals};
+use crate::base::Collect;
 use crate::prove::assess::violations::Violations;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::runs::drawn::RunMetrics;
@@ -122,7 +123,8 @@ pub struct ExecOptions<'a> {
 pub(in crate::prove) struct BatchRunner<'a, 'w> {
     shard: Option<Shard>,
     exec: &'a mut ExecOptions<'w>,
-    pool: rayon::ThreadPool,
+    /// `None` in WebAssembly, which cannot start threads.
+    pool: Option<rayon::ThreadPool>,
     /// The name and result of each completed batch, in order.
     pub(in crate::prove) batches: Vec<(String, BatchResult)>,
     /// How often the search has checked its time limit so far.
@@ -156,7 +158,8 @@ pub(in crate::prove) type RunSummaryResult = Result<RunSummary, SearchFailure>;
 
 impl<'a, 'w> BatchRunner<'a, 'w> {
     pub(in crate::prove) fn new(exec: &'a mut ExecOptions<'w>) -> Result<BatchRunner<'a, 'w>, SearchFailure> {
-        let pool = rayon::ThreadPoolBuilder::new().num_threads(exec.jobs).build();
+        let build = || rayon::ThreadPoolBuilder::new().num_threads(exec.jobs).build();
+        let pool = cfg!(not(target_family = "wasm")).then(build).transpose();
         let pool = pool.map_err(|error| SearchFailure::Threads(error.to_string()))?;
         Ok(BatchRunner {
             shard: None,
@@ -195,7 +198,7 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     }
 
     pub(in crate::prove) fn thread_count(&self) -> usize {
-        self.pool.current_num_threads()
+        self.pool.as_ref().map_or(1, rayon::ThreadPool::current_num_threads)
     }
 
     pub(in crate::prove) fn stop_flag(&self) -> &'w AtomicBool {
@@ -228,8 +231,9 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
             ProgressState::increment_and_report(reported, progress);
             result
         };
+        let Some(pool) = &self.pool else { return items.iter().map(counted).collect_vec() };
         // One simulation can take a hundred times as long as another, so hand them to the threads one at a time.
-        self.pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
+        pool.install(|| items.par_iter().with_max_len(1).map(counted).collect::<Vec<_>>())
     }
 
     pub(in crate::prove) fn stored_variant_run(&self, name: &str) -> Option<RunMetrics> {

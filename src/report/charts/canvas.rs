@@ -3,11 +3,12 @@
 //! Text is measured, and drawn in PNGs, with an embedded DejaVu Sans. No system font is used, so the output is
 //! byte-identical on every machine. The SVG names the generic sans-serif family.
 
-use std::sync::OnceLock;
+use std::sync::LazyLock;
 
+use ab_glyph::{Font, FontRef, ScaleFont};
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
-use plotters::style::{FontDesc, FontFamily, register_font};
+use plotters::style::{FontDesc, FontFamily};
 
 use super::palette::{MUTED_TEXT_COLOR, Rgba, TEXT_COLOR, WHITE};
 use crate::report::safe::drawable;
@@ -145,9 +146,15 @@ impl Canvas {
         Ok(text)
     }
 
+    /// Empty in WebAssembly, where plotters cannot draw text into a bitmap.
     pub(crate) fn png(&self) -> Result<Vec<u8>, DrawError> {
         /// plotters places text higher in bitmaps than in SVG, by this fraction of the font size (measured with 0.3.7).
         const BITMAP_TEXT_OFFSET_EM: f64 = 0.12;
+        if cfg!(target_family = "wasm") {
+            return Ok(Vec::new());
+        }
+        #[cfg(not(target_family = "wasm"))]
+        register_fonts()?;
         let (width, height) = self.size();
         let mut pixels = vec![0; width as usize * height as usize * 3];
         let backend = BitMapBackend::with_buffer(&mut pixels, (width, height));
@@ -164,7 +171,6 @@ impl Canvas {
         area: DrawingArea<B, plotters::coord::Shift>,
         text_offset_em: f64,
     ) -> Result<(), DrawError> {
-        register_fonts()?;
         area.fill(&to_plotters_color(WHITE)).map_err(to_draw_error)?;
         for shape in &self.shapes {
             let drawn = match shape {
@@ -200,11 +206,17 @@ impl Canvas {
 pub(crate) fn text_width(text: &str, size: i32, bold: bool) -> i32 {
     /// Estimated character width as a fraction of the font size, for when the text cannot be measured.
     const FALLBACK_CHAR_WIDTH_EM: f64 = 0.55;
-    let measured = register_fonts().ok().and_then(|()| font(size, bold).box_size(&drawable(text)).ok());
-    measured.map_or_else(
-        || (f64::from(size) * FALLBACK_CHAR_WIDTH_EM * text.chars().count() as f64) as i32,
-        |(width, _)| width as i32,
-    )
+    static FONTS: LazyLock<[Option<FontRef<'_>>; 2]> = LazyLock::new(|| {
+        [dejavu::sans::regular(), dejavu::sans::bold()].map(|bytes| FontRef::try_from_slice(bytes).ok())
+    });
+    let Some(font) = &FONTS[usize::from(bold)] else {
+        return (f64::from(size) * FALLBACK_CHAR_WIDTH_EM * text.chars().count() as f64) as i32;
+    };
+    let (font, text) = (font.as_scaled(size as f32), drawable(text));
+    let (width, _) = text.chars().map(|c| font.glyph_id(c)).fold((0.0, None), |(width, previous), glyph| {
+        (width + font.h_advance(glyph) + previous.map_or(0.0, |previous| font.kern(previous, glyph)), Some(glyph))
+    });
+    width as i32
 }
 
 /// Truncates the text to `max_width` pixels, ending it with `…` if it was cut.
@@ -229,13 +241,13 @@ fn font(size: i32, bold: bool) -> FontDesc<'static> {
 }
 
 /// Registers the embedded fonts with plotters, once per process.
+#[cfg(not(target_family = "wasm"))]
 fn register_fonts() -> Result<(), DrawError> {
-    static FONTS_REGISTERED: OnceLock<bool> = OnceLock::new();
-    let done = FONTS_REGISTERED.get_or_init(|| {
-        register_font("sans-serif", FontStyle::Normal, dejavu::sans::regular()).is_ok()
-            && register_font("sans-serif", FontStyle::Bold, dejavu::sans::bold()).is_ok()
+    static IS_REGISTERED: LazyLock<bool> = LazyLock::new(|| {
+        let register = |style, bytes| plotters::style::register_font("sans-serif", style, bytes).is_ok();
+        register(FontStyle::Normal, dejavu::sans::regular()) && register(FontStyle::Bold, dejavu::sans::bold())
     });
-    if *done { Ok(()) } else { Err(DrawError("the built-in font could not be loaded".to_owned())) }
+    if *IS_REGISTERED { Ok(()) } else { Err(DrawError("the built-in font could not be loaded".to_owned())) }
 }
 
 const fn to_plotters_anchor(align: Align) -> HPos {

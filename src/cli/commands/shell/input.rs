@@ -1,15 +1,13 @@
 //! The shell's input: a line editor with history and completion on a terminal, or plain lines from a pipe.
 
-use std::io::{self, BufRead, IsTerminal, Read};
+use std::io::{self, BufRead, Read};
 use std::sync::atomic::AtomicBool;
 
 use crate::base::Collect;
 use rollproof::api::Session;
-use rustyline::completion::Completer;
-use rustyline::error::ReadlineError;
-use rustyline::history::DefaultHistory;
-use rustyline::{CompletionType, Config, Context, Editor};
 
+#[cfg(not(target_family = "wasm"))]
+use super::editor::LineEditor;
 use crate::cli::exit::Failure;
 use crate::cli::input::stdin::stdin_read_failure;
 
@@ -57,50 +55,52 @@ const FLAG_COMPLETIONS_BY_COMMAND: [(&str, &str); 7] = [
 pub(super) enum ReadLineOutcome {
     Text(String),
     /// The user pressed Ctrl-C.
+    #[cfg_attr(target_family = "wasm", expect(dead_code))]
     Cancelled,
     Eof,
 }
 
 pub(super) enum CommandReader {
-    Terminal(Box<Editor<TabCompleter, DefaultHistory>>),
+    #[cfg(not(target_family = "wasm"))]
+    Terminal(Box<LineEditor>),
     Pipe,
 }
 
 impl CommandReader {
     pub(super) fn open() -> Result<CommandReader, Failure> {
-        if !io::stdin().is_terminal() {
-            return Ok(CommandReader::Pipe);
+        #[cfg(not(target_family = "wasm"))]
+        if io::IsTerminal::is_terminal(&io::stdin()) {
+            return Ok(CommandReader::Terminal(Box::new(LineEditor::open()?)));
         }
-        let config = Config::builder().auto_add_history(true).completion_type(CompletionType::List).build();
-        Ok(CommandReader::Terminal(Box::new(Editor::with_config(config).map_err(|error| stdin_read_failure(&error))?)))
+        Ok(CommandReader::Pipe)
     }
 
     /// Reads a line. Completion offers the names in the cluster of `session`.
+    #[cfg_attr(target_family = "wasm", expect(unused_variables))]
     pub(super) fn read(&mut self, prompt: &str, session: &Session) -> Result<ReadLineOutcome, Failure> {
-        let CommandReader::Terminal(editor) = self else {
-            let mut bytes = Vec::new();
-            let mut stdin = io::stdin().lock().take(MAX_PIPED_LINE_BYTES);
-            stdin.read_until(b'\n', &mut bytes).map_err(|error| stdin_read_failure(&error))?;
-            if bytes.len() as u64 == MAX_PIPED_LINE_BYTES {
-                return Err(stdin_read_failure(&"a line is longer than 1 MiB"));
-            }
-            let text = String::from_utf8_lossy(&bytes).trim_end_matches(['\n', '\r']).to_owned();
-            return Ok(if bytes.is_empty() { ReadLineOutcome::Eof } else { ReadLineOutcome::Text(text) });
-        };
-        editor.set_helper(Some(TabCompleter(session.clone())));
-        match editor.readline(prompt) {
-            Ok(text) => Ok(ReadLineOutcome::Text(text)),
-            Err(ReadlineError::Interrupted) => Ok(ReadLineOutcome::Cancelled),
-            Err(ReadlineError::Eof) => Ok(ReadLineOutcome::Eof),
-            Err(error) => Err(stdin_read_failure(&error)),
+        match self {
+            #[cfg(not(target_family = "wasm"))]
+            CommandReader::Terminal(editor) => editor.read(prompt, session),
+            CommandReader::Pipe => read_piped_line(),
         }
     }
 }
 
-/// Completes commands, flags and the names of nodes, pods and fault kinds.
-pub(super) struct TabCompleter(Session);
+fn read_piped_line() -> Result<ReadLineOutcome, Failure> {
+    let mut bytes = Vec::new();
+    let mut stdin = io::stdin().lock().take(MAX_PIPED_LINE_BYTES);
+    stdin.read_until(b'\n', &mut bytes).map_err(|error| stdin_read_failure(&error))?;
+    if bytes.len() as u64 == MAX_PIPED_LINE_BYTES {
+        return Err(stdin_read_failure(&"a line is longer than 1 MiB"));
+    }
+    let text = String::from_utf8_lossy(&bytes).trim_end_matches(['\n', '\r']).to_owned();
+    Ok(if bytes.is_empty() { ReadLineOutcome::Eof } else { ReadLineOutcome::Text(text) })
+}
 
-impl TabCompleter {
+/// Completes commands, flags and the names of nodes, pods and fault kinds.
+struct TabCompleter<'s>(&'s Session);
+
+impl TabCompleter<'_> {
     /// The names of the objects of a resource type, as the session's cluster has them now.
     fn object_names_of_resource(&self, resource: &str) -> Vec<String> {
         let reply = self.0.clone().enter(&format!("kubectl get {resource} -A -o name"), &AtomicBool::new(false));
@@ -137,20 +137,11 @@ impl TabCompleter {
     }
 }
 
-impl Completer for TabCompleter {
-    type Candidate = String;
-
-    fn complete(&self, line: &str, cursor: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<String>)> {
-        let start = line[..cursor].rfind([' ', '\'', '"']).map_or(0, |separator| separator + 1);
-        let before = line[..start].split([' ', '\'', '"']).filter(|word| !word.is_empty()).collect_vec();
-        let finished = |word: String| if word.ends_with(['=', '/']) { word } else { word + " " };
-        Ok((start, self.completions_for_word(&before, &line[start..cursor]).into_iter().map(finished).collect_vec()))
-    }
+/// Where the last word of `line` starts, and what it can become.
+pub(super) fn complete(session: &Session, line: &str) -> (usize, Vec<String>) {
+    let start = line.rfind([' ', '\'', '"']).map_or(0, |separator| separator + 1);
+    let before = line[..start].split([' ', '\'', '"']).filter(|word| !word.is_empty()).collect_vec();
+    let finished = |word: String| if word.ends_with(['=', '/']) { word } else { word + " " };
+    let words = TabCompleter(session).completions_for_word(&before, &line[start..]);
+    (start, words.into_iter().map(finished).collect_vec())
 }
-
-impl rustyline::hint::Hinter for TabCompleter {
-    type Hint = String;
-}
-impl rustyline::highlight::Highlighter for TabCompleter {}
-impl rustyline::validate::Validator for TabCompleter {}
-impl rustyline::Helper for TabCompleter {}

@@ -1,8 +1,12 @@
 //! `rollproof shell`: simulates commands as they are typed, and saves them as a runbook.
 
+#[cfg(not(target_family = "wasm"))]
+mod editor;
 mod input;
 mod lab;
 mod saving;
+#[cfg(feature = "playground")]
+mod step;
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -48,6 +52,9 @@ pub(crate) struct InteractiveShellOptions {
     pub(crate) scenario_args: Vec<String>,
     /// Whether to print only the final result, as JSON.
     pub(crate) is_json: bool,
+    /// The directory of `--step`.
+    #[cfg(feature = "playground")]
+    pub(crate) step: Option<PathBuf>,
 }
 
 /// Runs the shell on the cluster of a scenario or, without one, of the lab in the current directory.
@@ -64,22 +71,23 @@ pub(crate) fn run_interactive_shell_subcommand(
         let help = "omit --strategy and ROLLPROOF_STRATEGY";
         return Err(Failure::with_help("in the shell, your commands are the strategy", help));
     }
-    let (seed, is_json) = (flags.seed, args.output == OutputFormat::Json);
+    let options_for = |file, scenario_args| InteractiveShellOptions {
+        seed: flags.seed,
+        file,
+        scenario_args,
+        is_json: args.output == OutputFormat::Json,
+        #[cfg(feature = "playground")]
+        step: flags.step.clone(),
+    };
     if flags.input.scenario.is_none() && flags.input.sources.context.is_none() {
         let mut lab = OpenLab::find(&flags.input)?;
         let cluster = lab.load_cluster(terminal)?;
-        let (file, scenario_args) = (lab.runbook_path(), lab.definition.cluster_arguments());
-        let options = InteractiveShellOptions { seed, file, scenario_args, is_json };
+        let options = options_for(lab.runbook_path(), lab.definition.cluster_arguments());
         return run_interactive_shell(&cluster, Some(lab), &options, terminal);
     }
     runbook::read_at_most_one_runbook(&flags.input.runbook)?;
     let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.input.clone() };
-    let options = InteractiveShellOptions {
-        seed,
-        file: flags.input.runbook.first().cloned(),
-        scenario_args: source::input_and_override_args(&without_runbook),
-        is_json,
-    };
+    let options = options_for(flags.input.runbook.first().cloned(), source::input_and_override_args(&without_runbook));
     // Select the `runbook` strategy before loading the scenario, so that `--set` can change that strategy's settings.
     let mut runbook_args = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
     runbook_args.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
@@ -100,6 +108,10 @@ fn run_interactive_shell(
     let input = CommandReader::open()?;
     let (file, runbooks, replays, last_saved_runbook) = Default::default();
     let mut shell = Shell { session, lab, options, file, runbooks, replays, last_saved_runbook, input, terminal };
+    #[cfg(feature = "playground")]
+    if let Some(dir) = &options.step {
+        return shell.step(dir);
+    }
     shell.start(cluster)?;
     let mut exit = Exit::Success;
     while let Some(command) = shell.read_command()? {

@@ -1,0 +1,96 @@
+//! `rollproof shell --step`: one step of a session, for the playground's terminal.
+//!
+//! A page cannot block on input, so each step is a process of its own that resumes the session from its runbook.
+
+use std::io;
+use std::path::Path;
+
+use rollproof::api::Session;
+use rollproof::report::{json, replay};
+use rollproof::sim::{self, RunOptions};
+use serde::{Deserialize, Serialize};
+
+use super::Shell;
+use super::input::complete;
+use crate::base::Collect;
+use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::input::stdin::stdin_read_failure;
+use crate::cli::storage::files::{read_text, write_user_file};
+
+const REPLY_FILE: &str = "reply.json";
+/// Holds the session if that has no runbook of its own.
+const COMMANDS_FILE: &str = "commands.sh";
+
+/// What the page asks, as JSON on standard input.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Request {
+    Command(String),
+    /// The start of a line.
+    Complete(String),
+}
+
+#[derive(Default, Serialize)]
+struct Reply {
+    /// Whether the command needs another line.
+    is_incomplete: bool,
+    /// The lines that the requested one can become.
+    completions: Vec<String>,
+    /// The node of the open `ssh` session.
+    host: Option<String>,
+    /// The replay page of the session, and the time in it at which the last command returned.
+    replay: Option<String>,
+    at_s: f64,
+}
+
+impl Shell<'_> {
+    /// Answers one request in `dir`, and saves the session.
+    pub(super) fn step(&mut self, dir: &Path) -> Result<Exit, Failure> {
+        let request = serde_json::from_reader(io::stdin()).map_err(|error| stdin_read_failure(&error))?;
+        std::fs::create_dir_all(dir).map_err(|error| Failure::from_output_write_error(dir, &error))?;
+        self.file.clone_from(&self.options.file);
+        // A runbook that does not run is the student's unfinished work, so it must not be replaced.
+        let broken = self.load_runbook().err().and_then(|_| self.file.take());
+        let file = self.file.clone().unwrap_or_else(|| dir.join(COMMANDS_FILE));
+        if let Some(text) = self.file.is_none().then(|| read_text(&file).ok()).flatten() {
+            let loaded = self.session.load(COMMANDS_FILE, &text, self.terminal.ctrl_c_flag().flag());
+            loaded.map_err(|error| self.session_error_to_failure(error))?;
+        }
+        let (before, mut exit) = (self.session.runbook(), Exit::Success);
+        let reply = match request {
+            Request::Complete(line) => {
+                let (start, words) = complete(&self.session, &line);
+                let completions = words.iter().map(|word| format!("{}{word}", &line[..start])).collect_vec();
+                Reply { completions, ..Reply::default() }
+            }
+            Request::Command(command) if !Session::is_complete(&command) => {
+                Reply { is_incomplete: true, ..Reply::default() }
+            }
+            Request::Command(command) => {
+                if let Err(failure) = self.execute(&command) {
+                    self.terminal.print_stderr(failure.to_string().trim_end());
+                    exit = failure.exit_code();
+                }
+                if let Some(broken) = broken {
+                    let name = broken.display();
+                    self.print(&format!("({name} does not run to its end, so this cluster started without it)"))?;
+                }
+                self.view()?
+            }
+        };
+        if self.session.runbook() != before {
+            write_user_file(&file, &self.session.runbook())?;
+        }
+        write_user_file(&dir.join(REPLY_FILE), &json::render(&reply))?;
+        Ok(exit)
+    }
+
+    fn view(&mut self) -> Result<Reply, Failure> {
+        let at_s = self.simulate_command("")?.status.at_s;
+        let (scenario, seed) = (self.session.scenario(&self.runbook_display_name())?, self.options.seed);
+        let run = sim::run(&scenario, seed, RunOptions { trace: true, stop: None, progress: None });
+        let run = run.map_err(|error| single_run_error_to_failure(&error, seed))?;
+        let replay = run.trace.as_ref().and_then(|trace| replay::render(&run.outcome, trace, ""));
+        Ok(Reply { host: self.session.host(), replay, at_s, ..Reply::default() })
+    }
+}
