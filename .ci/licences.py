@@ -1,5 +1,6 @@
-"""Prints the licences of the crates, fonts and C code that are linked into the binary."""
+"""Prints the licences of the crates, fonts and C code that are linked into the binary or the playground."""
 
+import argparse
 import json
 import subprocess
 import sys
@@ -31,10 +32,23 @@ def print_glibc() -> None:
         print(path.read_text(encoding="utf-8"))
 
 
+def print_emscripten(folder: Path) -> None:
+    """Prints the licences of Emscripten's runtime and of its C library."""
+    for name, path in (("Emscripten", "LICENSE"), ("musl", "system/lib/libc/musl/COPYRIGHT")):
+        print(f"==== {name}\n\n{(folder / path).read_text(encoding='utf-8')}")
+
+
 def main() -> None:
-    if sys.platform == "linux":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--emscripten", type=Path, metavar="FOLDER", help="for the playground that it links")
+    emscripten = parser.parse_args().emscripten
+    if emscripten:
+        print_emscripten(emscripten)
+    elif sys.platform == "linux":
         print_glibc()
-    tree = cargo("tree", "--edges", "normal,no-proc-macro", "--prefix", "none")
+    target = ["--target", "wasm32-unknown-emscripten"] if emscripten else []
+    tree = cargo("tree", "--edges", "normal,no-proc-macro", "--prefix", "none", *target)
+    printed: dict[str, str] = {}
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()[1:]}
     for package in json.loads(cargo("metadata", "--format-version", "1"))["packages"]:
         if (package["name"], "v" + package["version"]) not in linked:
@@ -42,7 +56,9 @@ def main() -> None:
         print(f"==== {package['name']} {package['version']}: {package['license']}\n")
         for path in sorted(Path(package["manifest_path"]).parent.rglob("*")):
             if path.is_file() and path.name.upper().startswith(LICENCE_FILES):
-                print(path.read_text(encoding="utf-8", errors="replace"))
+                text, source = path.read_text(encoding="utf-8", errors="replace"), f"{path.name} of {package['name']}"
+                print(f"{path.name}: the same text as {printed[text]}, above.\n" if text in printed else text)
+                printed.setdefault(text, source)
 
 
 if __name__ == "__main__":

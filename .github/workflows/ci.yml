@@ -33,6 +33,20 @@ jobs:
         env:
           RESULT: ${{ steps.action.outcome }} ${{ steps.action.outputs.verdict }} ${{ steps.action.outputs.exit-code }}
 
+  playground:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: cargo build --locked --release
+      - run: .ci/playground test target/release/rollproof
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: playground-screenshots
+          path: target/playground/shots/
+
   compatibility:
     runs-on: ubuntu-24.04
     timeout-minutes: 45

@@ -8,7 +8,21 @@ permissions:
   contents: read
 
 jobs:
+  playground:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/playground
+      - uses: actions/upload-artifact@v4
+        with:
+          name: playground
+          path: target/playground/playground.html
+          if-no-files-found: error
+
   archive:
+    needs: playground
     strategy:
       matrix:
         # The chroot check of .ci/release needs root or a user namespace that an ordinary user may create.
@@ -29,7 +43,13 @@ jobs:
           mkdir -p target/dist-archive
           cd target/dist-archive
           apt-get download "glibc-source=$(dpkg-query --show --showformat='${Version}' libc6-dev)"
+      - uses: actions/download-artifact@v4
+        with:
+          name: playground
+          path: target
       - run: .ci/release
+        env:
+          ROLLPROOF_PLAYGROUND: target/playground.html
       - name: Check the container image
         if: runner.os == 'Linux'
         run: |

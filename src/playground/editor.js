@@ -1,0 +1,151 @@
+// An editor with a tab for each file, which shows findings below their lines.
+import { defaultKeymap, history, historyKeymap, indentWithTab } from "@codemirror/commands";
+import { StreamLanguage, syntaxHighlighting } from "@codemirror/language";
+import { shell } from "@codemirror/legacy-modes/mode/shell";
+import { toml } from "@codemirror/legacy-modes/mode/toml";
+import { yaml } from "@codemirror/legacy-modes/mode/yaml";
+import { Annotation, EditorState, StateEffect, StateField } from "@codemirror/state";
+import { Decoration, EditorView, WidgetType, keymap, lineNumbers, placeholder } from "@codemirror/view";
+import { classHighlighter } from "@lezer/highlight";
+import { arrowKeys, element, markSelected } from "./dom.js";
+
+const LANGUAGES = new Map(Object.entries({ yaml, yml: yaml, json: yaml, toml, sh: shell }));
+/** Marks a change that the page made, not the user. */
+const byPage = Annotation.define();
+const setNotes = StateEffect.define();
+
+class Note extends WidgetType {
+  constructor(note) {
+    super();
+    this.note = note;
+  }
+
+  toDOM() {
+    const { label, message } = this.note;
+    return element("div", { className: `line-note ${label}` }, element("b", {}, label), " ", message);
+  }
+}
+
+const notesField = StateField.define({
+  create: () => Decoration.none,
+  update(decorations, { effects, changes, newDoc }) {
+    const notes = effects.find((effect) => effect.is(setNotes))?.value;
+    if (!notes) return decorations.map(changes);
+    const end = (note) => newDoc.line(Math.max(1, Math.min(note.line, newDoc.lines))).to;
+    const widget = (note) => Decoration.widget({ widget: new Note(note), block: true, side: 1 }).range(end(note));
+    return Decoration.set(notes.map(widget), true);
+  },
+  provide: (field) => EditorView.decorations.from(field),
+});
+
+export class Editor {
+  #states = new Map();
+  #counts = new Map();
+  #tabs = element("div", { className: "files", role: "tablist", ariaLabel: "Files" });
+  #view;
+  #onEdit;
+  /** The name of the file that is shown. */
+  current;
+
+  /** `onEdit` is called when the user changes a file. */
+  constructor(parent, onEdit) {
+    this.#onEdit = onEdit;
+    parent.append(this.#tabs);
+    arrowKeys(this.#tabs);
+    this.#view = new EditorView({ parent });
+    parent.append(element("p", { className: "note" }, "Tab indents. To leave the editor, press Escape, then Tab."));
+  }
+
+  get files() {
+    return new Map([...this.#states].map(([name, state]) => [name, state.doc.toString()]));
+  }
+
+  has(name) {
+    return this.#states.has(name);
+  }
+
+  /** Replaces all files, and forgets their history. */
+  open(files, first = files.keys().next().value) {
+    this.#states = new Map([...files].map(([name, content]) => [name, this.#state(name, content)]));
+    this.#counts.clear();
+    this.show(first);
+  }
+
+  /** Sets or adds one file. The user can undo the change of a file that existed. */
+  write(name, content) {
+    const old = this.#states.get(name)?.doc.toString();
+    if (old === undefined) {
+      this.#states.set(name, this.#state(name, content));
+      this.#drawTabs();
+    } else if (old !== content) {
+      let from = 0;
+      while (from < old.length && old[from] === content[from]) from += 1;
+      const changes = { from, to: old.length, insert: content.slice(from) };
+      this.#dispatch(name, { changes, annotations: byPage.of(true), selection: { anchor: from }, scrollIntoView: true });
+    }
+  }
+
+  show(name) {
+    this.current = name;
+    this.#view.setState(this.#states.get(name));
+    this.#drawTabs();
+  }
+
+  reveal(name, line) {
+    this.show(name);
+    const { doc } = this.#view.state;
+    const anchor = doc.line(Math.max(1, Math.min(line, doc.lines))).from;
+    this.#view.dispatch({ selection: { anchor }, effects: EditorView.scrollIntoView(anchor, { y: "center" }) });
+    this.#view.focus();
+  }
+
+  /** Replaces all notes. Each has a `file`, a `line`, a `label` and a `message`. */
+  annotate(notes) {
+    for (const name of this.#states.keys()) {
+      const own = notes.filter((note) => note.file === name);
+      this.#counts.set(name, own.length);
+      this.#dispatch(name, { effects: setNotes.of(own) });
+    }
+    this.#drawTabs();
+  }
+
+  #dispatch(name, change) {
+    if (name === this.current) this.#view.dispatch(change);
+    else this.#states.set(name, this.#states.get(name).update(change).state);
+  }
+
+  #state(name, doc) {
+    const language = LANGUAGES.get(name.split(".").pop());
+    const extensions = [
+      lineNumbers(),
+      history(),
+      keymap.of([...defaultKeymap, ...historyKeymap, indentWithTab]),
+      language ? StreamLanguage.define(language) : [],
+      syntaxHighlighting(classHighlighter),
+      notesField,
+      placeholder("Paste text here, or drop files."),
+      EditorView.lineWrapping,
+      EditorView.contentAttributes.of({ "aria-label": name }),
+      // The page opens dropped files, instead of inserting their text.
+      EditorView.domEventHandlers({ drop: (event) => event.dataTransfer.files.length > 0 }),
+      EditorView.updateListener.of(({ state, docChanged, transactions }) => {
+        if (transactions.length > 0) this.#states.set(name, state);
+        if (docChanged && !transactions.some((change) => change.annotation(byPage))) this.#onEdit(name);
+      }),
+    ];
+    return EditorState.create({ doc, extensions });
+  }
+
+  #drawTabs() {
+    const hadFocus = this.#tabs.contains(document.activeElement);
+    const tab = (name) => {
+      const button = element("button", { type: "button", role: "tab", onclick: () => this.show(name) }, name);
+      const count = this.#counts.get(name);
+      if (count) button.append(element("span", { className: "count", title: "Findings in this file" }, String(count)));
+      markSelected(button, name === this.current);
+      return button;
+    };
+    this.#tabs.replaceChildren(...[...this.#states.keys()].map(tab));
+    if (hadFocus) this.#tabs.querySelector('[aria-selected="true"]').focus();
+  }
+}

@@ -1,0 +1,256 @@
+// The Labs tab: the directory of `rollproof lab start`, with an editor and the lab's shell.
+import { marked } from "marked";
+import { split } from "shlex";
+import { $, element, option, styled } from "./dom.js";
+import { Editor } from "./editor.js";
+import { below, download, downloadZip, moveInto, text } from "./files.js";
+import { PARTS, showReport } from "./frame.js";
+import * as progress from "./progress.js";
+import { Runner, describeFailure } from "./runner.js";
+import { Terminal } from "./terminal.js";
+
+/** How long after the last key the cluster is drawn again, in milliseconds. */
+const TYPING_PAUSE = 700;
+/** The folder through which `shell --step` replies. */
+const STEP = "step";
+const SESSION = `${STEP}/commands.sh`;
+
+const folderOf = (number) => `lab-${String(number).padStart(2, "0")}`;
+const isEditable = (name) => /^[^/]+\.(ya?ml|toml|sh)$/.test(name);
+
+export class Labs {
+  #runner = new Runner($("lab-status"));
+  #editor = new Editor($("lab-editor"), (name) => this.#edited(name));
+  #terminal = new Terminal({
+    enter: (line) => this.#queue(() => this.#enter(line)),
+    complete: (line) => this.#queue(() => this.#complete(line)).then((lines) => lines ?? []),
+    interrupt: () => this.#interrupt(),
+  });
+  #catalog = [];
+  #tasks = Promise.resolve();
+  /** Counts the interruptions, each of which drops the queued tasks. */
+  #epoch = 0;
+  #timer;
+  #number;
+  /** The open lab, as `progress.load` returns it. */
+  #lab;
+  /** What commands wrote into the lab's directory, such as reports. It is not stored. */
+  #written = new Map();
+  /** The lines of a command that is not complete yet. */
+  #unfinished = "";
+
+  constructor() {
+    $("lab").onchange = () => (location.hash = `#labs/${$("lab").value}`);
+    $("lab-check").onclick = () => this.#queue(() => this.#ask("check"));
+    $("lab-hint").onclick = () => this.#queue(() => this.#ask("hint"));
+    $("lab-reset").onclick = () => confirm("Discard your work on this lab?") && this.open(this.#number, { reset: true });
+    $("export-form").onsubmit = (event) => {
+      event.preventDefault();
+      this.#export();
+    };
+  }
+
+  /** Opens a lab, or the current one. */
+  open(number = this.#number, { reset = false } = {}) {
+    if (this.#lab && number === this.#number && !reset) return;
+    this.#interrupt();
+    this.#queue(async () => {
+      if (this.#catalog.length === 0) this.#catalog = await this.#runner.json(["lab"]);
+      const next = this.#catalog.find(({ lab }) => !progress.load(lab)?.passed) ?? this.#catalog[0];
+      const entry = this.#catalog.find(({ lab }) => lab === number) ?? next;
+      const started = await this.#runner.run(["lab", "start", String(entry.lab), "lab", "-o", "json"]);
+      const files = new Map([...below("lab", started.files)].map(([name, content]) => [name, text(content)]));
+      this.#number = entry.lab;
+      this.#lab = (!reset && progress.load(entry.lab)) || { files, passed: false };
+      this.#written = new Map();
+      if (reset) this.#save();
+      history.replaceState(null, "", `#labs/${entry.lab}`);
+      this.#describe(entry);
+      const first = JSON.parse(started.stdout).file.slice("lab/".length);
+      const shown = [...this.#lab.files].filter(([name]) => isEditable(name));
+      this.#editor.open(new Map([[first, this.#lab.files.get(first)], ...shown]));
+      this.#terminal.clear();
+      this.#terminal.print("Nothing that you type is executed. Try `kubectl get nodes`, or `help`.");
+      await this.#step({ command: "" });
+    });
+  }
+
+  #describe({ lab, title, minutes, chapter, text: task, may_change: open }) {
+    $("lab-title").textContent = `Lab ${lab}: ${title}`;
+    $("lab-about").textContent = `About ${minutes} minutes. The Kubernetes Workshop, chapter 18: ${chapter}.`;
+    // Only built-in labs are shown, so this is never a user's text.
+    $("task").innerHTML = marked.parse(task);
+    $("may-change").replaceChildren(...open.map((key) => element("li", {}, element("code", {}, key))));
+    $("may-change").parentElement.hidden = open.length === 0;
+    $("grade").replaceChildren();
+    $("cluster").replaceChildren();
+    this.#list();
+  }
+
+  #list() {
+    const passed = this.#catalog.filter(({ lab }) => progress.load(lab)?.passed);
+    const entry = (it) => option(it.lab, `${it.lab}. ${it.title}${passed.includes(it) ? " ✓" : ""}`);
+    $("lab").replaceChildren(...this.#catalog.map(entry));
+    $("lab").value = this.#number;
+    $("passed").textContent = `${passed.length} of ${this.#catalog.length} passed`;
+  }
+
+  /** Runs `task` after the earlier ones, so that typing ahead works. */
+  #queue(task) {
+    const epoch = this.#epoch;
+    const attempt = async () => {
+      if (epoch !== this.#epoch) return undefined;
+      $("labs").ariaBusy = "true";
+      try {
+        return await task();
+      } catch (error) {
+        // As in a real terminal, cancelling a command also drops those typed after it.
+        if (epoch === this.#epoch) this.#epoch += 1;
+        return this.#terminal.print(describeFailure(error));
+      } finally {
+        $("labs").ariaBusy = "false";
+      }
+    };
+    return (this.#tasks = this.#tasks.then(attempt));
+  }
+
+  #interrupt() {
+    clearTimeout(this.#timer);
+    this.#epoch += 1;
+    this.#unfinished = "";
+    if (this.#terminal.prompt === "> ") this.#terminal.prompt = "$ ";
+    this.#runner.cancel();
+  }
+
+  #save() {
+    progress.save(this.#number, this.#lab);
+    this.#list();
+  }
+
+  #setFile(name, content) {
+    this.#lab.files.set(name, content);
+    if (!isEditable(name)) return;
+    this.#lab.passed = false;
+    $("grade").replaceChildren();
+  }
+
+  #edited(name) {
+    this.#setFile(name, this.#editor.files.get(name));
+    const restarts = this.#lab.session !== undefined && name !== "answers.toml";
+    if (restarts) {
+      this.#lab.session = undefined;
+      this.#terminal.print(`${name} changed, so the cluster starts again.`);
+    }
+    this.#save();
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#queue(() => this.#step({ command: "" }, { isQuiet: true })), TYPING_PAUSE);
+  }
+
+  /** Runs `rollproof ARGS` in the lab's directory, and keeps what it changes there. */
+  async #run(args, stdin) {
+    const [lab, cwd] = [this.#lab, folderOf(this.#number)];
+    const [before, session] = [new Map(lab.files), lab.session];
+    const files = moveInto(cwd, new Map([...this.#written, ...before]));
+    if (session !== undefined) files.set(SESSION, session);
+    const result = await this.#runner.run(["--color=always", ...args], files, { cwd, stdin });
+    result.isCurrent = [...before].every(([name, content]) => lab.files.get(name) === content);
+    result.reports = [];
+    for (const [name, bytes] of below(cwd, result.files)) {
+      if (!before.has(name) && name !== ".hints") {
+        if (name.endsWith(".html") && text(bytes) !== text(this.#written.get(name) ?? "")) result.reports.push(name);
+        this.#written.set(name, bytes);
+      } else if (text(bytes) !== before.get(name) && lab.files.get(name) === before.get(name)) {
+        this.#setFile(name, text(bytes));
+        if (isEditable(name)) this.#editor.write(name, text(bytes));
+      }
+    }
+    if (result.isCurrent && result.files.has(SESSION)) lab.session = text(result.files.get(SESSION));
+    if (lab.session !== session || [...lab.files].some(([name, content]) => before.get(name) !== content)) this.#save();
+    return result;
+  }
+
+  #print({ output, reports }) {
+    this.#terminal.print(output);
+    for (const name of reports) {
+      const onclick = () => download(name.split("/").pop(), this.#written.get(name));
+      this.#terminal.append(element("button", { type: "button", className: "link", onclick }, `Download ${name}`));
+    }
+  }
+
+  async #enter(line) {
+    this.#terminal.echo(line);
+    const command = this.#unfinished + line;
+    const [name] = command.trim().split(/\s+/);
+    this.#unfinished = "";
+    if (command.trim() === "clear") this.#terminal.clear();
+    else if (command.trim() === "reload") await this.#reload();
+    else if (/^(rollproof +lab +)?(check|hint)$/.test(command.trim())) await this.#ask(command.trim().split(" ").pop(), true);
+    else if (name === "rollproof") await this.#rollproof(command);
+    else if (name) await this.#step({ command });
+  }
+
+  async #reload() {
+    this.#lab.session = undefined;
+    this.#save();
+    this.#terminal.print("The cluster starts again from your files.");
+    await this.#step({ command: "" });
+  }
+
+  async #rollproof(command) {
+    if (command.endsWith("\\")) return this.#continue(command);
+    this.#terminal.prompt = "$ ";
+    let args;
+    try {
+      args = split(command.replaceAll("\\\n", "")).slice(1);
+    } catch (error) {
+      return this.#terminal.print(`error: ${error.message}`);
+    }
+    if (args[0] === "shell") this.#terminal.print("This terminal is already the lab's shell, and saves as you type.");
+    else if (args[0] === "lab" && args[1] === "watch") this.#terminal.print("Here, type `check` after you edit a file.");
+    else this.#print(await this.#run(args));
+  }
+
+  #continue(command) {
+    this.#unfinished = `${command}\n`;
+    this.#terminal.prompt = "> ";
+  }
+
+  /** Runs `lab check` or `lab hint`. */
+  async #ask(action, inTerminal = false) {
+    const { code, output, isCurrent } = await this.#run(["lab", action]);
+    if (inTerminal) this.#terminal.print(output);
+    else $("grade").replaceChildren(...styled(output));
+    if (action === "check" && isCurrent) {
+      this.#lab.passed = code === 0;
+      this.#save();
+    }
+  }
+
+  async #shell(request) {
+    const result = await this.#run(["shell", "--quiet", "--step", `../${STEP}`], JSON.stringify(request));
+    const reply = result.files.get(`${STEP}/reply.json`);
+    return { result, reply: reply && JSON.parse(text(reply)) };
+  }
+
+  async #step(request, { isQuiet = false } = {}) {
+    const { result, reply } = await this.#shell(request);
+    if (reply?.is_incomplete) return this.#continue(request.command);
+    if (!isQuiet) this.#print(result);
+    this.#terminal.prompt = `${reply?.host ?? ""}$ `;
+    if (reply?.replay) showReport($("cluster"), reply.replay, { title: "The cluster", part: PARTS.cluster, at: reply.at_s });
+    else if (!reply) $("cluster").replaceChildren(element("pre", { className: "output" }, ...styled(result.output)));
+  }
+
+  async #complete(line) {
+    return (await this.#shell({ complete: line })).reply?.completions;
+  }
+
+  /** Writes the labs that were worked on into a folder with the student's name, as `lab status` expects. */
+  #export() {
+    const name = $("student").value.trim().replace(/[^\p{L}\p{N}_-]+/gu, "-").replace(/^-+|-+$/g, "") || "student";
+    const own = ({ lab }) => [...moveInto(`${name}/${folderOf(lab)}`, progress.load(lab)?.files ?? [])];
+    const files = new Map(this.#catalog.flatMap(own));
+    if (files.size > 0) downloadZip(`${name}.zip`, files);
+    else $("grade").textContent = "There is nothing to export yet.";
+  }
+}

@@ -1,0 +1,129 @@
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
+import { test } from "node:test";
+import { frame, native, open, paste, shot, tempDir, unzip } from "./harness.mjs";
+
+const solution = (lab, name) => readFileSync(`src/lab/builtin/${lab}/solution/${name}`, "utf8");
+const idle = (page) => page.waitForSelector('#labs[aria-busy="false"]');
+
+async function choose(page, number) {
+  await page.selectOption("#lab", String(number));
+  await page.getByRole("heading", { name: `Lab ${number}:` }).waitFor();
+  await idle(page);
+}
+
+/** Types a line into the terminal, and returns what it printed. */
+async function type(page, line) {
+  const before = await page.locator("#log > div").count();
+  await page.fill("#line", line);
+  await page.keyboard.press("Enter");
+  await idle(page);
+  return (await page.locator("#log > div").allTextContents()).slice(before + 1).join("\n");
+}
+
+async function press(page, button) {
+  await page.locator("#labs").getByRole("button", { name: button, exact: true }).click();
+  await idle(page);
+  return page.textContent("#grade");
+}
+
+test("labs are solved, survive a reload, and are graded from the export", async (t) => {
+  const page = await open(t, "#labs/1");
+  await idle(page);
+  assert.match(await press(page, "Check"), /^✗/);
+  assert.match(await press(page, "Hint"), /1 of/);
+  await paste(page, solution("why-ha", "plan.toml"));
+  assert.match(await press(page, "Check"), /^✓/);
+
+  await choose(page, 2);
+  await type(page, "kubectl cordon workers-1");
+  await (await frame(page, "cluster")).getByText("cordoned").waitFor();
+  assert.match(await type(page, "undo"), /Undone/);
+  await type(page, "ssh master-3");
+  assert.equal(await page.textContent("#prompt"), "master-3$ ");
+  await type(page, "sudo etcdctl snapshot save backup.db");
+  await type(page, "exit");
+  await type(page, "kops set cluster spec.kubernetesVersion=1.15.7");
+  await type(page, "kops update cluster --yes");
+  assert.match(await type(page, "kops rolling-update cluster --yes"), /exit code 1/);
+  await page.reload();
+  await idle(page);
+  await type(page, "ssh master-3 sudo etcdctl snapshot restore backup.db");
+  await type(page, "kops validate cluster --wait 10m");
+  await type(page, "kops rolling-update cluster --yes");
+  assert.match(await type(page, "check"), /^✓/);
+
+  await choose(page, 6);
+  assert.match(await type(page, "rollproof run plan.toml --runbook runbook.sh"), /REFUTED/);
+  await type(page, "undo");
+  await type(page, "kops rolling-update cluster --instance-group-roles Node --yes");
+  assert.match(await press(page, "Check"), /^✓/);
+
+  await choose(page, 13);
+  assert.match(await type(page, "kubectl drain workers-1 --ignore-daemonsets --timeout=20s"), /disruption budget/);
+  assert.match(await type(page, "kubectl get pdb"), /ALLOWED DISRUPTIONS/);
+  await frame(page, "cluster");
+  await shot(page, "labs");
+  await paste(page, solution("budget", "web.yaml"));
+  assert.match(await press(page, "Check"), /^✓/);
+
+  await choose(page, 3);
+  await type(page, "kubectl cordon workers-1");
+  await page.reload();
+  await idle(page);
+  assert.equal(await page.textContent("#passed"), "4 of 18 passed");
+  const dir = tempDir(t);
+  await page.fill("#student", "../ada");
+  await unzip(page, "Export progress", dir);
+  assert.deepEqual(readdirSync(dir), ["ada"]);
+  const graded = JSON.parse(native(["lab", "status", "ada", "-o", "json"], dir).stdout);
+  assert.deepEqual(graded.labs.map(({ lab, state }) => [lab, state === "passed"]), [[1, true], [2, true], [3, false], [6, true], [13, true]]);
+
+  await choose(page, 13);
+  await press(page, "Start over");
+  assert.equal(await page.textContent("#passed"), "3 of 18 passed");
+});
+
+test("every lab opens with its cluster, and passes with its reference solution", async (t) => {
+  const page = await open(t, "#labs/1");
+  await idle(page);
+  for (const { lab, name } of JSON.parse(native(["lab", "-o", "json"]).stdout)) {
+    await choose(page, lab);
+    await (await frame(page, "cluster")).waitForSelector("#pools .card");
+    const folder = `src/lab/builtin/${name}`;
+    const answers = [...readFileSync(`${folder}/lab.toml`, "utf8").matchAll(/^key = "(.*)"\ntext = [^]*?^answers = \[(".*?")/gm)];
+    const files = answers.length > 0
+      ? [["answers.toml", answers.map(([, key, answer]) => `${key} = ${answer}\n`).join("")]]
+      : readdirSync(`${folder}/solution`).map((file) => [file, solution(name, file)]);
+    for (const [file, text] of files) {
+      await page.locator("#labs").getByRole("tab", { name: file }).click();
+      await paste(page, text);
+    }
+    assert.match(await press(page, "Check"), /^✓/, name);
+  }
+});
+
+test("the terminal completes, continues lines, and runs the commands of a task", async (t) => {
+  const page = await open(t, "#labs/17");
+  await idle(page);
+  await page.fill("#line", "kubectl cord");
+  await page.keyboard.press("Tab");
+  await page.waitForFunction(() => document.getElementById("line").value === "kubectl cordon ");
+  await type(page, "for node in workers-1 workers-2; do");
+  assert.equal(await page.textContent("#prompt"), "> ");
+  assert.match(await type(page, "kubectl cordon $node; done"), /workers-2 cordoned/);
+  assert.match(await type(page, "kubectl get nodes"), /SchedulingDisabled/);
+  await type(page, "reload");
+  assert.doesNotMatch(await type(page, "kubectl get nodes"), /SchedulingDisabled/);
+  assert.match(await type(page, "rm -rf /"), /^error: /);
+  await type(page, "rollproof prove plan.toml \\");
+  assert.match(await type(page, "--faults 0"), /REFUTED/);
+});
+
+test("a runbook that does not run is not replaced by what is typed", async (t) => {
+  const page = await open(t, "#labs/3");
+  await idle(page);
+  await paste(page, "kubectl drian workers-1\n");
+  assert.match(await type(page, "kubectl get nodes"), /runbook.sh does not run to its end/);
+  assert.equal((await page.textContent("#labs .cm-content")).trim(), "kubectl drian workers-1");
+});
