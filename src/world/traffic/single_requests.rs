@@ -359,11 +359,9 @@ impl ClientGroup {
             && within_retry_budget(spec.retry_budget, self.single_requests.retried, self.single_requests.sent)
         {
             self.single_requests.retried += 1;
-            // An `Overload` failure takes no further time to notice: the request has already timed out in the pod's
-            // queue.
-            let time_to_notice =
-                if loss == LossCause::Overload { Span::ZERO } else { failure_detection_delay(loss, spec.timeout) };
-            let wait = time_to_notice + spec.retry_backoff;
+            // The client's timeout has been running since the attempt began.
+            let waited = ctx.now.since(request.started_at);
+            let wait = failure_detection_delay(loss, spec.timeout).saturating_sub(waited) + spec.retry_backoff;
             let again = IndividualRequest {
                 retries_left: request.retries_left - 1,
                 state: IndividualRequestState::Failed,

@@ -2,9 +2,10 @@
 
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
 use crate::base::Span;
-use crate::world::ids::GroupId;
+use crate::engine::Dist;
+use crate::world::ids::{AppId, GroupId};
 use crate::world::messages::LossCause;
-use crate::world::spec::{Connections, OnSigterm};
+use crate::world::spec::{Connections, OnSigterm, RequestModel};
 use crate::world::store::Endpoint;
 
 /// Cuts a worker's network link at 10 s and removes its pod from the client's rules 38 s later.
@@ -110,4 +111,23 @@ fn streams_are_dropped_by_an_exit_but_reconnect_after_a_graceful_drain() {
     // Go's `Server.Shutdown` does not close open streams, so they are dropped at SIGKILL.
     let close = run(OnSigterm::CloseIdle);
     assert!(close.lost_by(LossCause::StreamDropped) > 0);
+}
+
+#[test]
+fn an_unanswered_request_is_retried_one_timeout_after_it_was_sent() {
+    let spec = spec_with_one_group(|spec, group| {
+        spec.apps[AppId(0)].latency = Dist::Fixed(Span::millis(900));
+        (group.settling, group.retries) = (RequestModel::PerRequest, 1);
+        (group.timeout, group.retry_backoff) = (Span::secs(1), Span::ZERO);
+    });
+    let mut harness = Harness::new(spec, 5, 1);
+    harness.set_network_link(harness.workers[0], false, 10_000);
+    let mut retries_by = |millis| {
+        harness.run_until(millis);
+        let ledger = &harness.traffic.ledgers()[GroupId(0)];
+        ledger.attempts - ledger.sent
+    };
+    // The oldest request in flight was sent at 9.1 s, and 100 are sent per second.
+    assert_eq!(retries_by(10_050), 0);
+    assert!((50..=110).contains(&retries_by(10_900)));
 }
