@@ -28,6 +28,18 @@ struct TrackedRollout {
     last_progress_at: Time,
 }
 
+impl TrackedRollout {
+    /// A new template counts as progress.
+    fn observe(&mut self, revision: u32, counts: RolloutPodCounts, now: Time) {
+        let before = self.counts;
+        let progressed = counts.updated > before.updated || counts.old < before.old || counts.ready > before.ready;
+        if progressed || revision != self.template_revision {
+            self.last_progress_at = now;
+        }
+        (self.template_revision, self.counts) = (revision, counts);
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct RolloutProgressTracker {
     rollouts: Vec<TrackedRollout>,
@@ -53,17 +65,7 @@ impl RolloutProgressTracker {
             return;
         };
         match tracked {
-            Some(index) if self.rollouts[index].template_revision == template_revision => {
-                let rollout = &mut self.rollouts[index];
-                let before = std::mem::replace(&mut rollout.counts, counts);
-                if counts.updated > before.updated || counts.old < before.old || counts.ready > before.ready {
-                    rollout.last_progress_at = ctx.now;
-                }
-            }
-            Some(index) => {
-                self.rollouts[index].template_revision = template_revision;
-                self.rollouts[index].last_progress_at = ctx.now;
-            }
+            Some(index) => self.rollouts[index].observe(template_revision, counts, ctx.now),
             None => {
                 self.rollouts.push(TrackedRollout { app, template_revision, counts, last_progress_at: ctx.now });
                 schedule_deadline_check(app, ctx.now + ctx.spec.apps[app].rollout.progress_deadline, manager, ctx);
@@ -116,4 +118,22 @@ fn rollout_revision_counts_and_is_complete(
     }
     let complete = counts.updated == deployment.replicas && counts.old == 0 && counts.ready >= deployment.replicas;
     Some((deployment.template, counts, complete))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Span;
+
+    #[test]
+    fn the_first_pod_of_a_new_template_is_progress() {
+        let at = |secs| Time::ZERO + Span::secs(secs);
+        let counts = |updated, old| RolloutPodCounts { updated, old, ready: 3 };
+        let mut rollout =
+            TrackedRollout { app: AppId(0), template_revision: 1, counts: counts(2, 2), last_progress_at: at(0) };
+        rollout.observe(2, counts(0, 4), at(100));
+        rollout.observe(2, counts(1, 4), at(200));
+        rollout.observe(2, counts(1, 4), at(300));
+        assert_eq!(rollout.last_progress_at, at(200));
+    }
 }
