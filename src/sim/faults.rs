@@ -102,14 +102,17 @@ impl FaultInjector {
             scripted_changes: Vec::new(),
             fixed_times: None,
         };
-        for index in 0..faults.specs.len() {
-            match faults.specs[index].trigger {
-                Trigger::At(at) => faults.schedule_injection(index, at, world),
-                Trigger::Every(mean) => faults.schedule_next_recurrence(index, mean, world),
-                Trigger::Phase { .. } => {}
-            }
-        }
+        (0..faults.specs.len()).for_each(|index| faults.arm(index, world));
         faults
+    }
+
+    /// Schedules a fault by its own trigger. One that waits for a phase is scheduled when that phase starts.
+    fn arm(&mut self, index: usize, world: &mut World) {
+        match self.specs[index].trigger {
+            Trigger::At(at) => self.schedule_injection(index, at.max(world.now()), world),
+            Trigger::Every(mean) => self.schedule_next_recurrence(index, mean, world),
+            Trigger::Phase { .. } => {}
+        }
     }
 
     pub(super) fn fault_labels(&self, world: &World) -> Vec<String> {
@@ -151,13 +154,19 @@ impl FaultInjector {
     }
 
     pub(super) fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
+        let index = self.register(fault, world);
+        match at {
+            Some(at) => self.schedule_injection(index, at, world),
+            None => self.arm(index, world),
+        }
+    }
+
+    fn register(&mut self, fault: FaultSpec, world: &World) -> usize {
         self.random_streams.push(new_fault_random_stream(&self.specs, &fault, world));
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
         self.states.push(FaultState::AwaitingTrigger);
         self.first_injection_and_count.push(None);
-        if let Some(at) = at {
-            self.schedule_injection(self.states.len() - 1, at, world);
-        }
+        self.states.len() - 1
     }
 
     pub(super) fn add_fault_with_backdated_queue_order(
@@ -167,8 +176,7 @@ impl FaultInjector {
         at: Time,
         world: &mut World,
     ) {
-        let index = self.states.len();
-        self.add_fault(fault, None, world);
+        let index = self.register(fault, world);
         self.replace_fault_state(index, FaultState::Scheduled(at));
         let event = Event::Fault(FaultId::from_index(index));
         world.effects().queue.push_ahead_of_newer_same_time_events(scheduled_event_count, at, event);

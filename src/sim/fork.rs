@@ -164,8 +164,8 @@ impl Simulation {
         self.statistics.apps[app].healthy_min
     }
 
-    /// Adds a fault that fires at `at`. If `at` is `None`, it fires when the upgrade phase in its trigger next starts;
-    /// a trigger that is a time or a rate is not scheduled.
+    /// Adds a fault that fires at `at`. If `at` is `None`, it fires as its trigger says: at that time, or now if the
+    /// time has passed; at that rate from now on; or when that upgrade phase next starts.
     pub fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>) {
         self.faults.add_fault(fault, at, &mut self.world);
     }

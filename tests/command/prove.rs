@@ -98,6 +98,21 @@ fn five_etcd_members_survive_one_fault_but_not_two_or_a_zone_outage() {
 }
 
 #[test]
+fn a_fault_added_without_a_time_fires_as_its_trigger_says() {
+    let scenario = control_plane_only_scenario(3, "");
+    let crash = &TargetedFault::all(&[find("scheduler-crash").expect("a kind")], &scenario.spec)[0];
+    for trigger in [Trigger::At(Time::ZERO + Span::secs(90)), Trigger::Every(Span::secs(60))] {
+        let fault = crash.when(trigger);
+        let mut added = Simulation::new(&scenario, 7, false).expect("the simulation starts");
+        added.add_fault(fault.clone(), None);
+        let added = added.complete(&scenario, RunOptions::default()).expect("the run finishes").outcome;
+        let table = with_faults(&scenario, &[fault.keys(&scenario.spec)]);
+        let stated = scenario::from_table("masters", table, &Extensions::new()).expect("a scenario");
+        assert_eq!(added.digest, run(&stated, 7, RunOptions::default()).expect("the run finishes").outcome.digest);
+    }
+}
+
+#[test]
 fn fault_added_to_a_cloned_run_equals_the_same_fault_in_the_scenario() {
     let scenario = control_plane_only_scenario(3, "");
     let kinds = [
