@@ -188,6 +188,22 @@ fn an_l2_announcing_node_without_a_pod_drops_traffic_with_the_local_policy() {
     assert!(longest_outage_secs(&local) > 30.0 && (10.0..21.0).contains(&longest_outage_secs(&any_node)));
 }
 
+#[test]
+fn a_list_of_l2_service_selectors_announces_only_the_services_that_one_selects() {
+    let profile = "name = \"lan\"\n[l2]\npreset = \"cilium\"\npolicy_kind = \"Announcement\"\n\
+                   service_selector = \"spec.selectors\"\n";
+    let announced = |selectors: &str| {
+        let policy =
+            object_yaml("example.com/v1 Announcement", "shop/lan", &format!("spec: {{selectors: {selectors}}}"));
+        let manifests = web_manifests("type: LoadBalancer") + &policy;
+        let directory = TestDir::with_files(&[("in.yaml", &manifests), ("lan.toml", profile)]);
+        directory.run("import in.yaml --profile lan.toml").stdout.contains("l2_announcement")
+    };
+    assert!(!announced("[{matchLabels: {a: b}}]"));
+    assert!(announced("[{matchLabels: {a: b}}, {matchLabels: {io.kubernetes.service.name: web}}]"));
+    assert!(announced("[]"));
+}
+
 /// Returns the manifests of the workload `shop/web` behind a Gateway. The GatewayClass gets this `controllerName` and
 /// the YAML in `class_fields`.
 fn web_behind_gateway(controller: &str, class_fields: &str) -> String {

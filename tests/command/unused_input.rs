@@ -75,6 +75,16 @@ fn a_facts_or_profile_entry_that_matches_nothing_is_a_gap() {
 }
 
 #[test]
+fn a_profile_condition_that_is_not_an_expression_is_an_error() {
+    for condition in ["{spec.on: true}", "[spec.on, [spec.off]]", "null"] {
+        let manifest = format!("$if: {condition}\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a}}\n");
+        let profile = format!("name = \"a\"\n[[creates]]\nfrom = \"Deployment.apps\"\nmanifest = '''\n{manifest}'''\n");
+        let output = web_with(&[("p.toml", &profile)]).run("import app --profile p.toml");
+        output.assert_code(2).assert_says("`$if` takes an expression").assert_says("p.toml:5");
+    }
+}
+
+#[test]
 fn facts_cannot_require_more_copies_in_sync_than_exist() {
     let dir = web_with(&[("f.toml", "workload.\"default/web\".replication = { copies = 2, min_in_sync = 5 }\n")]);
     dir.run("check app --facts f.toml").assert_code(2).assert_says("only 2 `copies`");

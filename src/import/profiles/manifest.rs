@@ -67,9 +67,10 @@ impl YamlTemplate {
             }
             YamlValue::Map(_) => {
                 let mut conditions = Vec::new();
-                let listed = yaml.field(YAML_TEMPLATE_IF_KEY).into_iter().flat_map(|all| all.list_items().chain([all]));
-                for (condition, text) in listed.filter_map(|condition| Some((condition, condition.text()?))) {
-                    match Expression::parse(text, variables) {
+                let given = yaml.map_entries().filter(|(key, _)| *key == YAML_TEMPLATE_IF_KEY);
+                for condition in given.flat_map(|(_, value)| value.one_or_many()) {
+                    let text = condition.text().ok_or_else(|| "`$if` takes an expression or a list of them".to_owned());
+                    match text.and_then(|text| Expression::parse(text, variables)) {
                         Ok(expression) => conditions.push(expression),
                         Err(text) => errors.push(ManifestTemplateError { line: condition.node.line, message: text }),
                     }

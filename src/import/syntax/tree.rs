@@ -123,6 +123,12 @@ impl<'a> YamlRef<'a> {
         items.iter().map(move |node| YamlRef { file_index: self.file_index, node })
     }
 
+    /// Iterates over the items of a list, or else over this value alone.
+    pub(crate) fn one_or_many(self) -> impl Iterator<Item = YamlRef<'a>> {
+        let is_list = matches!(self.node.value, YamlValue::List(_));
+        self.list_items().chain((!is_list).then_some(self))
+    }
+
     /// Iterates over the items of the list at a dotted path. Empty if there is no such list.
     pub(crate) fn items_at(self, path: &str) -> impl Iterator<Item = YamlRef<'a>> + Clone {
         self.get(path).into_iter().flat_map(YamlRef::list_items)

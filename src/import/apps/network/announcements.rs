@@ -84,9 +84,10 @@ fn l2_policy_selects_service(announcer: &L2Announcer, policy: &Object<'_>, servi
     let pools = pools.filter_map(YamlRef::text).collect_vec();
     let mut labels = service.labels();
     labels.extend([(CILIUM_SERVICE_NAMESPACE_LABEL, service.namespace), (CILIUM_SERVICE_NAME_LABEL, service.name)]);
+    let selectors = field(&announcer.service_selector_path).into_iter().flat_map(YamlRef::one_or_many).collect_vec();
     class.is_none_or(|class| announcer.load_balancer_classes.iter().any(|pattern| pattern.fits(class)))
         && pool.is_none_or(|pool| pools.is_empty() || pools.contains(&pool))
-        && field(&announcer.service_selector_path).is_none_or(|at| Selector::from_label_selector(at).fits(&labels))
+        && (selectors.is_empty() || selectors.iter().any(|at| Selector::from_label_selector(*at).fits(&labels)))
 }
 
 /// Sets `l2_speaker` to `speaker`, the workload that announces LoadBalancer addresses on layer 2 (such as MetalLB's
