@@ -36,6 +36,11 @@ impl Measurement {
     pub fn is_judged(&self) -> bool {
         self.load.is_none_or(|load| load <= LOAD_MAX)
     }
+
+    /// Whether a boolean parameter is true.
+    pub(super) fn is_set(&self, key: &str) -> bool {
+        self.params.get(key) == Some(&Value::Bool(true))
+    }
 }
 
 /// An error in a measurement file.

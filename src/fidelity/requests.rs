@@ -107,9 +107,8 @@ pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats,
 /// request and do not flush conntrack (`ctflush`). Stale conntrack entries from the previous run make these
 /// measurements lose requests even with an effective preStop hook.
 pub(super) fn drop_metrics_skewed_by_stale_conntrack(measurement: &Measurement, metrics: &mut Metrics) {
-    let says = |key: &str| measurement.params.contains_key(key);
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
-    if opens && says("version") && !says("ctflush") {
+    if opens && measurement.params.contains_key("version") && !measurement.is_set("ctflush") {
         let black_hole = FailureKind::BlackHole.name();
         metrics.0.retain(|row| row.name != SUCCESSFUL_REQUESTS_METRIC && !row.name.ends_with(black_hole));
     }

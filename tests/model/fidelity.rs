@@ -292,6 +292,23 @@ fn simulation_uses_the_parameters_recorded_with_each_measurement() {
     assert!((900.0..=1000.0).contains(&ok), "{ok} of 1000");
 }
 
+#[test]
+fn a_false_flag_in_a_measurement_equals_an_absent_one() {
+    let metrics = |key: &str, value: Option<bool>| {
+        let has_key = |line: &Measurement| line.params.contains_key(key) && line.params.contains_key("version");
+        let opens = |line: &Measurement| key == "staged" || line.params.get("keepalive") == Some(&false.into());
+        let files = read_measurements(&["masters.jsonl", "rollout.jsonl"]);
+        let mut line = files.into_iter().find(|line| has_key(line) && opens(line)).expect("a line has the flag");
+        line.params.remove(key);
+        line.params.extend(value.map(|value| (key.to_owned(), value.into())));
+        all_metrics(&compare_with_measurements(vec![line], 2, 1)).count()
+    };
+    for key in ["staged", "ctflush"] {
+        assert_eq!(metrics(key, Some(false)), metrics(key, None), "{key}");
+        assert!(metrics(key, Some(true)) > metrics(key, None), "{key}");
+    }
+}
+
 // Without a preStop hook, a real cluster refused 21 to 38 requests and black-holed 48 to 140; with a 5 s hook, none.
 #[test]
 fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
@@ -367,6 +384,8 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
         ),
         (r#"{"experiment":"etcdset","params":{"replicas":5},"result":{"steps":[]}}"#, "simulated only with 3"),
         (r#"{"experiment":"etcdset","params":{"prestop":5},"result":{"steps":[]}}"#, "simulated only with 0"),
+        (r#"{"experiment":"etcdset","params":{"etcd":"3.6.1"},"result":{"steps":[]}}"#, "only with \"3.4.16\""),
+        (r#"{"experiment":"etcdset","params":{"kubelet":"1.30.0"},"result":{"steps":[]}}"#, "only with \"1.34.3\""),
         (r#"{"experiment":"coredns","params":{"retries":2},"result":{"exited":1}}"#, "simulated only with 0"),
         (r#"{"experiment":"etcdkil","result":{}}"#, "did you mean \"etcdkill\"?"),
         (

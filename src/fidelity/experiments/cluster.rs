@@ -79,8 +79,8 @@ pub(in crate::fidelity) fn k8s_and_etcd_version_overrides(params: &ParamReader<'
     overrides
 }
 
-/// Checks the parameters that describe the Kubernetes 1.34.3 cluster, which its scenarios cannot vary. The versions of
-/// its components are only a record.
+/// Checks the parameters that describe the Kubernetes 1.34.3 cluster, which its scenarios cannot vary. Nodes are
+/// simulated at the version of the control plane, and the version of containerd is only a record.
 pub(super) fn require_1_34_cluster_params(params: &ParamReader<'_>) {
     params.require("workers", &json!(3));
     params.require("client_node", &json!("w3"));
@@ -89,9 +89,10 @@ pub(super) fn require_1_34_cluster_params(params: &ParamReader<'_>) {
     params.require("prestop", &json!(0));
     params.require("timeout_secs", &json!(1));
     params.require("evict_retry_secs", &json!(5));
-    for component in ["kubelet", "kube_proxy", "containerd"] {
-        params.text(component);
-    }
+    let version = Some(params.text("version")).filter(|version| !version.is_empty()).unwrap_or("1.34.3");
+    params.require("kubelet", &json!(version));
+    params.require("kube_proxy", &json!(version));
+    params.text("containerd");
 }
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,

@@ -111,7 +111,7 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
         append_failed_write_metrics(&failed, &begins, &mut rows);
         // API server exit times are comparable only if etcd was stopped last, which the `staged` parameter says.
         // Otherwise a third of the API servers exit quickly, a third after 20 s and a third never.
-        if measurement.params.contains_key("staged") {
+        if measurement.is_set("staged") {
             for (restart_index, exits) in exits.iter().flatten().enumerate() {
                 rows.seconds(Course, api_server_exit_metric_name(restart_index), Some(exits.api_server_exit_secs()));
             }

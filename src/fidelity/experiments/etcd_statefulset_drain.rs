@@ -39,6 +39,7 @@ const PROXY_SYNC_OVERRIDE: &str = "cluster.timings.proxy_sync={uniform=[\"30ms\"
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     cluster::require_1_34_cluster_params(params);
     params.require("replicas", &json!(3));
+    params.require("etcd", &json!("3.4.16"));
     params.require("heartbeat_ms", &json!(100));
     params.require("election_ms", &json!(1000));
     params.require("prevote", &json!(false));
