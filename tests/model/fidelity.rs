@@ -326,7 +326,7 @@ fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
     let kept = simulated_medians("rollout", &rollout_params(0, true, "abrupt"), names);
     let new = simulated_medians("rollout", &rollout_params(0, false, "abrupt"), names);
     assert!(kept[0] <= 10.0 && kept[2] == 0.0 && new[0] >= 15.0 && new[2] >= 40.0, "{kept:?} against {new:?}");
-    assert!(kept.iter().sum::<f64>() * 5.0 < new.iter().sum::<f64>(), "{kept:?} against {new:?}");
+    assert!(kept.iter().sum::<f64>() * 10.0 < new.iter().sum::<f64>(), "{kept:?} against {new:?}");
 }
 
 // On a real cluster, 2 to 29 requests were reset if the process exited immediately, and 0 to 5 if it finished them

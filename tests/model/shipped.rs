@@ -37,35 +37,40 @@ fn each_shipped_scenario_is_tested_here() {
     }
 }
 
-/// The blocker must point the reader to a specific object, such as a PodDisruptionBudget, pod or node.
+/// The blocker must name a workload, pod, node or node pool of the scenario, unless it is about something else.
 #[test]
 fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
+    let other_subjects = [
+        ("quota-surge", "instance quota"),
+        ("flaws/surge-without-quota", "instance quota"),
+        ("flaws/no-backup", "API server"),
+        ("strategies/talos-k8s-worst", "kube-apiserver on control-plane node 2"),
+    ];
     let mut names = scenario_names_on_disk();
     names.retain(|name| !name.starts_with("perf/") && !name.starts_with("public/"));
     let mut blocked = 0;
     for name in names {
-        let outcome = run(&load(&name, &[]), 1);
-        if matches!(outcome.upgrade.result, UpgradeResult::Stalled | UpgradeResult::Failed) {
-            blocked += 1;
-            let blocker = outcome.upgrade.blocker.unwrap_or_default();
-            let names_one = blocker.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '.').any(|word| {
-                word.len() > 2 && word.contains(|c: char| c.is_ascii_digit()) || word.contains('-') && word.len() > 3
-            });
-            let says = [
-                "PodDisruptionBudget",
-                "quota",
-                "API",
-                "etcd",
-                "not ready",
-                "pod",
-                "node",
-                "control plane",
-                "operator",
-            ];
-            assert!(names_one || says.iter().any(|word| blocker.contains(word)), "{name}: `{blocker}`");
+        let scenario = load(&name, &[]);
+        let upgrade = run(&scenario, 1).upgrade;
+        if !matches!(upgrade.result, UpgradeResult::Stalled | UpgradeResult::Failed) {
+            continue;
         }
+        blocked += 1;
+        let blocker = upgrade.blocker.unwrap_or_default();
+        if let Some((_, subject)) = other_subjects.iter().find(|(other, _)| *other == name) {
+            assert!(blocker.contains(subject), "{name}: `{blocker}`");
+            continue;
+        }
+        let apps = scenario.spec.apps.iter().map(|app| app.name.as_str());
+        let pools = scenario.spec.pools.iter().map(|pool| pool.name.as_str());
+        let objects: Vec<&str> = apps.chain(pools).chain(["master"]).collect();
+        let is_object = |word: &str| {
+            let numbered = word.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok());
+            objects.contains(&word) || numbered.is_some_and(|(owner, _)| objects.contains(&owner))
+        };
+        assert!(blocker.split([' ', ':', ',', ';']).any(is_object), "{name}: `{blocker}`");
     }
-    assert!(blocked >= 5, "{blocked}");
+    assert!(blocked >= 30, "{blocked}");
 }
 
 #[test]
