@@ -45,6 +45,7 @@ pages! {
     first, "docs/" "getting-started", "find, fix and prove a first upgrade";
     questions, "docs/" "questions", "capacity, cost, windows and outages: a recipe for each";
     installation, "docs/" "installation", "install or upgrade rollproof; what stays compatible";
+    playground, "docs/" "playground", "checks, comparisons and labs in a browser";
     import, "docs/" "your-cluster", "manifests, Helm, GitOps, Terraform or a live cluster";
     facts, "docs/" "facts", "state or measure what manifests do not say";
     verdicts, "docs/" "verdicts", "a report line by line: findings, gaps, assumptions";

@@ -77,7 +77,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
   await unzip(page, "Export progress", dir);
   assert.deepEqual(readdirSync(dir), ["ada"]);
   const graded = JSON.parse(native(["lab", "status", "ada", "-o", "json"], dir).stdout);
-  assert.deepEqual(graded.labs.map(({ lab, state }) => [lab, state === "passed"]), [[1, true], [2, true], [3, false], [6, true], [13, true]]);
+  assert.deepEqual(graded.map(({ lab, state }) => [lab, state === "passed"]), [[1, true], [2, true], [3, false], [6, true], [13, true]]);
 
   await choose(page, 13);
   await press(page, "Start over");
