@@ -94,7 +94,8 @@ pub(crate) fn run_prove_command(
     let judged =
         if options.gate.is_set() { judge(&mut proof, &scenario, &prove_options, options, terminal) } else { Ok(()) };
     let written = judged.and(journal.ensure_writes_succeeded()).and(folder).and_then(|folder| {
-        save_proof_and_get_replay_command(&folder, &scenario, &prove_options, options, &proof, terminal)
+        save(&folder, &scenario, &prove_options, options, &proof, terminal)?;
+        Ok(command_line_to_replay_counterexample(&folder, &proof))
     });
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
     let page = |on: &Terminal| prove_text::screen(&proof, &style, on.color_and_width().columns, on.detail());
@@ -139,15 +140,15 @@ fn judge(
     Ok(())
 }
 
-/// Writes the result directory of `rollproof prove`, and returns the command that replays the failing run found.
-fn save_proof_and_get_replay_command(
+/// Writes the result directory of `rollproof prove`.
+fn save(
     folder: &OutputDir,
     scenario: &Scenario,
     request: &ProveOptions,
     options: &ProveArgs,
     proof: &Proof,
     terminal: &Terminal,
-) -> Result<Vec<String>, Failure> {
+) -> Result<(), Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
     let command = prove_command_line(&source::scenario_args_for_rerun_command(&options.input, folder), options);
     result::write_formats(folder, &options.write, RenderedResult::Proof(proof), &options.input, &command)?;
@@ -155,7 +156,7 @@ fn save_proof_and_get_replay_command(
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
     terminal.print_written_path(folder.path());
-    Ok(plain.command)
+    Ok(())
 }
 
 fn unknown_name_failure(error: &dyn std::fmt::Display, nearest: Option<&str>, list_command: &str) -> Failure {

@@ -34,8 +34,8 @@ pub(crate) const fn upgrade_result_label(result: UpgradeResult) -> &'static str 
     }
 }
 
-/// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
-pub(crate) fn print_capacity_used_and_node_states(page: &mut Page, outcome: &Outcome) {
+/// Prints the maintenance windows and extra capacity used.
+pub(crate) fn print_capacity(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
         page.line(&format!("  maintenance windows used: {}", format_count(windows)));
     }
@@ -44,6 +44,10 @@ pub(crate) fn print_capacity_used_and_node_states(page: &mut Page, outcome: &Out
         let (peak, hours) = (counted(outcome.peak_extra_nodes, "node"), outcome.cost.extra_node_hours);
         page.paragraph("  extra capacity used: ", &format!("up to {peak}, {hours:.2} node-hours{cost}"));
     }
+}
+
+/// Prints the state of the nodes if the upgrade did not complete.
+pub(crate) fn print_final_state(page: &mut Page, outcome: &Outcome) {
     if outcome.upgrade.result == UpgradeResult::Completed || outcome.final_nodes.is_empty() {
         return;
     }

@@ -97,7 +97,8 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
     reasons::print_violations(page, outcome);
     losses::print_requests_section(page, outcome);
     print_upgrade_result_and_timeline(page, outcome);
-    end_state::print_capacity_used_and_node_states(page, outcome);
+    end_state::print_capacity(page, outcome);
+    end_state::print_final_state(page, outcome);
     if let Some(trace) = trace {
         versions::print_versions_section(page, outcome, trace);
     }
