@@ -39,8 +39,10 @@ impl World {
             Disturbance::StartProcess { master, process } => self.start_control_plane_process(master, process),
             Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
             Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
-            Disturbance::CutApi { from_etcd } => self.set_api_server_network_partition(from_etcd, true),
-            Disturbance::MendApi { from_etcd } => self.set_api_server_network_partition(from_etcd, false),
+            Disturbance::CutApi { from_etcd: false } => self.set_api_partition(true),
+            Disturbance::MendApi { from_etcd: false } => self.set_api_partition(false),
+            Disturbance::CutApi { from_etcd: true } => self.set_etcd_partition(true),
+            Disturbance::MendApi { from_etcd: true } => self.set_etcd_partition(false),
             Disturbance::Overload { master, wait } => self.api.set_queue(master, wait),
             Disturbance::BalancerLags(by) => self.api.balancer_lags(by),
             Disturbance::BalancerFlaps { master, turns } => self.api.balancer_flaps(master, turns, &mut ctx!(self)),
@@ -179,11 +181,14 @@ impl World {
         nodes.into_iter().for_each(|node| action(self, node));
     }
 
-    fn set_api_server_network_partition(&mut self, is_between_api_and_etcd: bool, is_partitioned: bool) {
-        if !is_between_api_and_etcd {
-            self.net.api_cut = is_partitioned;
-            return self.api.path_changed(&mut ctx!(self));
-        }
+    /// Cuts the API servers off from their clients, or reconnects them.
+    fn set_api_partition(&mut self, is_partitioned: bool) {
+        self.net.api_cut = is_partitioned;
+        self.api.path_changed(&mut ctx!(self));
+    }
+
+    /// Cuts the API servers off from etcd, or reconnects them.
+    fn set_etcd_partition(&mut self, is_partitioned: bool) {
         self.net.etcd_cut = is_partitioned;
         self.control_plane.ids().for_each(|master| self.notify_etcd_health(master));
         if !is_partitioned {
