@@ -15,6 +15,7 @@ pub(crate) struct IdSet<I> {
     id: PhantomData<fn(I)>,
 }
 
+/// Returns the index of the word that holds `id`, and its mask in that word.
 #[inline]
 pub(crate) fn word_index_and_bit_mask(id: impl Id) -> (usize, u64) {
     (id.index() / IDS_PER_BITSET_WORD, 1 << (id.index() % IDS_PER_BITSET_WORD))

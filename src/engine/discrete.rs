@@ -78,6 +78,7 @@ impl Draw {
         }
     }
 
+    /// Requires `p <= 0.5`.
     fn binomial_for_p_at_most_half(&mut self, n: u64, p: f64) -> u64 {
         let trials = n as f64;
         if trials * p < INVERSE_SAMPLING_MAX_MEAN {

@@ -19,6 +19,7 @@ pub(super) fn standard_normal_quantiles<const N: usize>(probabilities: [f64; N])
     all
 }
 
+/// Whether `p` is in the central 85% of the distribution.
 fn probability_is_in_central_85_percent(p: f64) -> bool {
     (p - 0.5).abs() <= 0.425
 }

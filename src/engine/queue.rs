@@ -241,6 +241,7 @@ impl<E: Copy> Queue<E> {
         self.earliest[place] = entry;
     }
 
+    /// Inserts an event, first shortening the sorted list if it is too long.
     fn insert_after_shortening_sorted_list(&mut self, entry: QueuedEvent<E>) {
         if self.earliest.len() - self.earliest_head > MAX_SORTED_EVENT_LIST_LEN {
             self.move_later_events_to_buckets(entry.time);

@@ -172,6 +172,7 @@ pub(super) fn unaccepted_request_losses(
     }
 }
 
+/// Whether the scenario accepts the outage of every workload that is unavailable at the end of the run.
 pub(super) fn user_accepts_all_outages_at_run_end(scenario: &Scenario, run: &Simulation) -> bool {
     availability::unavailable_workloads(&run.statistics, &scenario.spec)
         .all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))

@@ -8,7 +8,6 @@ pub(super) fn ready_pod_count(store: &Store, app: AppId) -> u32 {
     store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).ready).count() as u32
 }
 
-/// One sentence for each problem that the cluster has before the upgrade starts.
 pub(super) fn describe_pre_upgrade_problems(world: &World) -> Vec<String> {
     let (store, spec) = (world.store(), world.spec());
     let mut problems = Vec::new();

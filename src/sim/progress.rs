@@ -44,6 +44,7 @@ impl UpgradeProgress {
         advances
     }
 
+    /// Whether at least this fraction of the workers has been drained or upgraded.
     pub(super) fn has_processed_worker_fraction(&self, worker_fraction: Ratio) -> bool {
         self.processed_workers * u64::from(Ratio::ONE.ppm()) >= self.total_workers * u64::from(worker_fraction.ppm())
     }

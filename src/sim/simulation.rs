@@ -346,6 +346,7 @@ impl Simulation {
         }
     }
 
+    /// Counts an event, and fails if too many have had the same time.
     fn enforce_max_events_at_same_time(&mut self, at: Time) -> Result<(), RunError> {
         self.events_at_instant =
             if self.events_at_instant.0 == at { (at, self.events_at_instant.1 + 1) } else { (at, 1) };

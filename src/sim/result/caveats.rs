@@ -124,6 +124,7 @@ impl Caveats {
         gaps.chain(self.assumption_warnings_in_strict_mode().map(|warning| (ASSUMPTION, warning)))
     }
 
+    /// The warnings about assumptions. Empty unless in strict mode.
     fn assumption_warnings_in_strict_mode(&self) -> impl Iterator<Item = String> {
         self.assumptions.iter().filter(|_| self.strict).filter_map(Assumption::warning)
     }

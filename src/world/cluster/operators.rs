@@ -50,7 +50,6 @@ impl World {
         }
     }
 
-    /// Reconciles each operator-managed replicated application that the latest committed API write affects.
     #[inline(never)]
     pub(super) fn reconcile_apps_affected_by_write(&mut self) {
         use ModifiedObject::{Budget, Deployment, Endpoint, Lease, Node, Pod, Set, Volume};

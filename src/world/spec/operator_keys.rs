@@ -5,6 +5,7 @@ use crate::base::Span;
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{CatalogEntry, Setting, SettingKind};
 
+/// The largest replication factor or number of volumes in a scenario.
 pub(crate) const MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT: u64 = 1000;
 
 const COPY_OR_VOLUME_COUNT_SETTING_TYPE: SettingKind =

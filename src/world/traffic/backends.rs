@@ -92,6 +92,7 @@ impl PodServerProcessState {
     pub(super) fn set_serving_speed(&mut self, speed: ServingSpeed) {
         self.speed_and_node = self.speed_and_node & UNBOUND_NODE_ID | (speed as u32) << PACKED_NODE_ID_BIT_WIDTH;
     }
+    /// Whether the process is warmed up and not starved of CPU.
     pub(super) fn is_warmed_up_and_not_cpu_starved(self) -> bool {
         self.serving_speed() == ServingSpeed::Full
     }

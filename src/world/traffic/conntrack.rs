@@ -27,6 +27,7 @@ const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 /// Maximum number of time ranges over which one client's stale conntrack entries are stored. Beyond it, neighbouring
 /// ranges are merged, which bounds the cost of a pod that stays unreachable for long.
 const MAX_CONNTRACK_TIME_RANGES: usize = 128;
+/// Limit on the pod fractions of all batches together.
 const MAX_POD_FRACTIONS_IN_CONNTRACK_BATCHES: usize = 8_192;
 
 /// The conntrack entries that one client's black-holed connection attempts have left on its node.

@@ -321,6 +321,7 @@ impl ClientGroup {
             self.add_client(location, backends, ctx);
         }
     }
+    /// Adds or removes the node's client, according to the node's power and kube-proxy rules.
     fn add_or_remove_client_on_node(
         &mut self,
         node: NodeId,

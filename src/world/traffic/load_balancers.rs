@@ -119,6 +119,7 @@ impl Traffic {
         }
     }
 
+    /// Groups a target node with those that forward connections to the same pods.
     fn regroup_lb_node_by_destination_pods(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
         let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
         let forwarding = how_node_forwards_lb_connections(node, app, policy, &self.routing_tables, &self.backends);

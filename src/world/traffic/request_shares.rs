@@ -141,6 +141,7 @@ fn normalized_request_fractions_per_pod(
     (0..count).map(next_share).collect()
 }
 
+/// Skips the leading items that equal `share`, and returns their number.
 fn skip_and_count_leading_equal_shares(
     shares: &mut &[PackedPodRequestFraction],
     share: PackedPodRequestFraction,

@@ -196,6 +196,7 @@ impl Api {
         (wait + longest, failed)
     }
 
+    /// Calls a webhook, and records whether it now blocks writes.
     fn call_and_record_webhook(
         &mut self,
         server: MasterId,

@@ -325,6 +325,7 @@ impl Api {
         self.close_connection(client, ctx);
     }
 
+    /// Recomputes whether writes succeed for each client that is connected to this API server.
     pub(super) fn update_api_availability_for_clients_of(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {

@@ -11,7 +11,6 @@ const MAX_CONTROLLER_MINOR_SKEW: u16 = 1;
 /// Maximum difference in minor version between two API servers of one cluster.
 const MAX_API_SERVER_MINOR_SKEW: u16 = 1;
 
-/// Whether the skew policy allows a client of this kind at version `client` to use an API server at version `server`.
 pub(super) fn is_client_skew_allowed(kind: ClientKind, client: Version, server: Version) -> bool {
     let max_skew = match kind {
         ClientKind::Kubelet(_) => Behaviour::of(client).kubelet_skew,

@@ -31,6 +31,7 @@ fn node_group_index(pool: Option<PoolId>) -> usize {
     pool.map_or(0, |pool| pool.index() + 1)
 }
 
+/// False only for the nodes of a managed control plane.
 fn counts_toward_extra_capacity(pool: Option<PoolId>, ctx: &Ctx<'_>) -> bool {
     pool.is_some() || !ctx.spec.control_plane.managed
 }

@@ -15,7 +15,6 @@ struct FlappingLink {
     is_up: bool,
 }
 
-/// Active faults and boot state of instances.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InstanceFaultState {
     /// The defect, if any, in each node group's current image.

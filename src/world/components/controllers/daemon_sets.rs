@@ -268,6 +268,7 @@ impl DaemonRolloutSnapshot {
         Self { nodes: manager.instances.ids().filter(should_run_pod).map(|node| (node, pairs[node])).collect() }
     }
 
+    /// Resolves a percentage against the number of nodes, rounding up.
     fn resolve_int_or_percent_of_nodes(&self, limit: IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }

@@ -203,6 +203,7 @@ impl ControllerManager {
         }
     }
 
+    /// Records a Deployment's rollout progress, and queues the workload unless it is a Deployment with no rollout.
     fn enqueue_workload_and_track_rollout(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         match ctx.spec.apps[app].kind {
             WorkloadKind::Deployment => {

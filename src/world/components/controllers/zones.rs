@@ -100,6 +100,7 @@ impl ZoneEvictions {
         self.eviction_interval?;
         (!self.queue.is_empty()).then(|| now.max(self.next_token_at))
     }
+    /// Takes the next node to evict, if the rate limit allows.
     pub(super) fn pop_node_if_rate_limit_allows(&mut self, now: Time) -> Option<NodeId> {
         let interval = self.eviction_interval?;
         if now < self.next_token_at {

@@ -49,6 +49,7 @@ impl Etcd {
         self.forward_to_leader(self.pending_writes.len() - 1, ctx);
     }
 
+    /// Forwards the writes that `member` received while it had no leader.
     pub(super) fn forward_writes_awaiting_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.pending_writes.len() {
             let waiting = &self.pending_writes[which];

@@ -55,6 +55,7 @@ impl Etcd {
         self.reschedule_election_timer(member, ctx);
     }
 
+    /// Starts a campaign that has only the member's own vote so far.
     fn start_campaign_with_own_vote(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
         let state = &mut self.members[member];
         state.campaign = Some(Campaign::with_own_vote(member, vote_kind, term, state.log.last_term_and_index(ctx.now)));

@@ -127,6 +127,7 @@ impl Etcd {
         true
     }
 
+    /// Cancels a restart that waits for the member's data to be repaired.
     pub(super) fn cancel_restart_awaiting_data_repair(&mut self, member: MasterId) {
         if let Some(state) = self.members.get_mut(member.0 as usize) {
             state.version_awaiting_repair = None;

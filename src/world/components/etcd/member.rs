@@ -220,7 +220,6 @@ impl Member {
         }
     }
 
-    /// Returns the time of this member's `n`-th Raft tick after `at`.
     pub(super) fn nth_tick_after(&self, at: Time, n: u32, tick: Span) -> Time {
         (at + Span::nanos(1)).next_tick(self.first_tick_at, tick) + tick * u64::from(n.saturating_sub(1))
     }

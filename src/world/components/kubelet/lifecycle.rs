@@ -163,6 +163,7 @@ impl Kubelet {
     pub(super) fn version_behaviour(&self) -> Behaviour {
         Behaviour::of(self.version)
     }
+    /// Whether the kubelet is initialized and `incarnation` is still its current one.
     pub(super) fn is_current_incarnation_and_initialized(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }

@@ -29,6 +29,7 @@ impl ContainerProbeKind {
 }
 
 impl PodWorker {
+    /// The probe that gates readiness: the startup probe until it has passed, then the readiness probe.
     fn startup_or_readiness_probe_kind(&self) -> ContainerProbeKind {
         if self.startup_passed { ContainerProbeKind::Readiness } else { ContainerProbeKind::Startup }
     }

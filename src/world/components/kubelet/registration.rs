@@ -121,6 +121,7 @@ impl Kubelets {
         }
     }
 
+    /// Whether the kubelet has finished starting but its Node is not Ready at `revision`.
     pub(super) fn is_node_ready_but_not_ready_in_api(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
         let object = ctx.store.nodes().at(node, revision);
         self.nodes[node].startup_complete

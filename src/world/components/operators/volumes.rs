@@ -89,6 +89,7 @@ impl StorageNodes {
         })
     }
 
+    /// Whether a healthy copy is on a node that is up and not draining.
     fn has_healthy_copy_on_non_draining_node(&self, copies: &[VolumeCopy]) -> bool {
         copies.iter().any(|copy| copy.is_healthy() && self.is_up_and_not_draining(copy.node))
     }

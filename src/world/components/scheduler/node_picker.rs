@@ -26,6 +26,7 @@ const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// `numFeasibleNodesToFind`.
 const BASE_PERCENTAGE_OF_NODES_TO_SCORE: usize = 50;
 const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
+/// `percentageOfNodesToScore` drops by one for each this many nodes.
 const NODES_PER_SCORING_PERCENTAGE_DECREMENT: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;

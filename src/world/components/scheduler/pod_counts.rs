@@ -23,6 +23,7 @@ pub(super) struct WorkloadPodCounts {
 }
 
 impl WorkloadPodCounts {
+    /// Returns the (total, non-terminating) pod counts on `node`.
     #[inline]
     pub(super) fn total_and_non_terminating_pods_on(&self, node: NodeId) -> (u32, u32) {
         let (word, bit) = word_index_and_bit_mask(node);
