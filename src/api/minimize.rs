@@ -48,6 +48,7 @@ fn remove_nth_toml_entry(table: &mut Table, remaining_index: &mut usize) -> bool
     remove_nth_item_or_nested_entry(&mut table.entries, |(_, value)| value, remaining_index)
 }
 
+/// Counts nested entries too, depth first. Returns whether it removed one.
 fn remove_nth_item_or_nested_entry<T>(
     items: &mut Vec<T>,
     value_of: fn(&mut T) -> &mut Value,

@@ -167,6 +167,7 @@ pub(super) fn name_field_of_toml_table(item: &Value) -> Option<&str> {
     item.as_table()?.get("name")?.as_str()
 }
 
+/// Returns the index of `key`, after inserting an empty table if the key is missing.
 fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
     if let Some(at) = table.entries.iter().position(|(known, _)| known.name == key.name) {
         return at;

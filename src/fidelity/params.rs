@@ -154,6 +154,7 @@ pub fn format_params(params: &BTreeMap<String, Value>) -> String {
 
 const FORMATTED_EXPERIMENT_PARAMS_SEPARATOR: &str = ", ";
 
+/// Finds the value of `key` in the output of `format_params`.
 pub(super) fn find_value_in_comma_separated_params<'t>(line: &'t str, key: &str) -> Option<&'t str> {
     line.split(FORMATTED_EXPERIMENT_PARAMS_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }

@@ -187,6 +187,7 @@ pub struct Coverage {
     pub fits: bool,
 }
 
+/// Serializes `None` as `all`.
 fn serialize_metric_category_or_all<S: Serializer>(
     aspect: &Option<MetricCategory>,
     serializer: S,

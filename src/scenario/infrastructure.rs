@@ -13,8 +13,8 @@ use crate::strategy::descriptor::Platform;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};
 
-/// The settings of a kOps strategy that are kept when a runbook (a script of upgrade commands) replaces it. Each is
-/// renamed to the key at the same index in [`KOPS_SPEC_SETTING_KEYS`].
+/// The settings of a kOps strategy that are kept when a runbook replaces it. Each is renamed to the key at the same
+/// index in [`KOPS_SPEC_SETTING_KEYS`].
 const KOPS_KEYS_CARRIED_OVER_TO_RUNBOOK: [&str; 2] = ["max_surge", "max_unavailable"];
 
 /// The strategy that is assumed for imported manifests that reveal neither a cloud provider nor an upgrade tool.
@@ -74,9 +74,9 @@ fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
     }
 }
 
-/// An upgrade strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane.
-/// This writes those facts into the scenario, so that they are not lost when a runbook (a script of upgrade commands)
-/// replaces `old_strategy`. Call it before the replacement.
+/// A strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane. This writes
+/// that into the scenario, so that it is not lost when a runbook replaces `old_strategy`. Call it before the
+/// replacement.
 pub(super) fn keep_provider_implied_by_old_strategy(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
         && assumed::is_upgrade_strategy_guessed(root)

@@ -67,7 +67,7 @@ pub struct Scenario {
     pub presets: Vec<String>,
     pub(super) resolved_toml: String,
     pool_strategies: Option<PoolStrategies>,
-    /// The runbook (a script of upgrade commands) parsed from `strategy.commands`, if there is one.
+    /// The runbook parsed from `strategy.commands`, if there is one.
     pub(super) runbook: Option<Arc<Runbook>>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
     /// The simulated controller that drains and terminates nodes when a node group rebalances itself across zones.

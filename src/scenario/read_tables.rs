@@ -299,6 +299,7 @@ impl<'a> ReadContext<'a> {
         }
     }
 
+    /// Returns the scenario's name and description.
     fn read_name_and_description(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {
         let schema = reader.required("schema");
         let _ = schema.u32(SCHEMA..=SCHEMA);

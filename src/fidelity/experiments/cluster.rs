@@ -12,13 +12,11 @@ pub(super) const EXPERIMENT_CONTROL_PLANE_NODE_COUNT: u32 = 3;
 /// Upper bound on the time that the slowest pods take to terminate after the last pod deletion.
 pub(super) const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
-/// Returns the time from the start of a simulated run until the experiment's action (its signal, cordon or restart).
 pub(super) fn time_until_experiment_disruption() -> Span {
     EXPERIMENT_DISRUPTION_START_TIME.since(Time::ZERO)
 }
 
-/// Returns an override that ends the run once `time_after_disruption` has passed since the experiment's action (its
-/// signal, cordon or restart).
+/// Returns an override that ends the run `time_after_disruption` after the disruption.
 pub(super) fn override_ending_run_after_disruption(time_after_disruption: Span) -> String {
     duration_override("limits.horizon", time_until_experiment_disruption() + time_after_disruption)
 }
@@ -144,8 +142,8 @@ pub(super) fn pdb_toml(params: &ParamReader<'_>) -> String {
     format!("{{{key}={quote}{amount}{quote}}}")
 }
 
-/// Returns the overrides for the `web` workload and its clients, and how long after the experiment's action (its
-/// signal, cordon or restart) the clients stop sending. They start [`CLIENT_WARM_UP_DURATION`] before that action.
+/// Returns the overrides for the `web` workload and its clients, and how long after the disruption the clients stop
+/// sending. They start [`CLIENT_WARM_UP_DURATION`] before it.
 pub(super) fn workload_and_client_overrides(
     params: &ParamReader<'_>,
     measurement: &Measurement,

@@ -10,7 +10,6 @@ use crate::import::objects::{Definition, Object};
 use crate::import::output::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::syntax::tree::YamlRef;
 
-/// Custom resource fields that operators use for a pod count.
 const CUSTOM_RESOURCE_POD_COUNT_FIELDS: [&str; 6] =
     ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
 /// Custom resource fields that operators use for a pod template or a list of pod groups.

@@ -8,7 +8,6 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::output::ValueWithOrigin;
 
-/// The custom resource fields that operators use for the pod count.
 const CUSTOM_RESOURCE_POD_COUNT_PATHS: [&str; 5] =
     ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
 

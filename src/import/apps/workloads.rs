@@ -127,6 +127,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
     groups.into_iter().filter_map(|((_, kind, name), pods)| app_from_pods(kind, name, &pods)).collect_vec()
 }
 
+/// Whether the pod has finished or is terminating.
 pub(crate) fn is_finished_or_terminating(pod: &Object<'_>) -> bool {
     let is_finished = matches!(pod.yaml.text_at("status.phase"), Some("Succeeded" | "Failed"));
     is_finished || pod.yaml.get("metadata.deletionTimestamp").is_some()

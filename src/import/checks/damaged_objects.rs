@@ -160,7 +160,6 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &I
     messages
 }
 
-/// Returns the first required field that the object lacks.
 fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Option<&'static str> {
     let yaml = object.yaml;
     // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.

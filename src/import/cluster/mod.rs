@@ -290,6 +290,7 @@ impl Cluster {
         self
     }
 
+    /// Adds a controller that manages nodes.
     fn add_node_management_controller(&mut self, name: &str, location: Location) {
         let mut actor = ScenarioTable::new(Header::Actor);
         actor.add_from_input("name", name, location);

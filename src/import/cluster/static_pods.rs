@@ -85,7 +85,6 @@ pub(crate) fn is_static_pod(pod: &Object<'_>) -> bool {
     pod.annotation("kubernetes.io/config.mirror").is_some() || is_from_file || by_owner
 }
 
-/// The sum of the requests of a pod's containers.
 pub(super) fn requested_millicores_and_mib(pod: &Object<'_>) -> CpuAndMemory {
     let mut total = CpuAndMemory { millicores: 0_u32, memory_mib: 0 };
     for container in pod.yaml.items_at("spec.containers") {

@@ -7,7 +7,7 @@ use crate::import::message::Message;
 use crate::import::output::UnsimulatedInputWithFileAndLine;
 use crate::import::output::tables::{LineValue, ScenarioTable};
 
-/// The id prefixes of the reported upgrade problems (findings) that a user can mark as accepted.
+/// The id prefixes of the findings that a user can accept.
 const SUPPRESSIBLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl FactsFile {

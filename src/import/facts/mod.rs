@@ -29,7 +29,7 @@ const MAX_HINTS: usize = 50;
 /// A parsed facts file, in which users give values that manifests lack, as scenario keys and values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FactsFile {
-    /// The path of the facts file (user-supplied values) as the user wrote it. Empty if there is no such file.
+    /// The path of the facts file as the user wrote it. Empty if there is no such file.
     pub(super) file: String,
     /// Whether the input is only a part of what the file describes, so that entries for other workloads are expected.
     pub(super) covers_more: bool,
@@ -103,7 +103,7 @@ impl FactsFile {
         entries.into_iter().map(|(name, location)| (name, self.format_location(location))).collect_vec()
     }
 
-    /// Returns the scenario's `[objective]` table (the limits that the upgrade must meet), if the user set any limits.
+    /// `None` if the user set no limits.
     pub(super) fn upgrade_pass_criteria_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new(Header::Objective) })

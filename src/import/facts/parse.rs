@@ -118,8 +118,7 @@ impl SettingValueType {
     }
 }
 
-/// Parses a facts file (user-supplied values). `id` is `None` if the file could not be read; `file_index` is its index
-/// among the input files.
+/// Parses a facts file. `id` is `None` if the file could not be read; `file_index` is its index among the input files.
 pub(crate) fn parse_facts_file(
     sources: &Sources,
     id: Option<SourceId>,

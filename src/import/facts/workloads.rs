@@ -1,5 +1,4 @@
-//! Matches each entry of a facts file (user-supplied values) to a workload, and applies the values that do not concern
-//! its clients.
+//! Matches each entry of a facts file to a workload, and applies the values that do not concern its clients.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use crate::import::message::{Message, code};
 use crate::import::output::{Origin, ScenarioTable, TomlLine, UnsimulatedInput};
 use crate::import::syntax::tree::Location;
 
-/// The entries of a facts file (user-supplied values) that name a workload of the input.
+/// The entries of a facts file that name a workload of the input.
 pub(crate) struct UserOverridesByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
     /// The settings that the user supplied for each workload, by workload index.

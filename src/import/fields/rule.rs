@@ -39,6 +39,7 @@ impl ManifestField<'_> {
         self.yaml.text().is_some_and(|text| values.contains(&text))
     }
 
+    /// True for any value but `false` and `disabled`.
     pub(super) fn is_not_false_or_disabled(&self) -> bool {
         self.yaml.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
     }

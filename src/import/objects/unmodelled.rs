@@ -94,6 +94,7 @@ pub(crate) fn irrelevance(object: &Object<'_>) -> Option<&'static str> {
     TABLE.irrelevant.iter().find(applies).map(|entry| entry.reason.as_str())
 }
 
+/// Whether the object configures a controller that is simulated.
 pub(crate) fn configures_modelled_controller(object: &Object<'_>) -> bool {
     TABLE.modelled.contains(object.api_group(), object.kind_name)
 }

@@ -52,11 +52,11 @@ pub(crate) struct UnsimulatedInput<L = Location> {
     pub(crate) object: Option<Definition>,
 }
 
-/// A gap (unsimulated input) whose location is formatted for output.
+/// A gap whose location is formatted for output.
 pub(crate) type UnsimulatedInputWithFileAndLine = UnsimulatedInput<Option<String>>;
 
 impl UnsimulatedInput {
-    /// Creates a gap (unsimulated input) located at the start of `object`.
+    /// Creates a gap located at the start of `object`.
     pub(crate) fn for_object(
         subject: UnsimulatedInputKind<'_>,
         object: &Object<'_>,
@@ -84,7 +84,7 @@ impl UnsimulatedInput {
         Self { id, message, fix: fix.to_owned(), location: object.yaml.location(), object: Some(object.definition()) }
     }
 
-    /// Creates a gap (unsimulated input) for `field` of `object`, located at the start of the object.
+    /// Creates a gap for `field` of `object`, located at the start of the object.
     pub(crate) fn for_unsupported_field(field: &str, object: &Object<'_>, message: String, fix: &str) -> Self {
         Self::for_object(UnsimulatedInputKind::Field(field), object, message, fix)
     }
@@ -142,7 +142,7 @@ pub(crate) fn strip_line_and_column(place: &str) -> &str {
     }
 }
 
-/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Duplicates merge into the first.
+/// Returns the gaps of all warnings and tables, ordered by id. Duplicates merge into the first.
 pub(crate) fn collect_unsimulated_inputs(
     messages: &[Message],
     tables: &[ScenarioTable],

@@ -1,4 +1,4 @@
-//! The scenario that an import writes: its tables, names and gaps (unsimulated input), and their TOML form.
+//! The scenario that an import writes: its tables, names and gaps, and their TOML form.
 
 pub(super) mod gaps;
 pub(super) mod naming;

@@ -1,5 +1,4 @@
-//! The `$(...)` expressions with which a profile (a TOML description of third-party software) reads values from
-//! Kubernetes objects, such as `$(spec.mon.count | 3)`.
+//! The `$(...)` expressions with which a profile reads values from Kubernetes objects, such as `$(spec.mon.count | 3)`.
 //!
 //! An expression is `[not] VALUE [OPERATOR VALUE]`. A value lists fallbacks separated by `|`, and the first that exists
 //! is used. Each is a dotted path, a literal, or `min` or `max` followed by paths.

@@ -188,8 +188,7 @@ pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<ProductProfil
     parse_and_validate_profile(&sources, Some(id), &Diagnostics::new())
 }
 
-/// Parses a profile (a TOML description of third-party software) from the file `id`, which is `None` if the file could
-/// not be read.
+/// Parses and validates the profile in the file `id`, which is `None` if the file could not be read.
 pub(super) fn parse_and_validate_profile(
     sources: &Sources,
     id: Option<SourceId>,

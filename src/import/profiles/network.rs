@@ -1,5 +1,5 @@
-//! Parses the networking tables of a profile (a TOML description of third-party software): DNS servers, proxies,
-//! Gateway API controllers and layer 2 load balancers such as MetalLB. `docs/import-reference.md` describes their keys.
+//! Parses the networking tables of a profile: DNS servers, proxies, Gateway API controllers and layer 2 load balancers
+//! such as MetalLB. `docs/import-reference.md` describes their keys.
 
 use super::matcher::parse_glob_patterns;
 use super::{ProductProfile, ProductProfiles};
@@ -10,7 +10,7 @@ use crate::import::syntax::parse::{self, FileParseFailure};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlNode;
 
-/// The networking settings in a `[[workload]]` table of a profile (a TOML description of third-party software).
+/// The networking settings in a `[[workload]]` table of a profile.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadNetworkSettings {
     pub(crate) shutdown: Option<GracefulShutdownBehaviour>,

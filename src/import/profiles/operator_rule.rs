@@ -1,5 +1,4 @@
-//! The settings for replication, operators and eviction webhooks in a profile (a TOML description of third-party
-//! software).
+//! The settings for replication, operators and eviction webhooks in a profile.
 
 use super::expression::{Expression, ExpressionTemplate};
 use super::matcher::{LabelPatterns, parse_glob_patterns};
@@ -14,8 +13,7 @@ use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPL
 /// The variables that every `$(...)` expression in a `[[workload]]` table of a profile file may use. The table's
 /// `lookup` can define more.
 const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
-/// Keys of a `[[workload]]` table in a profile (a TOML description of third-party software) that are valid only
-/// together with a `replication` or `evictions` table.
+/// Keys of a profile's `[[workload]]` table that are valid only with a `replication` or `evictions` table.
 const KEYS_REQUIRING_REPLICATION_OR_EVICTIONS: [&str; 16] = [
     "group_by",
     "min_members",

@@ -17,8 +17,7 @@ const PROFILE: FileKind = FileKind {
     help: "pass a TOML file as described in `rollproof guide profiles`",
 };
 
-/// Parses a profile (a TOML description of third-party software) from the file `id`. The result is valid only if no
-/// error was reported to `problems`.
+/// Parses a profile from the file `id`. The result is valid only if no error was reported to `problems`.
 pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Option<ProductProfile> {
     let root = PROFILE.parse(sources, id, problems)?;
     let mut reader = Reader::new(&root, problems);

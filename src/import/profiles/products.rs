@@ -121,6 +121,7 @@ impl SoftwareInstallation<'_> {
         self.workload_indices.iter().copied().filter(matches).collect_vec()
     }
 
+    /// Whether the installation has the rule's `min_members`, and a leader Service if the rule needs one.
     fn has_min_pods_and_leader_service(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
         let pods =

@@ -193,7 +193,7 @@ impl InputFiles {
     }
 }
 
-/// Adds the facts file (user-supplied values) at `path` to `files`, reporting its errors with those of the manifests.
+/// Reports the errors of the facts file together with those of the manifests.
 fn add_user_supplied_values_file(
     files: Result<InputFiles, UnusableInput>,
     path: &Path,
@@ -214,8 +214,7 @@ fn add_user_supplied_values_file(
     }
 }
 
-/// Adds the profile (a TOML description of third-party software) at `path` to `files`. Its errors are reported together
-/// with those already in `files`.
+/// Adds the profile at `path` to `files`. Its errors are reported together with those already in `files`.
 fn read_profile_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);

@@ -61,6 +61,7 @@ pub(crate) fn too_many_documents_error(place: &str) -> Message {
     Message::error(config_code::TOO_MUCH, place, text).with_help("export fewer namespaces or kinds, or omit this file")
 }
 
+/// Whether the text is a table or an error message from kubectl.
 pub(crate) fn is_kubectl_table_or_error(text: &str) -> bool {
     unrendered::is_kubectl_table(text) || text.starts_with(KUBECTL_SERVER_ERROR_PREFIX)
 }

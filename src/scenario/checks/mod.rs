@@ -198,6 +198,7 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     }
 }
 
+/// Checks the settings that are specific to DaemonSets and StatefulSets.
 fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let (spec, header) = (&app.spec, &app.table_header);
     let warn_if_set = |key: &str, of: &str| {

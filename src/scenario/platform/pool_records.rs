@@ -395,6 +395,7 @@ const AUTO_SCALING_GROUP_DEFAULTS: CloudNodeGroupDefaults = CloudNodeGroupDefaul
     ),
     rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
 };
+/// The default value and its citation.
 const NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 

@@ -60,6 +60,7 @@ fn hints_for_table(table_path: &str) -> KubernetesKeyHints {
     }
 }
 
+/// Ignores case, `_` and `-`.
 fn keys_equal_ignoring_case_and_separators(one: &str, other: &str) -> bool {
     let letters = |key: &str| key.replace(['_', '-'], "").to_ascii_lowercase();
     letters(one) == letters(other)

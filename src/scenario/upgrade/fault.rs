@@ -48,8 +48,7 @@ impl ParsedFaults {
     }
 }
 
-/// A dummy trigger that never fires by itself. It marks a fault that is instead injected when the upgrade script (the
-/// runbook) reaches its `fault` command.
+/// A dummy trigger that never fires. It marks a fault that is injected when the runbook reaches its `fault` command.
 pub(crate) const RUNBOOK_FAULT_PLACEHOLDER_TRIGGER: Trigger =
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
 

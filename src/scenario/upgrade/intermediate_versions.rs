@@ -51,9 +51,9 @@ pub(in crate::scenario) fn read_intermediate_versions(
 }
 
 impl IntermediateVersions {
-    /// Adjusts the upgrade path for a runbook (a script of upgrade commands). On a self-hosted control plane, the
-    /// script may cross several minor versions without listing them in `strategy.hops`. On a managed one, `hops` is an
-    /// error, because the provider upgrades the control plane only once, before the script starts.
+    /// On a self-hosted control plane, a runbook may cross several minor versions without listing them in
+    /// `strategy.hops`. On a managed one, `hops` is an error, because the provider upgrades the control plane only
+    /// once, before the runbook starts.
     pub(in crate::scenario) fn apply_runbook_version_path_rules(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
         match (self.place, is_managed) {
             (None, false) => self.path = UpgradePath::EachMinor,

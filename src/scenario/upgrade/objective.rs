@@ -185,7 +185,7 @@ static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// A scenario's objectives (pass criteria) for runs without and with injected faults.
+/// A scenario's objectives for runs without and with injected faults.
 pub(crate) struct PassCriteriaByFaultCount {
     pub(crate) without_faults: Objective,
     /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
@@ -287,7 +287,7 @@ pub fn default_with_faults(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
-/// Builds the pass criteria for runs with N injected faults, from `[objective.faults.N]`. Omitted keys get defaults.
+/// Builds the objective of `[objective.faults.N]`. Omitted keys get defaults.
 fn build_pass_criteria_for_fault_count(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
@@ -368,7 +368,7 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
     }
 }
 
-/// Builds the pass criteria of `[objective]` and writes them to the resolved scenario (the TOML with all defaults).
+/// Builds the objective for runs without faults, and writes it to the resolved scenario.
 fn build_fault_free_pass_criteria(
     ctx: &mut ReadContext<'_>,
     fields: &TableValues,
@@ -393,7 +393,7 @@ fn write_invariant_names_to_toml(ctx: &mut ReadContext<'_>, objective: &Objectiv
     ctx.resolved_toml.write_line(&format!("laws = [{}]{comment}", names.join(", ")));
 }
 
-/// The `# default:` TOML comment for a key of `[objective]` (the pass criteria). Empty if the scenario sets the key.
+/// The `# default:` comment for a key of `[objective]`. Empty if the scenario sets the key.
 fn toml_comment_if_defaulted(is_set_in_scenario: bool) -> String {
     if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME_DEFAULT_CITATION}") }
 }

@@ -66,6 +66,7 @@ impl SelectedStrategy {
         self.repeat_for_each_version(self.build_tool_for_one_version_upgrade())
     }
 
+    /// Builds the tool that upgrades the cluster by one version.
     pub(crate) fn build_tool_for_one_version_upgrade(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(PlanExecutor::new(plan.clone())),

@@ -13,6 +13,7 @@ pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<
 }
 
 impl Scenario {
+    /// The workload's `role`, or else the inferred one.
     pub(crate) fn configured_or_inferred_workload_role(&self, app: AppId) -> WorkloadRole {
         self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_workload_role(&self.spec, app))
     }

@@ -31,6 +31,7 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingP
     default_citation: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
+/// The default value and its citation.
 const READINESS_GATE_OFF_VALUE_AND_CITATION: (&str, &str) =
     ("false", "kubernetes: a pod has no readiness gates by default");
 

@@ -21,9 +21,9 @@ pub(crate) fn read_request_loss_risk_time_limit(
     Some(MaxTimeAtRiskOfRequestLoss { max_duration: item.span()?, place: item.place() })
 }
 
-/// Collects each workload's own `max_exposed`: how long it may be at risk of dropping requests. It is an error if
-/// `scenario_wide_limit` is higher or unlimited (`None`), because the value would have no effect: a workload that
-/// exceeds its own limit still passes if it stays within the scenario-wide one.
+/// Collects each workload's own `max_exposed`. It is an error if `scenario_wide_limit` is higher or unlimited (`None`),
+/// because the value would have no effect: a workload that exceeds its own limit still passes if it stays within the
+/// scenario-wide one.
 pub(crate) fn loss_risk_limits_by_workload(
     apps: &[ParsedWorkload<'_>],
     scenario_wide_limit: Option<Span>,

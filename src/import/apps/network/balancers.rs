@@ -252,6 +252,7 @@ impl LoadBalancer {
         balancer
     }
 
+    /// The Application Load Balancer that GKE creates for an Ingress or a Gateway route.
     pub(crate) fn gke_application_load_balancer(
         route: &Object<'_>,
         backend: &Service<'_>,

@@ -134,6 +134,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         Some(gap.with_location(term.yaml.location()))
     }
 
+    /// Whether the term spreads over hosts or zones, without options that change which domains count.
     fn is_simple_host_or_zone_spread(&self, term: &PodAffinityOrSpreadTerm<'_>) -> bool {
         let is_plain = term.yaml.u64_at("minDomains").is_none_or(|domains| domains <= 1)
             && term.yaml.text_at("nodeAffinityPolicy") != Some("Ignore");

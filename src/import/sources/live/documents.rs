@@ -14,7 +14,6 @@ pub(super) const LIVE_CLUSTER_FILE_LABEL: &str = "<cluster>";
 
 /// Cluster API puts this annotation on the Nodes that it manages, and the same label on a cluster's objects.
 const CAPI_CLUSTER_NAME_KEY: &str = "cluster.x-k8s.io/cluster-name";
-/// The Node annotation that holds the namespace of the cluster's Cluster API objects.
 const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
 
 #[derive(Debug)]

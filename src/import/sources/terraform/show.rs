@@ -441,6 +441,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         entries
     }
 
+    /// The running version, and the target version if the plan changes it.
     fn current_and_target_versions(&mut self, resource: &TerraformResource<'j>, line: u32) -> YamlMapEntries {
         let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
         let running =
