@@ -80,6 +80,7 @@ fn cluster_events_and_successful_commands(run: &FinishedRun) -> Vec<ClusterEvent
     commands.chain(run.trace.iter().flat_map(eviction_snapshot_and_upgrade_events)).collect_vec()
 }
 
+/// The run's evictions, etcd snapshots and node upgrades.
 fn eviction_snapshot_and_upgrade_events(trace: &Trace) -> impl Iterator<Item = ClusterEventOrRunbookCommand<'_>> {
     let upgrade = |node: NodeId| match trace.names.master_of[node] {
         Some(_) => CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME,

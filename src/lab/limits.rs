@@ -31,6 +31,7 @@ pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Sce
         .collect_vec()
 }
 
+/// Includes the settings that are left at their defaults.
 fn scenario_settings_with_defaults(scenario: &Scenario) -> FileValuesByKeyPath {
     FileValuesByKeyPath::parse("resolved.toml", scenario::resolved(scenario))
         .expect("a resolved scenario is not valid TOML")

@@ -39,6 +39,7 @@ impl QuorumState {
 pub(crate) struct ReplicatedAppHistories(pub(crate) BTreeMap<AppId, QuorumAndLeaderHistory>);
 
 impl ReplicatedAppHistories {
+    /// Ignores events that are not about an application's quorum or leader.
     #[inline(never)]
     pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &ObservedEvent) {
         if let Fact::AppQuorumIs { app, up, needed, lagging } = trace_event.fact {

@@ -239,6 +239,7 @@ impl WorkloadImpactTracker {
         (owner.unwrap_or(entry), symptom)
     }
 
+    /// Records a PDB violation or the workload's downtime, if the event caused one.
     fn record_pdb_breach_or_downtime(&mut self, app: AppId, trace_event: &ObservedEvent, figures: &RunStatistics) {
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;

@@ -281,6 +281,7 @@ impl SelfChecks {
         }
     }
 
+    /// Checks that a launched node is not Ready when it registers.
     fn check_node_registers_not_ready(&mut self, node: NodeId, store: &Store) -> Result<(), SelfCheckFailure> {
         let Some(index) = self.unregistered_nodes.iter().position(|launched| *launched == node) else { return Ok(()) };
         self.unregistered_nodes.swap_remove(index);

@@ -353,6 +353,7 @@ fn check_lost_requests(evidence: &RunEvidence<'_>, objective: &Objective) -> Opt
     Some(InvariantViolation { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
+/// Reports an API outage or, if there is none, a degraded API.
 fn check_api_outage_or_degradation(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     check_api_outage(evidence, objective).or_else(|| check_api_degraded(evidence, objective))
 }

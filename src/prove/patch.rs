@@ -3,13 +3,13 @@
 //! ```
 //! use std::sync::atomic::AtomicBool;
 //!
-//! use rollproof::import::{Files, Options, import};
-//! use rollproof::prove::advise::{Question, advise};
+//! use rollproof::import::{InputFiles, Options, import};
+//! use rollproof::prove::advise::{AdviseOptions, advise};
 //! use rollproof::prove::patch::Patch;
-//! use rollproof::prove::{NoJournal, Work};
+//! use rollproof::prove::{ExecOptions, NoJournal};
 //! use rollproof::scenario::Scenario;
 //!
-//! let files = Files::of_text("web.yaml", "
+//! let files = InputFiles::of_text("web.yaml", "
 //! apiVersion: apps/v1
 //! kind: Deployment
 //! metadata: {name: web}
@@ -28,14 +28,15 @@
 //! let options = Options::default();
 //! let scenario = Scenario::from_toml(&import(&files, &options)?.scenario)?;
 //! let stop = AtomicBool::new(false);
-//! let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
-//! let mut question = Question::default();
-//! question.seeds = 2;
-//! let advice = advise(&scenario, &question, &mut work)?;
+//! let mut exec =
+//!     ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+//! let mut advise_options = AdviseOptions::default();
+//! advise_options.seeds = 2;
+//! let advice = advise(&scenario, &advise_options, &mut exec)?;
 //!
 //! let patch = Patch::new(&advice, &scenario, &files, &options)?;
 //! let patched = Scenario::from_toml(&patch.import(&options)?.scenario)?;
-//! let verified = patch.verify(&patched, question.seeds, &mut work)?;
+//! let verified = patch.verify(&patched, advise_options.seeds, &mut exec)?;
 //! assert!(patch.files().iter().any(|(_, text)| text.contains("preStop")));
 //! assert_eq!(verified.patch_only.figures.failing, 0);
 //! # Ok::<(), Box<dyn std::error::Error>>(())

@@ -1,4 +1,5 @@
-//! The progress messages for the stages of `rollproof prove`, as passed to [`Work::progress`](super::Work::progress).
+//! The progress messages for the stages of `rollproof prove`, as passed to
+//! [`ExecOptions::progress`](super::ExecOptions::progress).
 
 pub(super) const SINGLE_FAULT_PROGRESS_LABEL: &str = "injecting single faults";
 

@@ -118,8 +118,7 @@ pub struct Proof {
     /// only a summary of them: see [`ShortcutChecks`](super::shortcuts::ShortcutChecks).
     #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_pruning_cross_check_summary")]
     pub batches: Vec<(String, RunTotals)>,
-    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
-    /// proof certificate.
+    /// The flaws and residual risks of each batch that found some, for a proof certificate.
     #[serde(skip)]
     pub(super) violations: BTreeMap<String, Violations>,
 }

@@ -41,6 +41,7 @@ use crate::cli::storage::{baseline, index};
 
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 
+/// How often to check for a timeout or Ctrl-C.
 const TIMEOUT_AND_CTRL_C_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.

@@ -118,6 +118,7 @@ fn cannot_read_failure(path: &Path, why: &str, help: &str) -> Failure {
     Failure::with_help(&format!("cannot read `{}`: {}", escaped_path(path), escaped(why)), help)
 }
 
+/// The entries of `dir` that are not hidden, sorted.
 pub(crate) fn sorted_non_hidden_dir_entries(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let listed = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut paths: Vec<PathBuf> =

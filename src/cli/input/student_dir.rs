@@ -87,6 +87,7 @@ impl LabIdInStudentDir {
         }
     }
 
+    /// The number of a built-in lab, or the name of a custom one.
     pub(crate) fn builtin_lab_number_or_custom_name(&self) -> String {
         self.builtin_lab_definition().map_or_else(|| self.lab.clone(), |lab| lab.id())
     }

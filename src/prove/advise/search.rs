@@ -55,6 +55,7 @@ impl CandidateFixWithResults {
     }
 }
 
+/// Whether the problem blocks the upgrade or is a lasting outage.
 fn is_upgrade_blocker_or_lasting_outage(problem: &DiagnosedProblem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.ready_pods_if_unavailable.is_some()
 }
@@ -231,6 +232,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         self.remove_fix_steps_that_do_not_help(harmless)
     }
 
+    /// Whether the fixes turned a milder problem into a blocked upgrade or a lasting outage.
     fn made_problem_blocking_or_permanent(&self, problem: &DiagnosedProblem) -> bool {
         let Some(original) = self.original_problems.get(&problem.subject) else { return false };
         is_upgrade_blocker_or_lasting_outage(problem) && !is_upgrade_blocker_or_lasting_outage(original)

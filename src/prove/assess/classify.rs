@@ -28,6 +28,7 @@ use crate::world::ids::AppId;
 /// to see whether those explain the harm. The most harmful runs are chosen.
 const MAX_BASELINE_RUNS_WITH_FAILOVER_REPLAY: usize = 3;
 
+/// Whether the scenario sets its own limit on the time at risk for this number of faults.
 pub(crate) fn has_explicit_request_loss_window_limit(scenario: &Scenario, fault_count: u32) -> bool {
     invariants_with_user_set_limits(scenario, fault_count).contains(laws::NO_EXPOSURE)
 }
@@ -52,7 +53,7 @@ pub(crate) struct HarmClassifier {
 pub(crate) struct ViolationsAndNoUpgradeHarm {
     /// The harm that the same faults do without an upgrade, if that had to be measured.
     pub(crate) harm_without_upgrade: Option<NoUpgradeHarm>,
-    /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
+    /// The run's flaws or, if it has none, its worst residual risk.
     pub(crate) violations: Vec<Violation>,
 }
 
@@ -371,6 +372,7 @@ impl HarmClassifier {
     }
 }
 
+/// The outages and request errors that the scenario accepts.
 fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
     let accepted = scenario.accepted_findings();
     accepted.filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors)).collect_set()

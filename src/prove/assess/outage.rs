@@ -93,6 +93,7 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
     ]
 }
 
+/// The longest time for which a client stays connected to a failed node.
 pub(in crate::prove) fn max_time_connected_to_failed_node(spec: &Spec) -> Span {
     let kept = |group: &ClientGroupSpec| match group.connections {
         Connections::New => Span::ZERO,

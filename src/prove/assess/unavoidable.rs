@@ -82,6 +82,7 @@ impl<'h> FailoverReplay<'h> {
         Time::from_nanos(at.nanos().saturating_add_signed(self.shift_s * 1_000_000_000))
     }
 
+    /// The controller restarts and API delays that reproduce the failovers.
     fn controller_restarts_and_api_delays(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
         let periods = |kind| self.failovers.iter().filter(move |failover| failover.kind == kind);
         let mut all = Vec::new();

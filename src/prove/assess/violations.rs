@@ -1,5 +1,5 @@
-//! The flaws and residual risks (avoidable and unavoidable harm from faults) that a batch of runs found. All values are
-//! integers, so they round-trip exactly through a file.
+//! The flaws and residual risks that a batch of runs found. All values are integers, so they round-trip exactly through
+//! a file.
 
 use serde::{Deserialize, Serialize};
 

@@ -42,6 +42,7 @@ pub enum ComparedMetric {
     ResidualChance,
 }
 
+/// The most important metric comes first.
 const RANKING_METRICS_MOST_IMPORTANT_FIRST: [ComparedMetric; 6] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,

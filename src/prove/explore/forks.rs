@@ -130,6 +130,7 @@ impl<'a> SingleFaultSearchContext<'a> {
     }
 }
 
+/// The periods of API server restarts, leader failovers and drains, each with its label.
 fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
     let handovers = |kind| {
         let all = outcome.impact.failovers.iter().filter(|handover| handover.kind == kind);
@@ -175,6 +176,7 @@ impl PausedRunWithFaultsToInject {
         self.representatives.iter().map(move |placed| (self, placed))
     }
 
+    /// The injections that are simulated to the end of the upgrade.
     pub(crate) fn injections_to_run_to_end_of_upgrade(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }

@@ -16,8 +16,8 @@ use crate::prove::runs::tally::{RunAggregator, RunTotals};
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
 pub(in crate::prove) const FAULT_SCREENING_BATCH_NAME_PREFIX: &str = "screening/";
 
-/// The search algorithm version stored in a certificate (a saved result that others can verify) if the search began
-/// with a sample of single faults. It is one above the newest `SearchVersion`.
+/// The search algorithm version stored in a certificate if the search began with a sample of single faults. It is one
+/// above the newest `SearchVersion`.
 pub(in crate::prove) const SEARCH_ALGORITHM_VERSION_WITH_SCREENING: u32 = 4;
 
 /// If fault-free runs average at least this many simulation events, a sample of faults is tried before the slow full
@@ -35,6 +35,7 @@ pub(crate) enum SampleFaultsBeforeFullSearch {
     Disabled,
 }
 
+/// Whether runs are so long that an exhaustive fault search is expensive.
 pub(in crate::prove) fn is_exhaustive_fault_search_expensive(fault_free_totals: &RunTotals) -> bool {
     fault_free_totals.events / fault_free_totals.runs.max(1) >= LARGE_CLUSTER_MIN_EVENTS_PER_RUN
 }

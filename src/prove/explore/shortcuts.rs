@@ -14,7 +14,9 @@ pub use self::ShortcutChecks as Shortcuts;
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
 /// injections.
 pub(in crate::prove) const DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX: &str = "singles/";
+/// The name prefix of batches whose runs continue to the end of the upgrade.
 pub(in crate::prove) const UNTRUNCATED_RUNS_BATCH_NAME_PREFIX: &str = "singles-alike/";
+/// The name prefix of batches whose runs stop early.
 pub(in crate::prove) const TRUNCATED_RUNS_BATCH_NAME_PREFIX: &str = "singles-followed/";
 
 /// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.

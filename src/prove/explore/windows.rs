@@ -40,7 +40,7 @@ pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) simulator: FaultedRunSimulator<'a>,
     /// The combinations of fault kind and target from which the random faults are chosen.
     pub(crate) targeted_faults: &'a [TargetedFault],
-    /// The invariant violations that the search over seeds and faults has found so far.
+    /// The invariant violations that the search has found so far.
     pub(crate) known_violations: &'a Violations,
     /// The time at which the fault-free upgrade ends, measured on one seed.
     pub(crate) upgrade_end: Time,

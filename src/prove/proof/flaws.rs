@@ -1,4 +1,4 @@
-//! Finds the cause of each flaw (avoidable harm from a fault) in its worst run, and tests the remedy for that cause.
+//! Finds the cause of each flaw in its worst run, and tests the remedy for that cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -23,7 +23,7 @@ use crate::sim::scene::equivalence_classes;
 use crate::sim::{self, RunOptions};
 use crate::world::ids::AppId;
 
-/// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
+/// The most runs that are replayed to diagnose flaws.
 const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 128;
 /// The most candidate fixes that are tested after a fault search. Each test repeats the search for one fault kind.
 const MAX_CANDIDATE_FIXES: usize = 12;
@@ -35,8 +35,8 @@ const MAX_REMEDIES_COMBINED_IN_ONE_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_SEARCH_SEED_COUNT: u64 = 8;
 
-/// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
-/// run was not replayed or shows no matching problem.
+/// Diagnoses the flaws. The result has one entry per flaw, which is `None` if the flaw's run was not replayed or shows
+/// no matching problem.
 pub(crate) fn replay_and_diagnose_each_risk(
     scenario: &Scenario,
     options: &ProveOptions,
@@ -61,8 +61,8 @@ pub(crate) fn replay_and_diagnose_each_risk(
     Ok(all)
 }
 
-/// Selects the diagnosed problem that explains `flaw` (avoidable harm from a fault). Keeps only the causes that the
-/// user can fix, such as a missing spare replica, and drops the fault's direct effects.
+/// Selects the diagnosed problem that explains `flaw`. Keeps only the causes that the user can fix, such as a missing
+/// spare replica, and drops the fault's direct effects.
 fn problem_explaining_flaw(
     flaw: &Risk,
     problems: &[DiagnosedProblem],
@@ -178,8 +178,7 @@ struct FixTester<'a, 'w> {
     execution_options: &'a ExecOptions<'w>,
     /// Whether the search skipped equivalent injection points, so that it tested few of a set of like workloads.
     is_reduced: bool,
-    /// The flaws (avoidable harm from faults) that remain with each tested fix. `None` if the changed scenario could
-    /// not be tested with faults.
+    /// The flaws that remain with each tested fix. `None` if the changed scenario could not be tested with faults.
     remaining_risks_by_fix: BTreeMap<FixTestCacheKey, Option<Vec<Risk>>>,
     /// The changes that were found to keep etcd's quorum under a fault, and the scenario with those changes applied.
     quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
@@ -280,7 +279,6 @@ fn describe(changes: &[SettingChange], flaws: usize) -> String {
     }
 }
 
-/// The fault kind in the worst run of a flaw (avoidable harm from a fault).
 pub(crate) fn fault_kind_of_worst_run(flaw: &Risk, options: &ProveOptions) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
     options.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
@@ -309,7 +307,7 @@ pub(crate) fn search_faults_for_flaws_only(
     search_for_violation(scenario, options, mode, &mut exec)
 }
 
-/// Replays the runs in which a fault did avoidable harm, and returns the problem that was diagnosed for each harm.
+/// Replays the runs that show the proof's flaws, and returns the problem that was diagnosed for each.
 pub(crate) fn diagnose_avoidable_fault_risks(
     scenario: &Scenario,
     options: &ProveOptions,

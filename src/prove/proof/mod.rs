@@ -1,4 +1,4 @@
-//! Runs the stages of a proof (a search over seeds and faults) in order, and derives its verdict, causes and fixes.
+//! Runs the stages of a proof in order, and derives its verdict, causes and fixes.
 
 pub(super) mod flaws;
 pub mod search;

@@ -1,5 +1,5 @@
-//! The entry points of `rollproof prove`, a search over seeds and faults. They run the search, check whether the
-//! verdict depends on settings that were guessed, and add the causes and fixes of the harm found.
+//! The entry points of `rollproof prove`. They run the search, check whether the verdict depends on settings that were
+//! guessed, and add the causes and fixes of the harm found.
 
 use std::sync::atomic::AtomicBool;
 

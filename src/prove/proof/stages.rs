@@ -1,5 +1,5 @@
-//! Runs the stages of a search over seeds and faults: runs without faults, with one fault, with two faults and with
-//! random faults. Settings that were guessed because the manifests omit them are not varied here.
+//! Runs the stages of a search: runs without faults, with one fault, with two faults and with random faults. Settings
+//! that were guessed because the manifests omit them are not varied here.
 
 use std::sync::atomic::AtomicBool;
 
@@ -48,7 +48,7 @@ const WORST_CASE_BATCH: &str = "worst-case";
 /// the search has used so far, divided by this number.
 const SEARCH_TO_FAULT_TIMING_BUDGET_RATIO: u64 = 12;
 
-/// How far a search over seeds and faults analyzes the failures that it finds. Each level includes the previous ones.
+/// How far a search analyzes the failures that it finds. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::prove) enum FaultAnalysisDepth {
     /// Only find the harm that injected faults do, and classify it as avoidable or unavoidable.
@@ -98,7 +98,7 @@ impl ScenarioAndClassifierForFaultCount {
     }
 }
 
-/// The state of a proof (a search over seeds and faults) in progress.
+/// The state of a proof in progress.
 struct ProofSearch<'a, 'w> {
     scenario: &'a Scenario,
     options: &'a ProveOptions,
@@ -536,7 +536,7 @@ impl<'a> ProofSearch<'a, '_> {
         }
     }
 
-    /// The reasons why the search over seeds and faults reached no verdict, one per line.
+    /// The reasons why the search reached no verdict, one per line.
     fn undecided_reasons(&self) -> Vec<String> {
         let mut missing =
             self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();

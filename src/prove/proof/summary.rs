@@ -28,7 +28,7 @@ pub(super) fn unfired_fault_hints(scenario: &Scenario, stop: &AtomicBool) -> Res
     Ok(run_seed(scenario, ENUMERATED_SEED, false, stop)?.outcome.never_struck.iter().map(describe).collect_vec())
 }
 
-/// Summarizes the result of a proof (a search over seeds and faults) in one sentence.
+/// Summarizes the result of a proof in one sentence.
 pub(super) fn summary_sentence(
     verdict: Verdict,
     scenario: &Scenario,

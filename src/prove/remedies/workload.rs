@@ -122,6 +122,7 @@ impl ScenarioIndex<'_> {
         changes
     }
 
+    /// The changes to the workload's replica count and PDB.
     pub(super) fn replicas_and_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let fewest = spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas));
@@ -147,6 +148,7 @@ impl ScenarioIndex<'_> {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
+    /// Sets `maxUnavailable: 1` in the PDB of the workload's own table.
     pub(super) fn workload_pdb_max_unavailable_change(
         &self,
         app: AppId,
@@ -243,6 +245,7 @@ impl ScenarioIndex<'_> {
         changes
     }
 
+    /// The remedy for pods that exit while they still receive requests.
     pub(crate) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
@@ -304,6 +307,7 @@ impl ScenarioIndex<'_> {
             .with_alternative(self.cluster_traffic_policy_change(app))
     }
 
+    /// The remedy for a load balancer that has no healthy target.
     pub(crate) fn no_healthy_lb_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         let gate = self.workload_setting_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
@@ -334,6 +338,7 @@ impl ScenarioIndex<'_> {
         [draining].into_iter().chain(self.cuts_without_draining(app).then_some(keep)).collect_vec()
     }
 
+    /// Suggests `externalTrafficPolicy: Cluster` in place of `Local`.
     pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
         let summary = "externalTrafficPolicy: Cluster";

@@ -142,7 +142,7 @@ fn format_fault_search_parameters(scope: &Scope) -> String {
     format!("faults {faults}, kinds {kinds}, laws {invariants}, seeds {seeds}, bound {bound}, confidence {confidence}")
 }
 
-/// Splits the formatted options of a proof (a search over seeds and faults) into names and values.
+/// Splits the formatted options of a proof into names and values.
 fn split_proof_options(formatted_options: &str) -> Vec<(&str, &str)> {
     formatted_options.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect_vec()
 }

@@ -1,4 +1,4 @@
-//! JSON output of the `rollproof lab` commands (training exercises), with the same content as their text output.
+//! JSON output of the `rollproof lab` commands, with the same content as their text output.
 
 use serde_json::{Map, Value as Json, json};
 
@@ -82,7 +82,7 @@ pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
     training_lab_solutions_json(&LabWithDefects::from_legacy_labs_and_results(tried))
 }
 
-/// The solutions of these training labs as JSON, each with its defects.
+/// The solutions of these labs, each with its defects.
 pub(crate) fn training_lab_solutions_json(labs: &[LabWithDefects]) -> Json {
     let to_json = |LabWithDefects { lab, defects }: &LabWithDefects| {
         let answer = |question: &AskedQuestion| (question.key.clone(), json!(question.accepted_answers.first()));

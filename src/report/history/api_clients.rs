@@ -25,7 +25,7 @@ pub(crate) struct ApiClientSeries {
     pub(crate) steps: StepSeries<KubeApiClientCounts>,
 }
 
-/// Display names of the kinds of Kubernetes API client, indexed by the `*_INDEX_IN_API_CLIENT_NAMES` constants.
+/// Display names of the kinds of Kubernetes API client, indexed by the `*_INDEX` constants.
 const API_CLIENT_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
 const KUBELET_INDEX_IN_API_CLIENT_NAMES: usize = 0;
 const KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES: usize = 1;
@@ -54,7 +54,6 @@ fn api_client_node(client: ClientKind) -> Option<NodeId> {
     }
 }
 
-/// The Kubernetes API clients, such as a kubelet, that stop running as a result of this trace event.
 fn api_clients_stopped_by_event(trace_event: &Fact, trace: &Trace) -> Vec<ApiClientKindAndInstanceId> {
     match *trace_event {
         Fact::MachineOff { node } => {

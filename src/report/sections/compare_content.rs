@@ -13,7 +13,6 @@ use crate::sim::outcome::NodeCount;
 
 const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
 
-/// The most flaws (avoidable harm from faults) that are listed for one variant.
 const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
 /// Why the ranking of an undecided comparison could change.
@@ -160,8 +159,7 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     build_metric_table("Request loss and duration", note, columns)
 }
 
-/// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
-/// harm was measured.
+/// The table of flaws and residual risks. It has no columns unless that harm was measured.
 pub(crate) fn fault_risk_comparison_table(comparison: &Comparison) -> MetricTable {
     let labels = MetricColumnLabels::new;
     let rows = &comparison.rows;

@@ -76,6 +76,7 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
     page.append_omitted_count("    ", hit.len() - shown.len(), "");
 }
 
+/// Prints the latency, and the requests that were cancelled or still in flight.
 fn print_latency_and_unfinished_requests(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;

@@ -1,5 +1,4 @@
-//! Text for a proof's verdict at each number of faults, and for its flaws and residual risks (avoidable and unavoidable
-//! harm from faults).
+//! Text for a proof's verdict at each number of faults, and for its flaws and residual risks.
 
 use crate::base::Collect;
 use crate::prove::Proof;
@@ -9,12 +8,11 @@ use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::outcome::Verdict;
 
-/// The most flaws that a report describes in full; the rest get one line each. A flaw is harm from a fault that a
-/// different upgrade plan would avoid.
+/// The most flaws that a report describes in full; the rest get one line each.
 const MAX_PLAN_FLAWS_DESCRIBED_IN_FULL: usize = 4;
-/// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
+/// The most entries in each of the lists of flaws and residual risks.
 const MAX_FAULT_RISKS_PER_REPORT_LIST: usize = 12;
-/// The most fault kinds that are named for one flaw (avoidable harm from a fault).
+/// The most fault kinds that are named for one flaw.
 const MAX_FAULT_KINDS_LISTED_PER_RISK: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
 const MIN_PROBABILITY_SHOWN_AS_PERCENT: f64 = 0.01;
@@ -72,8 +70,7 @@ pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
     Some(odds + &judged.unwrap_or_default())
 }
 
-/// A note that says how many of the possible faults (by kind, target and time) or pairs of faults were simulated.
-/// `None` if none was skipped.
+/// How many of the possible injection points or pairs of faults were simulated. `None` if none was skipped.
 pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
     if let Some(stage) = proof.stages.last().filter(|_| proof.stopped_after_screening) {
         return Some(format!(
@@ -149,7 +146,7 @@ pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
     assumed_fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
 }
 
-/// Returns `(label, text)` paragraphs on avoidable harm from a fault: its cause, the fault kinds and the fix.
+/// Returns `(label, text)` paragraphs on the flaw's cause, fault kinds and fix.
 pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
     let kinds =
         flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_RISK).map(|trigger| trigger.kind.as_str()).collect_vec();

@@ -46,6 +46,7 @@ enum DisruptionProtectedObject {
 }
 
 impl DoNotDisruptAnnotationPolicy {
+    /// Whether the tool honors Karpenter's `do-not-disrupt` annotation.
     pub(crate) const fn honors_karpenter_do_not_disrupt(self) -> bool {
         matches!(self, Self::KarpenterDrift | Self::KarpenterDriftWithGrace | Self::KarpenterExpiration)
     }

@@ -141,6 +141,7 @@ impl CanaryController {
     fn deployment_replica_count(&self, turn: &ActorTurn<'_, '_>) -> u32 {
         turn.seen.store().deployments().now(self.request.app).replicas
     }
+    /// Returns `(canary, stable)`.
     fn canary_and_stable_counts(&self, turn: &mut ActorTurn<'_, '_>) -> (ReplicaSetCounts, ReplicaSetCounts) {
         let (canary, at) = count(self.request.app, self.canary, self.settings.min_ready, turn.seen);
         let (stable, then) = count(self.request.app, self.stable, self.settings.min_ready, turn.seen);

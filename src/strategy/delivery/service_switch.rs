@@ -20,7 +20,6 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-/// Citation for the defaults that are only examples.
 const EXAMPLE_RUNBOOK_DEFAULTS_CITATION: &str =
     "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 

@@ -352,6 +352,7 @@ impl Drain {
         })
     }
 
+    /// The number of pods on the node, and the newest of them.
     fn node_pod_count_and_newest_pod(&self, cluster_view: &ReportedState<'_>) -> (usize, Option<PodId>) {
         let pods = cluster_view.pods_on(self.node);
         (pods.len(), pods.last().copied())
@@ -451,6 +452,7 @@ fn evict_critical_pods_after_others(
     }
 }
 
+/// `None` until every task has finished.
 fn drain_result_if_finished(tasks: &[EvictionTask]) -> Option<DrainResult> {
     let mut errors = Vec::new();
     for task in tasks {

@@ -94,6 +94,7 @@ impl EvictionTask {
         }
     }
 
+    /// Advances the eviction and updates its poll times.
     pub(super) fn advance_eviction_and_update_poll_times(
         &mut self,
         node: NodeId,

@@ -237,6 +237,7 @@ fn node_group_unready_reason(group: UpgradeGroup, cluster_view: &ReportedState<'
         .or_else(|| group.machines(cluster_view).find_map(|(node, _)| node_unready_reason(node, cluster_view)))
 }
 
+/// Describes a zone that has no Ready node at the target version.
 fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &ReportedState<'_>) -> Option<String> {
     // Count every instance at the target version as a new node, whether or not this upgrade tool launched it.
     let upgraded =

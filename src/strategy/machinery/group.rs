@@ -364,6 +364,7 @@ impl NodeGroupUpgrade {
         }
     }
 
+    /// Collects the finished node upgrades and starts the next ones.
     fn reap_and_start_node_upgrades(
         &mut self,
         stage: &Stage,

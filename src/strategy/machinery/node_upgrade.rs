@@ -388,6 +388,7 @@ impl NodeUpgrade {
         None
     }
 
+    /// Replaces or restarts the instance.
     fn replace_or_restart_instance(
         &mut self,
         transition: Transition,

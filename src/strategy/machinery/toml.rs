@@ -103,6 +103,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
     stage
 }
 
+/// Warns about a surge that would span node pools.
 fn warn_if_surge_spans_node_pools(stage: &Stage, item: &Item<'_>, reader: &Reader<'_>) {
     let surges = stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     if surges && matches!(stage.groups, Groups::WorkersAsOne) {

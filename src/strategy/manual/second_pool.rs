@@ -165,6 +165,7 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
     DELETE_EMPTYDIR_DATA_SETTING,
 ];
 
+/// Rolls back after a failed drain or health check, and stops on any other error.
 const ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK: OnError =
     OnError { gate: ErrorAction::RollBack, drain: ErrorAction::RollBack, ..OnError::all(ErrorAction::StopRun) };
 

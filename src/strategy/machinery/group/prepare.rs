@@ -23,6 +23,7 @@ impl NodeGroupUpgrade {
         if stage.marks_first { self.taint_or_cordon_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
     }
 
+    /// The state that follows tainting or cordoning the old nodes.
     pub(super) fn next_state_after_tainting_or_cordoning(
         &mut self,
         stage: &Stage,
@@ -104,6 +105,7 @@ impl NodeGroupUpgrade {
         None
     }
 
+    /// Taints or cordons the old nodes, if the stage asks for it.
     fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         let nodes = self.nodes_to_upgrade.as_slice();
         let batch = match stage.premark {

@@ -137,6 +137,7 @@ impl InstanceUpdate {
         }
     }
 
+    /// Cordons the node, or goes straight to termination with `cloudonly` or without a Node object.
     fn begin_cordon_or_terminate(
         &mut self,
         settings: &KopsSettings,
