@@ -4,23 +4,17 @@
 //!
 //! Between two cluster changes, the probability that a request is lost is constant. So there is no event per request,
 //! and the cost does not depend on the request rate. A change to a pod, a node or its kube-proxy rules takes five
-//! steps. Each step is a set of methods on `ClientGroup` (in `groups`), kept in a file of its own:
+//! steps. `changes` receives the change and runs them:
 //!
-//! 1. Find the client groups that the change affects (`affected_groups`).
-//! 2. Count the requests that they sent since their last change, and sample how many were lost (`interval_outcomes`).
-//! 3. Fail the requests that are still in flight, if the change breaks their connections (`interruptions`).
-//! 4. Apply the change to the model's own copy of the cluster (`backends`, `routing_tables`, `target_classes`).
-//! 5. Recompute the loss probabilities for the next interval (`groups`, `downstream`, `even_shares`).
+//! 1. Find the client groups that the change affects (`groups::affected_groups`).
+//! 2. Count the requests that they sent since their last change, and sample how many were lost
+//!    (`groups::interval_outcomes`).
+//! 3. Fail the requests that are still in flight, if the change breaks their connections (`groups::interruptions`).
+//! 4. Apply the change to the model's own copy of the cluster (`routing`).
+//! 5. Recompute the loss probabilities for the next interval, for each of the `clients` and as their sum (`shares`).
 //!
-//! This file, `process`, `load_balancers`, `dns`, `replicated` and `faults` receive the changes and run these steps.
 //! Requests that affect each other, through a queue or a retry budget, get events of their own instead of step 2
-//! (`mode`, `single_requests`, `request_table`). The other files hold the data that the steps work on:
-//!
-//! - Requests: `arrivals`, `service_time`, `batches`, `in_flight_outcome`, and the results (`ledger`, `time_at_risk`).
-//! - Probabilities: `connect_outcomes`, `balancer_retries`, `proxy_tier`, and their sums over a group's clients
-//!   (`outcome_totals`, `request_shares`, `endpoint_history`). `numeric` has shared arithmetic.
-//! - One `client`: its connection pool (`connections`, `mru_pool`, `busy_connections`), its `conntrack` entries, and
-//!   its use of DNS (`addressing`, `address_cache`, `dns_queries`).
+//! (`requests::single_requests`).
 //!
 //! # Accuracy
 //!
@@ -38,62 +32,30 @@
 //! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
 
-mod address_cache;
-mod addressing;
-mod affected_groups;
-mod arrivals;
-mod backends;
-mod balancer_retries;
-mod batches;
-mod busy_connections;
-mod client;
-mod connect_outcomes;
-mod connections;
-mod conntrack;
-mod containers;
-mod dns;
-mod dns_queries;
-mod downstream;
-mod endpoint_history;
-mod even_shares;
-mod faults;
+mod changes;
+mod clients;
 mod groups;
-mod in_flight_outcome;
-mod interruptions;
-mod interval_outcomes;
-mod ledger;
-mod load_balancers;
-mod mode;
-mod mru_pool;
 mod numeric;
-mod outcome_totals;
-mod process;
-mod proxy_tier;
-mod replicated;
-mod request_shares;
-mod request_table;
-mod routing_tables;
-mod service_time;
-mod single_requests;
-mod target_classes;
+mod requests;
+mod routing;
+mod shares;
 #[cfg(test)]
 mod tests;
-mod time_at_risk;
 
-pub(crate) use containers::schedule_container_stop;
-pub use downstream::{PodRequestMetrics, PodRequestMetrics as Served};
-pub use faults::TrafficDisturbance;
-pub use ledger::{Latency, RequestTotals, RequestTotals as Ledger};
+pub(crate) use changes::containers::schedule_container_stop;
+pub use changes::faults::TrafficDisturbance;
+pub use groups::downstream::{PodRequestMetrics, PodRequestMetrics as Served};
+pub use requests::ledger::{Latency, RequestTotals, RequestTotals as Ledger};
 
 use std::sync::Arc;
 
-use backends::{Backends, ProcessStage};
-use containers::{OTHER_CONTAINER, TIMED_OUT};
-use dns_queries::TimeIntervals;
+use changes::containers::{OTHER_CONTAINER, TIMED_OUT};
+use clients::dns_queries::TimeIntervals;
 use groups::ClientGroup;
-use in_flight_outcome::ConnectionInterruption;
-use routing_tables::{IPTABLES_FILTER_TO_NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
-use single_requests::PodQueues;
+use requests::in_flight_outcome::ConnectionInterruption;
+use requests::single_requests::PodQueues;
+use routing::backends::{Backends, ProcessStage};
+use routing::routing_tables::{IPTABLES_FILTER_TO_NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 
 use crate::base::{IdVec, Name, Time};
 use crate::engine::Generation;
@@ -486,7 +448,7 @@ impl Traffic {
     /// requests.
     pub fn served_by(&self, app: AppId, set: SetId, spec: &Spec) -> Option<PodRequestMetrics> {
         let groups = self.groups_by_target_app[app].iter().map(|id| &self.groups[*id]);
-        downstream::replica_set_metrics(groups, set, &self.backends, spec)
+        groups::downstream::replica_set_metrics(groups, set, &self.backends, spec)
     }
     /// Returns how the pod's IP address currently responds to connections.
     pub fn serving(&self, pod: PodId) -> Serving {

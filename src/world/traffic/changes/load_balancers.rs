@@ -1,0 +1,248 @@
+//! Applies changes of external load balancers and their targets to the client groups outside the cluster.
+
+use std::sync::Arc;
+
+use crate::base::Time;
+use crate::world::ids::{AppId, GroupId, NodeId};
+use crate::world::messages::Ctx;
+use crate::world::spec::{ClientPlacement, ExternalPolicy, Spec};
+use crate::world::tables::{LbTarget, TargetListChange};
+use crate::world::traffic::Traffic;
+use crate::world::traffic::groups::ClientGroup;
+use crate::world::traffic::requests::batches::InFlightRequestBatch;
+use crate::world::traffic::requests::in_flight_outcome::ConnectionInterruption::ResetConnections;
+use crate::world::traffic::requests::ledger::RequestTotals;
+use crate::world::traffic::requests::mode::RequestMode;
+use crate::world::traffic::routing::backends::Backends;
+use crate::world::traffic::routing::connect_outcomes::how_node_forwards_lb_connections;
+use crate::world::traffic::routing::target_classes::{
+    BalancerTargets, ClassId, EquivalentLbNodeSetSnapshot, LbNodeForwardingHistory, LbNodesTraversed,
+};
+use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestDistribution};
+
+impl Traffic {
+    /// Applies a change to the targets of the workload's external load balancer.
+    pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+        let before = self.backends.balancer_targets(app).map_or(0, |classes| classes.targets().len());
+        let splice = TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() };
+        self.on_part_of_lb_target_list_replaced(app, &splice, ctx);
+    }
+
+    /// Updates the external clients of a workload after part of its load balancer's target list was replaced
+    /// (`splice`). [`Traffic::targets_changed`] does the same for the whole list.
+    pub(crate) fn on_part_of_lb_target_list_replaced(
+        &mut self,
+        app: AppId,
+        splice: &TargetListChange,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let mut groups = self.external_client_groups(app, ctx.spec);
+        self.apply_lb_target_list_change(app, splice, &groups, ctx);
+        if splice.removed.len() + splice.added_count == 1 {
+            groups.retain(|id| !self.groups[*id].tolerates_target_change(&self.backends, ctx));
+        }
+        self.record_request_outcomes_until_now(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
+    }
+
+    /// Closes all connections through one target of the workload's load balancer.
+    pub fn severed(&mut self, app: AppId, target: LbTarget, ctx: &mut Ctx<'_>) {
+        let groups = self.external_client_groups(app, ctx.spec);
+        self.record_request_outcomes_until_now(&groups, ctx);
+        for id in groups.iter().copied() {
+            self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
+        }
+        if let LbTarget::Node(node) = target {
+            self.mark_requests_via_lb_node_interrupted(app, node, ctx.now);
+        }
+        self.recompute_connect_outcomes(&groups, ctx);
+    }
+
+    pub(in crate::world::traffic) fn start_tracking_lb_targets(&mut self, ctx: &Ctx<'_>) {
+        for app in ctx.spec.apps.ids() {
+            let groups = self.external_client_groups(app, ctx.spec);
+            let Some(reach) = groups.iter().map(|id| self.groups[*id].max_time_in_flight).max() else { continue };
+            self.backends.add_balancer(app, BalancerTargets::new(reach));
+            let splice = TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() };
+            self.apply_lb_target_list_change(app, &splice, &groups, ctx);
+        }
+    }
+
+    fn apply_lb_target_list_change(
+        &mut self,
+        app: AppId,
+        change: &TargetListChange,
+        client_groups: &[GroupId],
+        ctx: &Ctx<'_>,
+    ) {
+        let Some(classes) = self.backends.balancer_targets_mut(app) else { return };
+        classes.splice_targets(change, ctx.targets.of(app), ctx.now);
+        for target in change.added_targets(ctx.targets.of(app)) {
+            if let LbTarget::Node(node) = *target {
+                self.subscribe_to_proxy_rules(node, app, client_groups, ctx);
+                self.regroup_lb_node_by_destination_pods(node, app, ctx);
+            }
+        }
+    }
+
+    /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
+    /// whether that changed. The caller must then count the requests so far, and recompute the outcomes.
+    pub(in crate::world::traffic) fn recompute_how_lb_node_forwards(
+        &mut self,
+        node: NodeId,
+        app: AppId,
+        ctx: &Ctx<'_>,
+    ) -> bool {
+        let Some(before) = self.equivalent_lb_node_set_of(node, app) else { return false };
+        self.regroup_lb_node_by_destination_pods(node, app, ctx);
+        self.equivalent_lb_node_set_of(node, app) != Some(before)
+    }
+
+    /// After a node's power or network link changed, updates how it forwards traffic for each load balancer that
+    /// targets it. `was_up` says whether the node carried requests until now.
+    pub(in crate::world::traffic) fn update_forwarding_after_host_change(
+        &mut self,
+        node: NodeId,
+        was_up: bool,
+        ctx: &Ctx<'_>,
+    ) {
+        for app in self.backends.load_balanced_workloads() {
+            if was_up {
+                self.mark_requests_via_lb_node_interrupted(app, node, ctx.now);
+            }
+            if self.equivalent_lb_node_set_of(node, app).is_some() {
+                // A node that loses power forgets which client groups use its kube-proxy rules, so subscribe them
+                // again.
+                self.subscribe_to_proxy_rules(node, app, &self.external_client_groups(app, ctx.spec), ctx);
+                self.regroup_lb_node_by_destination_pods(node, app, ctx);
+            }
+        }
+    }
+
+    fn equivalent_lb_node_set_of(&self, node: NodeId, app: AppId) -> Option<ClassId> {
+        self.backends.balancer_targets(app)?.equivalent_node_set_of(node)
+    }
+
+    fn subscribe_to_proxy_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId], ctx: &Ctx<'_>) {
+        for group in groups {
+            self.routing_tables.track_proxy_rules(node, app, *group, ctx);
+        }
+    }
+
+    /// Groups a target node with those that forward connections to the same pods.
+    fn regroup_lb_node_by_destination_pods(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
+        let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
+        let forwarding = how_node_forwards_lb_connections(node, app, policy, &self.routing_tables, &self.backends);
+        if let Some(classes) = self.backends.balancer_targets_mut(app) {
+            classes.set_lb_node_forwarding(node, forwarding, ctx.now);
+        }
+    }
+
+    fn mark_requests_via_lb_node_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
+        if let Some(classes) = self.backends.balancer_targets_mut(app) {
+            classes.mark_requests_interrupted(node, now);
+        }
+    }
+
+    /// Returns the client groups that connect through the workload's load balancer.
+    fn external_client_groups(&self, app: AppId, spec: &Spec) -> Vec<GroupId> {
+        let is_external =
+            |id: &GroupId| spec.groups[*id].place == ClientPlacement::Outside && self.groups[*id].app == app;
+        self.groups_by_target_app[app].iter().copied().filter(is_external).collect()
+    }
+}
+
+impl ClientGroup {
+    fn cut_lb_target_connections(
+        &mut self,
+        target: LbTarget,
+        backends: &Backends,
+        ledger: &mut RequestTotals,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let open = self.clients.iter().flat_map(|client| &client.pool.open);
+        let cut: u64 = open.filter(|open| open.path.goes_through_lb_target(target)).map(|open| open.count).sum();
+        for client in &mut self.clients {
+            client.pool.open.retain(|open| !open.path.goes_through_lb_target(target));
+        }
+        match self.mode {
+            RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
+            RequestMode::Aggregated | RequestMode::PerRequest => {
+                self.interrupt_lb_target_requests(target, ResetConnections, backends, ledger, ctx)
+            }
+        }
+    }
+}
+
+pub(crate) struct LbTargetRequestFilter {
+    target: LbTarget,
+    history: LbNodeForwardingHistory,
+}
+
+impl LbTargetRequestFilter {
+    pub(crate) fn new(target: LbTarget, app: AppId, backends: &Backends, now: Time) -> LbTargetRequestFilter {
+        let history = match (target, backends.balancer_targets(app)) {
+            (LbTarget::Node(node), Some(classes)) => classes.forwarding_history(node, now),
+            (LbTarget::Node(_), None) | (LbTarget::Pod(_), _) => LbNodeForwardingHistory::default(),
+        };
+        LbTargetRequestFilter { target, history }
+    }
+
+    pub(crate) fn pod_fractions_via_lb_target<'s>(
+        &self,
+        shares: &'s RequestDistribution,
+        sent_at: Time,
+    ) -> impl Iterator<Item = &'s PodRequestFraction> {
+        let class = self.history.equivalent_node_set_at(sent_at);
+        shares.per_pod_request_shares().iter().filter(move |share| self.requests_pass_through_lb_target(share, class))
+    }
+
+    fn requests_pass_through_lb_target(&self, share: &PodRequestFraction, class: Option<ClassId>) -> bool {
+        match (self.target, share.via) {
+            (LbTarget::Node(node), LbNodesTraversed::Node(other)) => node == other,
+            (LbTarget::Node(_), LbNodesTraversed::Class(id)) => class == Some(id),
+            (LbTarget::Pod(pod), LbNodesTraversed::Direct) => share.proxy_pod.unwrap_or(share.pod) == pod,
+            (LbTarget::Node(_), LbNodesTraversed::Direct)
+            | (LbTarget::Pod(_), LbNodesTraversed::Node(_) | LbNodesTraversed::Class(_)) => false,
+        }
+    }
+
+    pub(crate) fn request_fraction_via_target(&self, interval: &InFlightRequestBatch) -> f64 {
+        self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from)
+            .map(|share| share.fraction / f64::from(count_lb_targets_carrying_requests(share, interval)))
+            .sum()
+    }
+
+    pub(crate) fn remove_requests_via_lb_target(&self, batch: &mut InFlightRequestBatch) {
+        if self.pod_fractions_via_lb_target(&batch.shares, batch.requests.from).next().is_none() {
+            return;
+        }
+        let class = self.history.equivalent_node_set_at(batch.requests.from);
+        let rest = |share: &PodRequestFraction| {
+            if !self.requests_pass_through_lb_target(share, class) {
+                return Some(*share);
+            }
+            let targets = f64::from(count_lb_targets_carrying_requests(share, batch));
+            (targets > 1.0)
+                .then(|| PodRequestFraction { fraction: share.fraction - share.fraction / targets, ..*share })
+        };
+        batch.shares =
+            RequestDistribution::PerPod(batch.shares.per_pod_request_shares().iter().filter_map(rest).collect());
+        let without = |snapshot: &EquivalentLbNodeSetSnapshot| {
+            let members = snapshot.node_count - u32::from(class == Some(snapshot.id));
+            EquivalentLbNodeSetSnapshot { node_count: members, ..snapshot.clone() }
+        };
+        batch.target_classes = batch.target_classes.as_ref().map(|classes| Arc::from_iter(classes.iter().map(without)));
+    }
+}
+
+/// Returns how many load balancer targets carried the part of `batch` that `pod_share` describes.
+fn count_lb_targets_carrying_requests(pod_share: &PodRequestFraction, batch: &InFlightRequestBatch) -> u32 {
+    match pod_share.via {
+        LbNodesTraversed::Direct | LbNodesTraversed::Node(_) => 1,
+        LbNodesTraversed::Class(id) => {
+            let mut classes = batch.target_classes.as_deref().unwrap_or_default().iter();
+            classes.find(|class| class.id == id).map_or(1, |class| class.node_count)
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Receives changes of the cluster, and applies them to the client groups.
+
+pub(super) mod containers;
+pub(super) mod dns;
+pub(super) mod faults;
+pub(super) mod load_balancers;
+pub(super) mod process;
+pub(super) mod replicated;

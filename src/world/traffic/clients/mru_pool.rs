@@ -1,0 +1,250 @@
+//! An unbounded connection pool that reuses the most recently used connection and opens one only if none is idle.
+//!
+//! This matches Go (net/http `Transport.idleConn`, most recently used last) and Apache HttpAsyncClient (HTTPCORE-424).
+//! The client notices immediately when an idle connection closes (Go: the connection's read loop). A request that is
+//! waiting for a new connection takes any that becomes idle first (Go: `idleConnWait`), so black-holed connection
+//! attempts lose requests only if the client has no connection left.
+//!
+//! When requests are counted per interval, the number of busy connections follows its steady-state distribution
+//! ([`BusyConnectionCountDistribution`]), even right after connections were reset, and connections keep their order of
+//! use. An oversized pool shrinks at the end of an interval.
+
+use super::busy_connections::BusyConnectionCountDistribution;
+use super::connections::{
+    ConnectAttempts, ConnectionCheckoutResult, ConnectionHealth, ConnectionPool, ConnectionPoolLosses,
+    OpenConnectionGroup, SampledAndExpectedRequestCount, assign_failure_causes,
+};
+use crate::engine::Draw;
+use crate::world::messages::LossCause;
+use crate::world::traffic::numeric::failures_before_success;
+use crate::world::traffic::requests::time_at_risk::PodAndLossCause;
+use crate::world::traffic::routing::backends::{Backends, ConnectResponse};
+use crate::world::traffic::routing::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+
+/// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
+const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
+/// Many new connections are assigned to pods in up to this many rounds. With one round, each pod's connections would be
+/// adjacent in the pool's order of last use.
+const MAX_ROUNDS_ASSIGNING_CONNECTIONS_TO_PODS: u64 = 32;
+/// Maximum number of entries (connections that share a route to a pod) that a connection pool keeps in order of last
+/// use. Older entries with the same destination are merged.
+const MAX_POOL_ENTRIES_KEPT_IN_MRU_ORDER: usize = 256;
+
+impl ConnectionPool {
+    /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
+    pub(crate) fn request_fractions_by_recency<'a>(
+        &'a self,
+        busy: &'a BusyConnectionCountDistribution,
+    ) -> impl Iterator<Item = (&'a OpenConnectionGroup, f64)> + 'a {
+        self.open.iter().scan(0, |before, open| {
+            let share = busy.fraction_on_most_recent_connections(*before + open.count)
+                - busy.fraction_on_most_recent_connections(*before);
+            *before += open.count;
+            Some((open, share))
+        })
+    }
+
+    pub(crate) fn send_requests_on_unbounded_pool(
+        &mut self,
+        requests: SampledAndExpectedRequestCount,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        idempotent: bool,
+        busy: &BusyConnectionCountDistribution,
+        draw: &mut Draw,
+    ) -> ConnectionPoolLosses {
+        let SampledAndExpectedRequestCount { sent, expected: mean } = requests;
+        let mut losses = ConnectionPoolLosses::default();
+        let mut left = sent;
+        let shares: Vec<f64> =
+            self.request_fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
+        for (open, share) in self.open.iter_mut().zip(shares) {
+            let health = open.health(backends);
+            if health == ConnectionHealth::Live {
+                continue;
+            }
+            // The probability that at least one of `requests` requests uses a given unhealthy connection, which closes
+            // it.
+            let chance_of_use = |requests: f64| -libm::expm1(-requests * share);
+            let count = draw.binomial(open.count, chance_of_use(sent as f64)).min(left);
+            let expected = open.count as f64 * chance_of_use(mean);
+            open.count -= count;
+            if let Some(loss) = health.loss_cause(idempotent) {
+                left -= count;
+                losses.lost.push(((Some(open.path.pod), loss), count, expected));
+            }
+        }
+        self.open.retain(|open| open.count > 0);
+        self.open_needed_connections(left, connect_odds, backends, busy, draw, &mut losses);
+        self.close_idle_connections(mean, busy, draw);
+        losses
+    }
+
+    /// Opens a connection for each of `requests` that finds no idle one.
+    ///
+    /// Expected losses are computed from the sampled number of attempts. That is unbiased, because whether an attempt
+    /// is made does not depend on its own outcome.
+    fn open_needed_connections(
+        &mut self,
+        requests: u64,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        busy: &BusyConnectionCountDistribution,
+        draw: &mut Draw,
+        outcome: &mut ConnectionPoolLosses,
+    ) {
+        let stays_open = connect_odds.connection_stays_open_chance(backends);
+        let mut tries = ConnectAttempts::default();
+        let mut open: u64 = self.open_count();
+        let had_no_connection = open == 0;
+        let mut left = self.open_connections_in_bulk(requests, stays_open, &mut open, busy, draw, &mut tries);
+        while left > 0 && busy.new_connection_fraction(open) > 0.0 {
+            let needs = busy.new_connection_fraction(open);
+            let (succeeds, fails) = (needs * stays_open, needs * (1.0 - stays_open));
+            let before = failures_before_success(succeeds, left, || draw.open_unit());
+            tries.not_added_to_pool +=
+                draw.binomial(before, if succeeds < 1.0 { fails / (1.0 - succeeds) } else { 0.0 });
+            left -= before;
+            if left > 0 {
+                left -= 1;
+                tries.added_to_pool += 1;
+                open += 1;
+            }
+        }
+        tries.expected_total = (tries.added_to_pool + tries.not_added_to_pool) as f64;
+        let first = outcome.lost.len();
+        assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, outcome);
+        if !had_no_connection {
+            // If the client has an open connection, a request whose new connection gets no response is not lost. It
+            // waits for the open one to become idle.
+            let tried = outcome.lost.split_off(first);
+            outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
+        }
+        outcome.expected_attempts = tries.expected_total;
+        self.open_connections_as_most_recent(tries.added_to_pool, connect_odds, backends, draw);
+    }
+    /// Opens many connections in one step if the pool is far too small, because nearly every request then opens one.
+    /// Returns how many of `requests` remain to be sent.
+    fn open_connections_in_bulk(
+        &mut self,
+        requests: u64,
+        success_probability: f64,
+        open_count: &mut u64,
+        busy: &BusyConnectionCountDistribution,
+        draw: &mut Draw,
+        attempts: &mut ConnectAttempts,
+    ) -> u64 {
+        let missing = busy.sample_pool_size(0.0).saturating_sub(*open_count + MAX_CONNECTIONS_OPENED_ONE_BY_ONE);
+        if missing == 0 || success_probability <= 0.0 || requests == 0 {
+            return requests;
+        }
+        let fails = draw.poisson(missing as f64 * (1.0 - success_probability) / success_probability);
+        if missing + fails > requests {
+            let filled = draw.binomial(requests, success_probability);
+            (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) =
+                (filled, requests - filled, *open_count + filled);
+            return 0;
+        }
+        (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
+        requests - missing - fails
+    }
+    pub(crate) fn open_connections_as_most_recent(
+        &mut self,
+        count: u64,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        draw: &mut Draw,
+    ) {
+        if count == 0 {
+            return;
+        }
+        let connect_odds = &connect_odds.expanded_to_individual_lb_target_nodes(backends);
+        // Open the connections in small portions, so that every pod appears among the most recently used ones.
+        let portion = count.div_ceil(MAX_ROUNDS_ASSIGNING_CONNECTIONS_TO_PODS);
+        let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
+        let mut left = count;
+        while left > 0 {
+            let mut opened = ConnectionPool::default();
+            opened.open_connections(portion.min(left), connect_odds, backends, draw);
+            left -= portion.min(left);
+            mixed.append(&mut opened.open);
+        }
+        mixed.append(&mut self.open);
+        let rest = mixed.split_off(mixed.len().min(MAX_POOL_ENTRIES_KEPT_IN_MRU_ORDER));
+        self.open = mixed;
+        for OpenConnectionGroup { path, count, is_half_open } in rest {
+            match self.open.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
+                Some(open) => open.count += count,
+                None => self.open.push(OpenConnectionGroup { path, count, is_half_open }),
+            }
+        }
+    }
+    /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
+    fn close_idle_connections(
+        &mut self,
+        expected_requests: f64,
+        busy: &BusyConnectionCountDistribution,
+        draw: &mut Draw,
+    ) {
+        let mut open: u64 = self.open_count();
+        if open < 2 || draw.unit() >= busy.send_duration_as_idle_timeout_fraction(expected_requests) {
+            return;
+        }
+        let enough = busy.sample_pool_size(draw.unit()).max(1);
+        while open > enough
+            && let Some(last) = self.open.last_mut()
+        {
+            let closed = last.count.min(open - enough);
+            (last.count, open) = (last.count - closed, open - closed);
+            self.open.retain(|open| open.count > 0);
+        }
+    }
+
+    /// Takes a connection for one request, which holds it until the response. Also returns the probability of losing
+    /// the request. `others_hold_connections` says whether other requests hold connections.
+    pub(crate) fn check_out_connection(
+        &mut self,
+        connect_odds: &ConnectOutcomes,
+        backends: &Backends,
+        idempotent: bool,
+        others_hold_connections: bool,
+        draw: &mut Draw,
+    ) -> (ConnectionCheckoutResult, f64) {
+        while let Some(health) = self.open.first().map(|open| open.health(backends))
+            && let Some(path) = self.pop_most_recent()
+        {
+            if health.answers_next_request() {
+                return (ConnectionCheckoutResult::Acquired(path), 0.0);
+            }
+            if let Some(loss) = health.loss_cause(idempotent) {
+                return (ConnectionCheckoutResult::Failed((Some(path.pod), loss)), 1.0);
+            }
+        }
+        let waits = |(_, loss): PodAndLossCause| others_hold_connections && loss == LossCause::BlackHole;
+        let lost: f64 = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
+        match connect_odds.sample_outcome(draw.unit()) {
+            Ok(path) => (ConnectionCheckoutResult::Acquired(path), lost),
+            Err(risk) if waits(risk) => (ConnectionCheckoutResult::WaitsForIdle(risk), lost),
+            Err(risk) => (ConnectionCheckoutResult::Failed(risk), lost),
+        }
+    }
+    /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.
+    pub(crate) fn try_return_to_pool(&mut self, path: ConnectionPath, backends: &Backends) -> bool {
+        let accepts = backends.connect_response(path.via, path.pod) == ConnectResponse::Accept;
+        if !accepts || backends.is_announcing_shutdown(path.pod) {
+            return false;
+        }
+        match self.open.first_mut() {
+            Some(open) if open.path == path && !open.is_half_open => open.count += 1,
+            Some(_) | None => self.open.insert(0, OpenConnectionGroup { path, count: 1, is_half_open: false }),
+        }
+        true
+    }
+    pub(crate) fn pop_most_recent(&mut self) -> Option<ConnectionPath> {
+        let open = self.open.first_mut()?;
+        let path = open.path;
+        open.count -= 1;
+        self.open.retain(|open| open.count > 0);
+        Some(path)
+    }
+}

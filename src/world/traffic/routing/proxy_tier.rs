@@ -1,0 +1,245 @@
+//! Requests that pass through a proxy pod: an ingress controller, or a frontend that calls the workload.
+//!
+//! The client picks a proxy pod, which picks a backend pod from its own routing table or through its node's kube-proxy
+//! rules. The whole path is chosen when the request is sent, and the proxy pod adds its median latency. Both picks are
+//! independent for each request, so with Poisson arrivals the request counts per path are exact.
+
+use super::backends::{Backends, ConnectResponse};
+use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
+use super::routing_tables::{EndpointView, RoutingTables};
+use crate::base::Span;
+use crate::world::ids::{AppId, GroupId, PodId};
+use crate::world::messages::{Ctx, LossCause};
+use crate::world::spec::RouterSpec;
+use crate::world::traffic::clients::client::Client;
+use crate::world::traffic::requests::in_flight_outcome::{ConnectionInterruption, InFlightOutcome, RequestStage};
+use crate::world::traffic::requests::time_at_risk::PodAndLossCause;
+use crate::world::traffic::shares::request_shares::PodRequestFraction;
+
+/// The proxying workload (an ingress controller or frontend) that client requests pass through.
+#[derive(Clone, Debug)]
+pub(crate) struct ReverseProxyWorkload {
+    /// The backend workload that finally answers the requests.
+    pub(crate) backend_app: AppId,
+    /// Time from sending a request until it reaches the backend pod: two network hops plus the proxying pod's latency.
+    pub(crate) delay_to_backend: Span,
+    /// For each proxy pod, the probabilities that its connections to the backend succeed or fail. Sorted by pod.
+    outcomes_by_proxy_pod: Vec<(PodId, ConnectOutcomes)>,
+    /// The ingress controller's routing settings. With `None`, the proxying pods use their nodes' kube-proxy rules.
+    router: Option<RouterSpec>,
+    /// Whether the router's retries include idempotent requests that it has already sent.
+    resends: bool,
+    /// The clients' request timeout.
+    timeout: Span,
+}
+
+impl ReverseProxyWorkload {
+    pub(crate) fn new(proxy_workload: AppId, backend_workload: AppId, timeout: Span, ctx: &Ctx<'_>) -> Self {
+        let app = &ctx.spec.apps[proxy_workload];
+        let delay = ctx.spec.timings.network.median();
+        Self {
+            backend_app: backend_workload,
+            delay_to_backend: delay * 2 + app.latency.median(),
+            outcomes_by_proxy_pod: Vec::new(),
+            router: app.router,
+            resends: ctx.store.ext().app(proxy_workload).resends,
+            timeout,
+        }
+    }
+
+    /// Returns the latency that the ingress or frontend pod adds, compared with one direct network `delay`.
+    pub(crate) fn added_latency(&self, delay: Span) -> Span {
+        self.delay_to_backend - delay
+    }
+
+    /// For each proxy pod that the clients can reach, recomputes whether its connections to the backend succeed.
+    pub(crate) fn refresh_connect_outcomes(
+        &mut self,
+        clients: &[Client],
+        group: GroupId,
+        backends: &Backends,
+        routing: &mut RoutingTables,
+        ctx: &Ctx<'_>,
+    ) {
+        let selectable =
+            clients.iter().flat_map(|client| client.connect_outcomes.successes.iter().map(|(path, _)| path.pod));
+        let connected = clients.iter().flat_map(|client| client.pool.open.iter().map(|open| open.path.pod));
+        let mut proxy_pods: Vec<PodId> = selectable.chain(connected).collect();
+        proxy_pods.sort_unstable();
+        proxy_pods.dedup();
+        let with_outcomes = |pod| (pod, self.compute_connect_outcomes(pod, group, backends, routing, ctx));
+        self.outcomes_by_proxy_pod = proxy_pods.into_iter().map(with_outcomes).collect();
+    }
+
+    fn compute_connect_outcomes(
+        &self,
+        proxy_pod: PodId,
+        group: GroupId,
+        backends: &Backends,
+        routing: &mut RoutingTables,
+        ctx: &Ctx<'_>,
+    ) -> ConnectOutcomes {
+        let always_fails = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
+        let Some(node) = backends.pods[proxy_pod].node() else { return always_fails(LossCause::BlackHole) };
+        let Some(router) = &self.router else {
+            routing.track_proxy_rules(node, self.backend_app, group, ctx);
+            return ConnectOutcomes::for_client_on_node(node, self.backend_app, routing, backends);
+        };
+        routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
+        match routing.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.has_synced_endpoints()) {
+            // An ingress controller that has not synced any endpoints yet answers with 503.
+            None => always_fails(LossCause::NoEndpoint),
+            Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
+        }
+    }
+
+    pub(crate) fn connect_outcomes_of(&self, proxy_pod: PodId) -> Option<&ConnectOutcomes> {
+        let index = self.outcomes_by_proxy_pod.binary_search_by_key(&proxy_pod, |(pod, _)| *pod).ok()?;
+        Some(&self.outcomes_by_proxy_pod[index].1)
+    }
+
+    pub(crate) fn routes_to_backend(&self, pod: PodId) -> bool {
+        self.outcomes_by_proxy_pod.iter().any(|(_, outcomes)| outcomes.can_route_to(pod))
+    }
+
+    /// Converts the fractions of requests that reach each proxy pod into the fractions that reach each backend pod.
+    /// Also returns the fractions that the proxy pods fail to forward.
+    pub(crate) fn backend_fractions_and_losses(
+        &self,
+        shares: &[PodRequestFraction],
+    ) -> (Vec<PodRequestFraction>, Vec<(PodAndLossCause, f64)>) {
+        let (mut onward, mut lost) = (Vec::new(), Vec::new());
+        for share in shares {
+            let Some(outcomes) = self.connect_outcomes_of(share.pod) else { continue };
+            onward.extend(outcomes.successes.iter().map(|(path, part)| PodRequestFraction {
+                via: share.via,
+                proxy_pod: Some(share.pod),
+                pod: path.pod,
+                fraction: share.fraction * part,
+            }));
+            lost.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, share.fraction * part)));
+        }
+        (onward, lost)
+    }
+
+    /// Returns the outcome for proxied requests when a backend pod shuts down or fails. A router with retries enabled
+    /// tries another backend, but retries non-idempotent requests only if they were not yet sent. Source: nginx
+    /// `proxy_next_upstream error timeout`.
+    pub(crate) fn outcome_of_backend_failure(
+        &self,
+        interruption: ConnectionInterruption,
+        stage: RequestStage,
+        idempotent: bool,
+    ) -> InFlightOutcome {
+        use ConnectionInterruption::{
+            AnnounceClose, BlackHole, CloseAnnounced, CloseListener, FailRequests, ResetConnections,
+        };
+        use InFlightOutcome::{Lost, Resent, Unaffected};
+        use RequestStage::{InTransit, ListenBacklog, Processing};
+        let retries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
+        let keeps_alive = self.router.as_ref().is_some_and(|router| router.keeps);
+        match (interruption, stage) {
+            (BlackHole, InTransit | Processing | ListenBacklog(_)) => Lost(LossCause::BlackHole),
+            (AnnounceClose, InTransit | Processing | ListenBacklog(_))
+            | (FailRequests, InTransit | ListenBacklog(_)) => Unaffected,
+            (FailRequests, Processing) => Lost(LossCause::ServerError),
+            (CloseListener | CloseAnnounced, Processing) => Unaffected,
+            (CloseListener | CloseAnnounced, ListenBacklog(_)) if keeps_alive => Unaffected,
+            (ResetConnections | CloseListener | CloseAnnounced, InTransit) if !keeps_alive && retries => Resent,
+            (ResetConnections | CloseListener | CloseAnnounced, InTransit) if !keeps_alive => Lost(LossCause::Refused),
+            (ResetConnections | CloseListener | CloseAnnounced, InTransit | Processing | ListenBacklog(_)) => {
+                if retries && idempotent && self.resends { Resent } else { Lost(LossCause::Reset) }
+            }
+        }
+    }
+}
+
+/// Returns the success and failure probabilities of an ingress controller's backend connections. It picks the canary or
+/// stable pods by weight, then a random pod, and retries only within that set. Source: ingress-nginx `balancer.lua`,
+/// which keeps a request's backend across retries.
+fn ingress_connect_outcomes(
+    ingress_pod: PodId,
+    view: &EndpointView,
+    router: &RouterSpec,
+    timeout: Span,
+    backends: &Backends,
+) -> ConnectOutcomes {
+    let mut outcomes = ConnectOutcomes::default();
+    let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].replica_set);
+    if sides.is_empty() {
+        outcomes.failures.push(((Some(ingress_pod), LossCause::NoEndpoint), 1.0));
+    }
+    let via = backends.pods[ingress_pod].node();
+    let max_timeouts = timeout.as_nanos().saturating_sub(1) / router.connect_timeout.as_nanos().max(1);
+    for (share, pods) in sides {
+        let of = |wanted: ConnectResponse| -> Vec<PodId> {
+            pods.iter().filter(|pod| backends.connect_response(via, **pod) == wanted).copied().collect()
+        };
+        let (good, refusing, silent) =
+            (of(ConnectResponse::Accept), of(ConnectResponse::Refuse), of(ConnectResponse::DropPackets));
+        let left = [good.len(), refusing.len(), silent.len()];
+        let (refused, timed_out) =
+            ingress_refusal_and_timeout_odds(left, router.next_tries.saturating_add(1), max_timeouts);
+        let served = (1.0 - refused - timed_out).max(0.0);
+        let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
+        outcomes.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
+        let mut lose = |pods: &[PodId], loss, all| {
+            let failures = pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods)));
+            outcomes.failures.extend(failures);
+        };
+        lose(&refusing, LossCause::Refused, refused);
+        lose(&silent, LossCause::BlackHole, timed_out);
+    }
+    outcomes
+}
+
+/// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
+/// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
+/// `max_timeouts` connect timeouts.
+fn ingress_refusal_and_timeout_odds([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
+    let (mut refused, mut timed_out) = (0.0, 0.0);
+    // Element n is the probability that all connection attempts so far have failed, n of them by timing out.
+    let mut all_failed = vec![1.0];
+    for tried in 0..(tries as usize).min(refusing + silent) {
+        let left = good + refusing + silent - tried;
+        let last = tried + 1 == tries as usize || left == 1;
+        let mut next = vec![0.0; all_failed.len() + 1];
+        for (timeouts, chance) in all_failed.into_iter().enumerate() {
+            let part = |pods: usize, tried_pods: usize| chance * (pods.saturating_sub(tried_pods) as f64 / left as f64);
+            let (refuse, time_out) = (part(refusing, tried - timeouts), part(silent, timeouts));
+            let given_up = last || timeouts as u64 >= max_timeouts;
+            *(if last { &mut refused } else { &mut next[timeouts] }) += refuse;
+            *(if given_up { &mut timed_out } else { &mut next[timeouts + 1] }) += time_out;
+        }
+        all_failed = next;
+    }
+    (refused, timed_out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retrying_router_loses_a_request_only_if_all_attempts_fail() {
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 1, 0], 1, 0), (0.25, 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 1, 0], 2, 0), (0.0, 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
+        assert_eq!(ingress_refusal_and_timeout_odds([0, 2, 0], 3, 0), (1.0, 0.0));
+    }
+
+    #[test]
+    fn an_unresponsive_pod_costs_a_connect_timeout_and_can_time_the_client_out() {
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 0, 1], 3, 0), (0.0, 0.25));
+        assert_eq!(ingress_refusal_and_timeout_odds([3, 0, 1], 3, 1), (0.0, 0.0));
+    }
+
+    #[test]
+    fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
+        // A third of the 3,000 pods are healthy, so 2,000 tries almost surely reach one of them.
+        let (refused, timed_out) = ingress_refusal_and_timeout_odds([1_000, 1_000, 1_000], 2_000, 10_000);
+        assert!(refused + timed_out < 1e-9, "{refused} {timed_out}");
+        let (refused, timed_out) = ingress_refusal_and_timeout_odds([0, 500, 500], 1_000, 10_000);
+        assert!((refused - 0.5).abs() < 1e-9 && (timed_out - 0.5).abs() < 1e-9, "{refused} {timed_out}");
+    }
+}

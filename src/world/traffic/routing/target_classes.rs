@@ -1,0 +1,227 @@
+//! Groups the node targets of a load balancer into classes that forward connections in the same way.
+//!
+//! Under `externalTrafficPolicy: Cluster`, all nodes forward to the same pods except while a change propagates. Request
+//! shares are therefore computed per class, and a change to one node costs the same however many targets there are.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use crate::base::{IdVec, Span, Time};
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::LossCause;
+use crate::world::tables::{LbTarget, TargetListChange};
+
+crate::ids! {
+    /// Identifies a class of one load balancer's node targets that forward connections in the same way. The ID of an
+    /// empty class is reused.
+    ClassId,
+}
+
+/// What a node does with a new connection from the load balancer.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum LbNodeForwarding {
+    /// The load balancer's connection fails at the target node, before it reaches any pod.
+    Fails(LossCause),
+    /// The connection is forwarded to one of these pods, each with its probability.
+    ToPods(Vec<(PodId, f64)>),
+}
+
+/// The load balancer's target nodes that forward connections in the same way.
+#[derive(Clone, Debug)]
+pub(crate) struct EquivalentLbNodeSet {
+    pub(crate) forwarding: LbNodeForwarding,
+    pub(crate) node_count: u32,
+}
+
+/// A group of load balancer target nodes that forwarded to the same pods when connection outcomes were last computed.
+#[derive(Clone, Debug)]
+pub(crate) struct EquivalentLbNodeSetSnapshot {
+    pub(crate) id: ClassId,
+    pub(crate) node_count: u32,
+    /// The indices in `ConnectOutcomes::successes` of the connections that go through these target nodes.
+    pub(crate) paths: Range<usize>,
+}
+
+/// The load balancer target node, if any, through which some requests enter the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LbNodesTraversed {
+    /// The requests pass through no load balancer target node: they start in the cluster, or the pod itself is the
+    /// target.
+    Direct,
+    /// A single load balancer target node. Used for keep-alive connections, which stay on one node.
+    Node(NodeId),
+    /// A group of load balancer target nodes that forward to the same pods. Each node gets an equal share of the
+    /// requests.
+    Class(ClassId),
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct LbTargetNodeState {
+    /// The id shared by all target nodes that forward to the same pods. `None` while the node is not a target.
+    class: Option<ClassId>,
+    /// The last time that all in-flight requests through this load balancer target node were interrupted.
+    last_interrupted_at: Time,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LbNodeSetMembershipChange {
+    at: Time,
+    node: NodeId,
+    previous_class: Option<ClassId>,
+}
+
+/// The traffic model's own copy of one load balancer's active targets.
+#[derive(Clone, Debug)]
+pub(crate) struct BalancerTargets {
+    targets: Vec<LbTarget>,
+    classes: IdVec<ClassId, EquivalentLbNodeSet>,
+    nodes: IdVec<NodeId, LbTargetNodeState>,
+    /// The recent times at which target nodes changed how they forward load balancer traffic, oldest first.
+    class_changes: VecDeque<LbNodeSetMembershipChange>,
+    /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
+    /// are older than this affect no request.
+    max_time_in_flight: Span,
+}
+
+/// The recent history of how one load balancer target node forwarded connections. It reaches back as far as any request
+/// may still be in flight.
+#[derive(Debug, Default)]
+pub(crate) struct LbNodeForwardingHistory {
+    membership: LbTargetNodeState,
+    /// The times at which the node changed how it forwards load balancer traffic, newest first.
+    class_changes: Vec<LbNodeSetMembershipChange>,
+}
+
+impl LbNodeForwardingHistory {
+    /// Returns the id shared by the load balancer target nodes that forwarded to the same pods as this one at time
+    /// `sent_at`. `None` if the node was not a target then, or if the requests sent then have been interrupted already.
+    pub(crate) fn equivalent_node_set_at(&self, sent_at: Time) -> Option<ClassId> {
+        let next_move = self.class_changes.iter().take_while(|change| change.at > sent_at).last();
+        let class = next_move.map_or(self.membership.class, |change| change.previous_class);
+        class.filter(|_| sent_at >= self.membership.last_interrupted_at)
+    }
+}
+
+impl BalancerTargets {
+    pub(crate) fn new(history_length: Span) -> BalancerTargets {
+        BalancerTargets {
+            targets: Vec::new(),
+            classes: IdVec::new(),
+            nodes: IdVec::new(),
+            class_changes: VecDeque::new(),
+            max_time_in_flight: history_length,
+        }
+    }
+
+    pub(crate) fn targets(&self) -> &[LbTarget] {
+        &self.targets
+    }
+
+    pub(crate) fn pod_targets(&self) -> impl Iterator<Item = PodId> + '_ {
+        let nodes: usize = self.classes.iter().map(|class| class.node_count as usize).sum();
+        let pod = |target: &LbTarget| match *target {
+            LbTarget::Pod(pod) => Some(pod),
+            LbTarget::Node(_) => None,
+        };
+        self.targets.iter().filter_map(pod).take(self.targets.len() - nodes)
+    }
+
+    /// The load balancer's target nodes, grouped by the pods that they forward to. Empty groups are left out.
+    pub(crate) fn equivalent_lb_node_sets(&self) -> impl Iterator<Item = (ClassId, &EquivalentLbNodeSet)> {
+        self.classes.entries().filter(|(_, class)| class.node_count > 0)
+    }
+
+    /// Returns the id that the node shares with the targets that forward to the same pods. `None` if it is not a
+    /// target.
+    pub(crate) fn equivalent_node_set_of(&self, node: NodeId) -> Option<ClassId> {
+        self.nodes.get(node)?.class
+    }
+
+    /// Updates this copy of the load balancer's target list. `splice` says which entries were replaced, and `targets`
+    /// is the new list. The caller must then call `set_lb_node_forwarding` for each added node.
+    pub(crate) fn splice_targets(&mut self, splice: &TargetListChange, targets: &[LbTarget], now: Time) {
+        let added = splice.added_targets(targets).iter().copied();
+        for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
+            if let LbTarget::Node(node) = target {
+                self.move_to_equivalent_node_set(node, None, now);
+            }
+        }
+    }
+
+    /// Records where a load balancer target node forwards connections, and groups it with the nodes that do the same.
+    pub(crate) fn set_lb_node_forwarding(&mut self, node: NodeId, forwarding: LbNodeForwarding, now: Time) {
+        let known = self.equivalent_lb_node_sets().find(|(_, class)| class.forwarding == forwarding).map(|(id, _)| id);
+        let id = known.unwrap_or_else(|| {
+            let class = EquivalentLbNodeSet { forwarding, node_count: 0 };
+            let Some(unused) = self.classes.ids().find(|id| self.classes[*id].node_count == 0) else {
+                return self.classes.push(class);
+            };
+            self.classes[unused] = class;
+            unused
+        });
+        self.move_to_equivalent_node_set(node, Some(id), now);
+    }
+
+    fn move_to_equivalent_node_set(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
+        let from = std::mem::replace(&mut self.nodes.entry(node, LbTargetNodeState::default()).class, to);
+        if from == to {
+            return;
+        }
+        from.into_iter().for_each(|id| self.classes[id].node_count -= 1);
+        to.into_iter().for_each(|id| self.classes[id].node_count += 1);
+        while self.class_changes.front().is_some_and(|change| change.at + self.max_time_in_flight <= now) {
+            self.class_changes.pop_front();
+        }
+        self.class_changes.push_back(LbNodeSetMembershipChange { at: now, node, previous_class: from });
+    }
+
+    /// Records that no request sent through this load balancer target node before `now` is in flight any more.
+    pub(crate) fn mark_requests_interrupted(&mut self, node: NodeId, now: Time) {
+        self.nodes.entry(node, LbTargetNodeState::default()).last_interrupted_at = now;
+    }
+
+    /// Returns the recent changes in where a load balancer target node forwards connections. They reach back as far as
+    /// a request that is still in flight at `now` may have been sent.
+    pub(crate) fn forwarding_history(&self, node: NodeId, now: Time) -> LbNodeForwardingHistory {
+        let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
+        let moves = recent.filter(|change| change.node == node).copied().collect();
+        LbNodeForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at_ms(millis: u64) -> Time {
+        Time::ZERO + Span::millis(millis)
+    }
+
+    #[test]
+    fn an_lb_target_remembers_past_forwarding_until_its_requests_are_interrupted() {
+        let (node, other) = (NodeId(0), NodeId(1));
+        let to_pod = || LbNodeForwarding::ToPods(vec![(PodId(7), 1.0)]);
+        let mut classes = BalancerTargets::new(Span::secs(1));
+        let targets = [LbTarget::Node(node), LbTarget::Node(other)];
+        classes.splice_targets(&TargetListChange { removed: 0..0, added_count: 2 }, &targets, at_ms(0));
+        classes.set_lb_node_forwarding(node, to_pod(), at_ms(0));
+        classes.set_lb_node_forwarding(other, to_pod(), at_ms(0));
+        assert_eq!(classes.equivalent_lb_node_sets().map(|(_, class)| class.node_count).collect::<Vec<_>>(), [2]);
+
+        classes.set_lb_node_forwarding(node, LbNodeForwarding::Fails(LossCause::NoEndpoint), at_ms(100));
+        classes.splice_targets(
+            &TargetListChange { removed: 0..1, added_count: 0 },
+            &[LbTarget::Node(other)],
+            at_ms(200),
+        );
+        let history = classes.forwarding_history(node, at_ms(300));
+        assert_eq!(
+            [99, 100, 200].map(|sent| history.equivalent_node_set_at(at_ms(sent))),
+            [Some(ClassId(0)), Some(ClassId(1)), None]
+        );
+
+        classes.mark_requests_interrupted(other, at_ms(300));
+        let history = classes.forwarding_history(other, at_ms(400));
+        assert_eq!([299, 300].map(|sent| history.equivalent_node_set_at(at_ms(sent))), [None, Some(ClassId(0))]);
+    }
+}
