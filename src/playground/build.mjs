@@ -1,6 +1,6 @@
 // Packs the page, its scripts and the compiled command into one HTML file. `.ci/playground` runs this.
 //
-//   node build.mjs NODE_MODULES PROGRAM.js LICENCES OUT.html
+//   node build.mjs NODE_MODULES PROGRAM.cjs LICENCES OUT.html
 import { readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
@@ -37,7 +37,7 @@ function bundle(entry, define = {}) {
     metafile: true,
     write: false,
   });
-  for (const input of Object.keys(metafile.inputs)) packages.add(/^(@[^/]+\/)?[^./][^/]*/.exec(input)?.[0]);
+  for (const input of Object.keys(metafile.inputs)) packages.add(/^(@[^/]+\/)?[^./<][^/]*/.exec(input)?.[0]);
   return outputFiles[0].text;
 }
 
@@ -53,7 +53,7 @@ const parts = {
   // In a script element, this would change how the browser finds the end tag.
   SCRIPT: SCRIPT.replaceAll("<!--", "\\x3C!--"),
   STYLE: bundle("page.css"),
-  PROGRAM: gzipSync(readFileSync(program.replace(/\.js$/, ".wasm")), { level: 9 }).toString("base64"),
+  PROGRAM: gzipSync(readFileSync(program.replace(/\.cjs$/, ".wasm")), { level: 9 }).toString("base64"),
   LICENCES: notices.join("\n").replaceAll("&", "&amp;").replaceAll("<", "&lt;"),
   VERSION: /^version = "(.*)"$/m.exec(read(root, "Cargo.toml"))[1],
 };
