@@ -11,6 +11,10 @@ thread_local! {
 
 /// Calls `work`, and converts a panic into an internal error with the panic's location and the seed.
 pub(crate) fn catch_panic(seed: Option<u64>, work: impl FnOnce() -> Result<Exit, Failure>) -> Result<Exit, Failure> {
+    if cfg!(panic = "abort") {
+        // Nothing can be caught, so let the default hook print the message.
+        return work();
+    }
     let before = take_hook();
     set_hook(Box::new(|panic| LAST_PANIC_MESSAGE.with_borrow_mut(|last| *last = Some(panic.to_string()))));
     let ended = catch_unwind(AssertUnwindSafe(work));

@@ -43,8 +43,13 @@ async function run({ module, args, files, cwd = ".", stdin = "" }) {
     FS.writeFile(`${ROOT}/${path}`, content);
   }
   FS.chdir(`${ROOT}/${cwd}`);
-  const code = callMain(args);
-  return { code, ...printed, files: new Map(readTree(FS, "")) };
+  try {
+    const code = callMain(args);
+    return { code, ...printed, files: new Map(readTree(FS, "")) };
+  } catch (cause) {
+    // A panic or a failed allocation has printed its reason.
+    throw new Error(printed.stderr.trim() || cause.message, { cause });
+  }
 }
 
 let devices = 0;
