@@ -33,11 +33,11 @@ function editDocument(text, line, fields) {
     if (value === null) document.deleteIn(path);
     else replace(document, path, parseDocument(value, READ).contents);
   }
-  const [start, , end] = document.range;
+  const [start, end] = [document.range[0], document.contents.range[2]];
   const source = text.slice(start, end);
-  // The text before the document's start stays in place, and has its first comment.
+  // The text around the document stays in place, and has its first and last comments.
   if (!source.startsWith("---")) Object.assign(document.contents.items[0].key, { commentBefore: null, spaceBefore: false });
-  document.commentBefore = null;
+  document.commentBefore = document.comment = null;
   const indentSeq = !/^( *)[\w.-]+:\n\1- /m.test(source);
   const flowCollectionPadding = /[[{] \S/.test(source);
   return text.slice(0, start) + document.toString({ lineWidth: 0, indentSeq, flowCollectionPadding }) + text.slice(end);

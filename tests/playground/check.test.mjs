@@ -111,7 +111,7 @@ test("two strategies are compared, and a long comparison can be cancelled", asyn
   const page = await open(t);
   await judge(page, WEB);
   await page.getByRole("tab", { name: "Compare" }).click();
-  await page.getByLabel("gke-surge").waitFor();
+  await page.getByRole("checkbox", { name: "gke-surge" }).waitFor();
   await page.fill("#seeds", "100000");
   await page.getByRole("button", { name: "Compare" }).click();
   await page.waitForSelector("#compare-status progress[value]");

@@ -5,7 +5,7 @@ import { native, open } from "./harness.mjs";
 
 test("every shipped scenario outside perf/ gives the native result", async (t) => {
   const page = await open(t);
-  await page.getByLabel("gke-surge").waitFor({ state: "attached" });
+  await page.waitForSelector("#strategies input", { state: "attached" });
   const paths = readdirSync("scenarios", { recursive: true }).filter((path) => /^(?!perf\/).*\.toml$/.test(path));
   assert.ok(paths.length > 100);
   for (const path of paths.map((path) => `scenarios/${path}`)) {

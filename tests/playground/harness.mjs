@@ -42,7 +42,14 @@ export function tempDir(t) {
 
 export const native = (args, cwd) => spawnSync(process.env.PROGRAM, args, { cwd, encoding: "utf8", maxBuffer: 1 << 28 });
 
-export const shot = (page, name) => page.screenshot({ path: join(process.env.SHOTS, `${name}.png`), fullPage: true });
+/** Saves a picture of the whole page. Chromium does not paint frames outside the window, so that is enlarged. */
+export async function shot(page, name) {
+  const size = page.viewportSize();
+  await page.setViewportSize({ ...size, height: await page.evaluate(() => document.documentElement.scrollHeight) });
+  for (const frame of page.frames()) await frame.evaluate(() => new Promise(requestAnimationFrame));
+  await page.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
+  await page.setViewportSize(size);
+}
 
 export const overflow = (page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
