@@ -12,6 +12,7 @@ mod encoding;
 pub mod escape;
 mod file_kind;
 mod grouping;
+mod handle;
 mod item;
 mod manual;
 pub mod nearest;
@@ -40,6 +41,7 @@ pub use diagnostic::{
 pub use encoding::{binary_file_error, binary_file_error as no_text, utf16};
 pub use escape::{escaped, is_unsafe};
 pub(crate) use file_kind::FileKind;
+pub(crate) use handle::{Handle, SettingType, settings};
 pub use item::Item;
 pub use manual::{manual, manual_within, resolved, schema};
 pub use nearest::nearest;

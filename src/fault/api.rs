@@ -4,7 +4,8 @@ use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, control_plane_process_stop_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::world::components::api::ApiDisturbance;
 use crate::world::messages::{ControlPlaneProcess, Disturbance};
 
@@ -14,7 +15,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
         about: "A kube-apiserver process crashes and is restarted.",
         details: "When kube-apiserver crashes, its connections close, and clients reconnect through the load balancer. \
              The fault ends when the process starts again, as when the kubelet restarts a static pod.",
-        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
+        settings: PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
     set: FaultSet::Core,
@@ -34,7 +35,7 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
         details: "While an API server is overloaded, all writes through it (pod bindings, status updates, endpoint \
              updates, evictions) are delayed by `wait`. Lease renewals and node heartbeats have their own priority \
              levels and are not delayed; neither are watches. The fault ends when the queue is empty.",
-        settings: &API_OVERLOAD_SETTINGS,
+        settings: API_OVERLOAD_SETTINGS,
         sources: &["Kubernetes documentation, \"API Priority and Fairness\""],
     },
     set: FaultSet::Correlated,
@@ -47,20 +48,21 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     strike: api_overload_fault,
 };
 
-static API_OVERLOAD_SETTINGS: [Setting; 1] = [Setting {
-    key: "wait",
-    about: "How long each write waits in the API server's queue.",
-    kind: SettingKind::Duration { min: Span::millis(10), max: Span::secs(15) },
-    default: "\"5s\"",
-    unit: "",
-    source: "rollproof's estimate of a write's wait in an overloaded API server: long for a client, but below the \
-         queue's limit of 15 s (a quarter of the request timeout)",
-}];
+settings! { static API_OVERLOAD_SETTINGS = [
+    OVERLOAD_WAIT: Span = setting(
+        "wait",
+        SettingKind::Duration { min: Span::millis(10), max: Span::secs(15) },
+        "\"5s\"",
+        "How long each write waits in the API server's queue.",
+        "rollproof's estimate of a write's wait in an overloaded API server: long for a client, but below the queue's \
+         limit of 15 s (a quarter of the request timeout)",
+    ),
+]}
 
 fn api_overload_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
     let change = |wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
-    Some(FaultActions { disturbance: change(values.span("wait")), repair: Some(change(Span::ZERO)) })
+    Some(FaultActions { disturbance: change(values.get(OVERLOAD_WAIT)), repair: Some(change(Span::ZERO)) })
 }
 
 pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
@@ -71,7 +73,7 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
              rotation and sends new connections to the others. If it also closes existing connections (`on_down`), \
              all clients of that server must reconnect. When the fault ends, health checks report the server's real \
              state again.",
-        settings: &LOAD_BALANCER_FLAP_SETTINGS,
+        settings: LOAD_BALANCER_FLAP_SETTINGS,
         sources: &["Elastic Load Balancing user guide, health checks", "HAProxy configuration manual, on-marked-down"],
     },
     set: FaultSet::Correlated,
@@ -84,30 +86,27 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     strike: load_balancer_flap_fault,
 };
 
-static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
-    Setting {
-        key: "fail",
-        about: "Duration of each period in which the API server's health checks fail.",
-        kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
-        default: "\"60s\"",
-        unit: "",
-        source: "rollproof's estimate of how long flapping health checks fail at a time: long enough to mark a target \
-             unhealthy with any default health check settings",
-    },
-    Setting {
-        key: "pass",
-        about: "Duration of each period in which the API server's health checks pass.",
-        kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
-        default: "\"60s\"",
-        unit: "",
-        source: "rollproof's estimate of how long flapping health checks pass at a time: as long as they fail by \
-                 default",
-    },
-];
+settings! { static LOAD_BALANCER_FLAP_SETTINGS = [
+    FLAP_FAIL: Span = setting(
+        "fail",
+        SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
+        "\"60s\"",
+        "Duration of each period in which the API server's health checks fail.",
+        "rollproof's estimate of how long flapping health checks fail at a time: long enough to mark a target \
+         unhealthy with any default health check settings",
+    ),
+    FLAP_PASS: Span = setting(
+        "pass",
+        SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
+        "\"60s\"",
+        "Duration of each period in which the API server's health checks pass.",
+        "rollproof's estimate of how long flapping health checks pass at a time: as long as they fail by default",
+    ),
+]}
 
 fn load_balancer_flap_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    let turns = (values.span("fail"), values.span("pass"));
+    let turns = (values.get(FLAP_FAIL), values.get(FLAP_PASS));
     let change = |turns| Disturbance::Api(ApiDisturbance::BalancerFlaps { master, turns });
     Some(FaultActions { disturbance: change(Some(turns)), repair: Some(change(None)) })
 }
@@ -120,7 +119,7 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
                   to it fail or hang. A recovered API server receives traffic later. If control-plane nodes are \
                   replaced faster than the load balancer reacts, it may have no working target. When the fault ends, \
                   the load balancer reacts at its normal speed.",
-        settings: &LOAD_BALANCER_LAG_SETTINGS,
+        settings: LOAD_BALANCER_LAG_SETTINGS,
         sources: &[
             "Elastic Load Balancing user guide, target health and deregistration",
             "AWS, \"Summary of the December 24, 2012 Amazon ELB Service Event\"",
@@ -136,20 +135,20 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     strike: load_balancer_lag_fault,
 };
 
-static LOAD_BALANCER_LAG_SETTINGS: [Setting; 1] = [Setting {
-    key: "by",
-    about: "Extra delay before the API load balancer acts on a health check result or a target registration change.",
-    kind: SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
-    default: "\"2m\"",
-    unit: "",
-    source: "rollproof's estimate of a lagging load balancer's extra delay: about the boot time of a control-plane \
-             node",
-}];
+settings! { static LOAD_BALANCER_LAG_SETTINGS = [
+    LAG_BY: Span = setting(
+        "by",
+        SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) },
+        "\"2m\"",
+        "Extra delay before the API load balancer acts on a health check result or a target registration change.",
+        "rollproof's estimate of a lagging load balancer's extra delay: about the boot time of a control-plane node",
+    ),
+]}
 
 fn load_balancer_lag_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Cluster = victim else { return None };
     let lag = |by| Disturbance::Api(ApiDisturbance::BalancerLags(by));
-    Some(FaultActions { disturbance: lag(values.span("by")), repair: Some(lag(Span::ZERO)) })
+    Some(FaultActions { disturbance: lag(values.get(LAG_BY)), repair: Some(lag(Span::ZERO)) })
 }
 
 pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
@@ -159,16 +158,7 @@ pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
         details: "A network partition cuts off the Kubernetes API: either clients of the load balancer cannot reach \
                   the API servers, or the API servers cannot reach etcd. During the fault no pods are scheduled and \
                   no endpoints are updated. The fault ends when connectivity is restored.",
-        settings: &[Setting {
-            key: "from_etcd",
-            about: "If true, the API servers cannot reach etcd. If false, clients of the load balancer cannot reach \
-                    the API servers.",
-            kind: SettingKind::Bool,
-            default: "false",
-            unit: "",
-            source: "rollproof's choice: by default the partition cuts off the load balancer, because that is \
-                     estimated to be more common than losing the connection to etcd",
-        }],
+        settings: API_PARTITION_SETTINGS,
         sources: &["kubernetes issue 121793", "kubernetes PR 126287"],
     },
     set: FaultSet::Correlated,
@@ -181,9 +171,21 @@ pub(super) static API_NETWORK_PARTITION: FaultEntry = FaultEntry {
     strike: api_partition_fault,
 };
 
+settings! { static API_PARTITION_SETTINGS = [
+    FROM_ETCD: bool = setting(
+        "from_etcd",
+        SettingKind::Bool,
+        "false",
+        "If true, the API servers cannot reach etcd. If false, clients of the load balancer cannot reach the API \
+         servers.",
+        "rollproof's choice: by default the partition cuts off the load balancer, because that is estimated to be more \
+         common than losing the connection to etcd",
+    ),
+]}
+
 fn api_partition_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Api = victim else { return None };
-    let from_etcd = values.flag("from_etcd");
+    let from_etcd = values.get(FROM_ETCD);
     let repair = Some(Disturbance::MendApi { from_etcd });
     Some(FaultActions { disturbance: Disturbance::CutApi { from_etcd }, repair })
 }

@@ -3,7 +3,8 @@
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::{Disturbance, InstanceDefect, LaunchProblem};
 
@@ -100,7 +101,7 @@ pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
                   considers an instance healthy once it has booted, so a tool that waits for the node waits \
                   indefinitely. When the fault ends, the launch template is fixed, but instances launched during the \
                   fault stay broken until they are replaced.",
-        settings: &BAD_NODE_IMAGE_SETTINGS,
+        settings: BAD_NODE_IMAGE_SETTINGS,
         sources: &[
             "EKS user guide, troubleshooting: nodes fail to join the cluster",
             "kubernetes cluster-bootstrap: tokens expire after 24 h",
@@ -117,20 +118,21 @@ pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
     strike: bad_node_image_fault,
 };
 
-static BAD_NODE_IMAGE_SETTINGS: [Setting; 1] = [Setting {
-    key: "effect",
-    about: "How the new instances fail: the kubelet never registers, the instance never boots, or the node never \
-            becomes Ready.",
-    kind: SettingKind::Choice(&["never-registers", "never-boots", "never-ready"]),
-    default: "\"never-registers\"",
-    unit: "",
-    source: "rollproof's estimate of how a broken instance usually fails: it never registers, because of a wrong \
-         bootstrap token or API endpoint",
-}];
+settings! { static BAD_NODE_IMAGE_SETTINGS = [
+    EFFECT: &str = setting(
+        "effect",
+        SettingKind::Choice(&["never-registers", "never-boots", "never-ready"]),
+        "\"never-registers\"",
+        "How the new instances fail: the kubelet never registers, the instance never boots, or the node never becomes \
+         Ready.",
+        "rollproof's estimate of how a broken instance usually fails: it never registers, because of a wrong bootstrap \
+         token or API endpoint",
+    ),
+]}
 
 fn bad_node_image_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Group(pool) = victim else { return None };
-    let flaw = match values.choice("effect") {
+    let flaw = match values.get(EFFECT) {
         "never-boots" => InstanceDefect::NeverBoots,
         "never-ready" => InstanceDefect::NeverReady,
         _ => InstanceDefect::NeverRegisters,

@@ -4,7 +4,8 @@ use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, control_plane_process_stop_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::world::components::api::ApiDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
 use crate::world::messages::{ControlPlaneProcess, Disturbance};
@@ -16,7 +17,7 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
         details: "An etcd member is stopped with a signal. On SIGTERM, a leader transfers leadership after its client \
              streams have closed, up to 7 s later. On SIGKILL, the other members elect a new leader after the \
              election timeout. The fault ends when the process starts again.",
-        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
+        settings: PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
     set: FaultSet::Core,
@@ -102,7 +103,7 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
                   disk. The maximum `fsync` is below the 1 s election timeout, so heartbeats are late but trigger no \
                   election. Longer disk stalls that cause a leader change are not simulated. When the fault ends, \
                   disk latency returns to normal.",
-        settings: &SLOW_DISK_SETTINGS,
+        settings: SLOW_DISK_SETTINGS,
         sources: &[
             "etcd server/etcdserver/raft.go (start)",
             "etcd documentation, FAQ: \"What does the etcd warning apply entries took too long mean?\"",
@@ -118,20 +119,21 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     strike: slow_disk_fault,
 };
 
-static SLOW_DISK_SETTINGS: [Setting; 1] = [Setting {
-    key: "fsync",
-    about: "Minimum latency of each write to the etcd member's slow disk.",
-    kind: SettingKind::Duration { min: Span::millis(10), max: Span::millis(900) },
-    default: "\"500ms\"",
-    unit: "",
-    source: "etcd documentation, FAQ: a p99 above 10 ms is already slow; 500 ms is an estimate for a disk that has run \
-             out of burst credits",
-}];
+settings! { static SLOW_DISK_SETTINGS = [
+    FSYNC: Span = setting(
+        "fsync",
+        SettingKind::Duration { min: Span::millis(10), max: Span::millis(900) },
+        "\"500ms\"",
+        "Minimum latency of each write to the etcd member's slow disk.",
+        "etcd documentation, FAQ: a p99 above 10 ms is already slow; 500 ms is an estimate for a disk that has run out \
+         of burst credits",
+    ),
+]}
 
 fn slow_disk_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
     let change = |fsync| Disturbance::Etcd(EtcdDisturbance::SlowDisk { master, fsync });
-    Some(FaultActions { disturbance: change(values.span("fsync")), repair: Some(change(Span::ZERO)) })
+    Some(FaultActions { disturbance: change(values.get(FSYNC)), repair: Some(change(Span::ZERO)) })
 }
 
 pub(super) static ETCD_DATA_CORRUPTION: FaultEntry = FaultEntry {

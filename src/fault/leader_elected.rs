@@ -4,7 +4,8 @@ use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, control_plane_process_stop_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::count_setting;
+use crate::config::{CatalogEntry, SettingValues, settings};
 use crate::world::messages::{ControlPlaneProcess, Disturbance};
 
 pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
@@ -14,7 +15,7 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
         details: "If the crashed kube-controller-manager was the leader, endpoints, PodDisruptionBudgets and replicas \
                   are not reconciled until its lease has expired (15 s) and a new leader has synced its caches. The \
                   restarted process has a new identity and waits for the lease like any other candidate.",
-        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
+        settings: PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &[
             "client-go tools/leaderelection/leaderelection.go",
             "kubernetes component-base/config/v1alpha1/defaults.go",
@@ -37,7 +38,7 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
         details: "If the crashed kube-scheduler was the leader, no pods are scheduled until its lease has expired (15 \
                   s) and a new leader takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases \
                   its lease before it exits.",
-        settings: &PROCESS_KILL_SIGNAL_SETTINGS,
+        settings: PROCESS_KILL_SIGNAL_SETTINGS,
         sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
     },
     set: FaultSet::Independent,
@@ -60,7 +61,7 @@ pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
                   has acquired the lease, so there are two leaders. A follower with a fast clock takes the lease from \
                   a leader that could not renew it during a brief API outage. When the fault ends, the clock runs at \
                   its normal rate.",
-        settings: &CLOCK_DRIFT_SETTINGS,
+        settings: CLOCK_DRIFT_SETTINGS,
         sources: &["client-go tools/leaderelection/leaderelection.go (clock skew rate)"],
     },
     set: FaultSet::Independent,
@@ -72,19 +73,21 @@ pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
     strike: clock_drift_fault,
 };
 
-static CLOCK_DRIFT_SETTINGS: [Setting; 1] = [Setting {
-    key: "pace",
-    about: "Rate of the node's drifting clock, as a percentage of real time: 50 is half speed, 200 is double speed.",
-    kind: SettingKind::Count { min: 1, max: 10_000 },
-    default: "50",
-    unit: "percent",
-    source: "rollproof's estimate of a drifting clock's rate: slower than leader election tolerates with a 15 s lease \
+settings! { static CLOCK_DRIFT_SETTINGS = [
+    PACE: u32 = count_setting(
+        "pace",
+        "percent",
+        1..=10_000,
+        "50",
+        "Rate of the node's drifting clock, as a percentage of real time: 50 is half speed, 200 is double speed.",
+        "rollproof's estimate of a drifting clock's rate: slower than leader election tolerates with a 15 s lease \
          duration and a 10 s renew deadline",
-}];
+    ),
+]}
 
 fn clock_drift_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    let pace = values.count("pace") as u32;
+    let pace = values.get(PACE);
     let change = |pace| Disturbance::ClockPace { master, pace };
     Some(FaultActions { disturbance: change(pace), repair: Some(change(100)) })
 }

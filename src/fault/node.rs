@@ -3,7 +3,8 @@
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::{count_setting, setting};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::Disturbance;
 
@@ -67,7 +68,7 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
                   down. If `down` exceeds the node monitor grace period, the node's Ready condition flaps too, and \
                   its pods are removed from their endpoints and added back. With a shorter `down`, requests fail but \
                   the node stays Ready. When the fault ends, the link stays up.",
-        settings: &NODE_FLAPPING_SETTINGS,
+        settings: NODE_FLAPPING_SETTINGS,
         sources: &[
             "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
             "arXiv 1901.04946 (node failure)",
@@ -83,31 +84,28 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     strike: node_flapping_fault,
 };
 
-static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
-    Setting {
-        key: "down",
-        about: "How long the node's flapping network link stays down in each cycle.",
-        kind: NODE_FLAP_ALLOWED_DURATION_RANGE,
-        default: "\"60s\"",
-        unit: "",
-        source: "rollproof's estimate of how long a flapping link stays down: longer than the node monitor grace \
-                 period (40 s; 50 s from Kubernetes 1.32)",
-    },
-    Setting {
-        key: "up",
-        about: "How long the node's flapping network link stays up in each cycle.",
-        kind: NODE_FLAP_ALLOWED_DURATION_RANGE,
-        default: "\"60s\"",
-        unit: "",
-        source: "rollproof's estimate of how long a flapping link stays up: long enough for the node to become Ready \
-                 again",
-    },
-];
+settings! { static NODE_FLAPPING_SETTINGS = [
+    FLAP_DOWN: Span = setting(
+        "down",
+        NODE_FLAP_ALLOWED_DURATION_RANGE,
+        "\"60s\"",
+        "How long the node's flapping network link stays down in each cycle.",
+        "rollproof's estimate of how long a flapping link stays down: longer than the node monitor grace period (40 s; \
+         50 s from Kubernetes 1.32)",
+    ),
+    FLAP_UP: Span = setting(
+        "up",
+        NODE_FLAP_ALLOWED_DURATION_RANGE,
+        "\"60s\"",
+        "How long the node's flapping network link stays up in each cycle.",
+        "rollproof's estimate of how long a flapping link stays up: long enough for the node to become Ready again",
+    ),
+]}
 const NODE_FLAP_ALLOWED_DURATION_RANGE: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) };
 
 fn node_flapping_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
-    let (down, up) = (values.span("down"), values.span("up"));
+    let (down, up) = (values.get(FLAP_DOWN), values.get(FLAP_UP));
     Some(FaultActions {
         disturbance: Disturbance::Cloud(CloudDisturbance::Flap { node, down, up }),
         repair: Some(Disturbance::Cloud(CloudDisturbance::MendFlap(node))),
@@ -122,7 +120,7 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
              during the fault (creating a sandbox, starting or removing a container) take `factor` times as long. \
              Image pulls depend on the network and are not affected. Requests to the node's pods take twice as long, \
              as they do during warm-up. Heartbeats arrive on time, so the node stays Ready.",
-        settings: &SLOW_NODE_SETTINGS,
+        settings: SLOW_NODE_SETTINGS,
         sources: &[
             "arXiv 1901.04946 (gray failure)",
             "Huang et al., Gray Failure: The Achilles Heel of Cloud-Scale Systems (HotOS 2017)",
@@ -137,19 +135,21 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     strike: slow_node_fault,
 };
 
-static SLOW_NODE_SETTINGS: [Setting; 1] = [Setting {
-    key: "factor",
-    about: "Slowdown factor for kubelet and container runtime operations on the node.",
-    kind: SettingKind::Count { min: 2, max: 100 },
-    default: "4",
-    unit: "times",
-    source: "rollproof's estimate of a slow node's slowdown factor: milder than a disk that has run out of burst \
-             credits (gp2: 100 instead of 3,000 IOPS)",
-}];
+settings! { static SLOW_NODE_SETTINGS = [
+    SLOW_NODE_FACTOR: u32 = count_setting(
+        "factor",
+        "times",
+        2..=100,
+        "4",
+        "Slowdown factor for kubelet and container runtime operations on the node.",
+        "rollproof's estimate of a slow node's slowdown factor: milder than a disk that has run out of burst credits \
+         (gp2: 100 instead of 3,000 IOPS)",
+    ),
+]}
 
 fn slow_node_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
-    let factor = values.count("factor") as u32;
+    let factor = values.get(SLOW_NODE_FACTOR);
     let change = |factor| Disturbance::SlowNode { node, factor };
     Some(FaultActions { disturbance: change(factor), repair: Some(change(1)) })
 }

@@ -3,7 +3,8 @@
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::{CrashTarget, Disturbance};
 use crate::world::traffic::TrafficDisturbance;
@@ -58,7 +59,7 @@ pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
                   then after 10 s, 20 s, 40 s and so on (CrashLoopBackOff). After each start, the container runs out \
                   of memory again in the time set in `fills`. When the fault ends, the leak is fixed, but a container \
                   in back-off still waits for its next restart.",
-        settings: &OOM_KILL_SETTINGS,
+        settings: OOM_KILL_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Assign Memory Resources to Containers and Pods\"",
             "kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (doBackOff)",
@@ -74,19 +75,20 @@ pub(super) static CONTAINER_OOM_KILL: FaultEntry = FaultEntry {
     strike: oom_kill_fault,
 };
 
-static OOM_KILL_SETTINGS: [Setting; 1] = [Setting {
-    key: "fills",
-    about: "Time from the container's start until it runs out of memory.",
-    kind: SettingKind::Duration { min: Span::ZERO, max: Span::mins(60) },
-    default: "\"60s\"",
-    unit: "",
-    source: "rollproof's estimate of the time until a leaking container is OOMKilled: longer than container startup, \
-             but too short for the restart back-off to reset",
-}];
+settings! { static OOM_KILL_SETTINGS = [
+    OOM_FILLS: Span = setting(
+        "fills",
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(60) },
+        "\"60s\"",
+        "Time from the container's start until it runs out of memory.",
+        "rollproof's estimate of the time until a leaking container is OOMKilled: longer than container startup, but \
+         too short for the restart back-off to reset",
+    ),
+]}
 
 fn oom_kill_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Pod(pod) = victim else { return None };
-    Some(container_crash_loop_fault(CrashTarget::Pod(pod), values.span("fills"), true))
+    Some(container_crash_loop_fault(CrashTarget::Pod(pod), values.get(OOM_FILLS), true))
 }
 
 pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
@@ -122,7 +124,7 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
              restarts it after 10 s, 20 s, 40 s and so on, up to 5 min (CrashLoopBackOff). A container that passes \
              its readiness probe first receives traffic until it crashes. Containers that start after the fault ends \
              run normally.",
-        settings: &IMAGE_CRASH_LOOP_SETTINGS,
+        settings: IMAGE_CRASH_LOOP_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Pod Lifecycle\" (CrashLoopBackOff)",
             "kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (doBackOff)",
@@ -138,19 +140,20 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     strike: image_crash_loop_fault,
 };
 
-static IMAGE_CRASH_LOOP_SETTINGS: [Setting; 1] = [Setting {
-    key: "after",
-    about: "Time from a container's start until it crashes.",
-    kind: SettingKind::Duration { min: Span::ZERO, max: Span::mins(60) },
-    default: "\"300ms\"",
-    unit: "",
-    source: "rollproof's estimate of the time until a new container crashes: a process with an invalid configuration \
-         exits before it starts listening",
-}];
+settings! { static IMAGE_CRASH_LOOP_SETTINGS = [
+    CRASH_AFTER: Span = setting(
+        "after",
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(60) },
+        "\"300ms\"",
+        "Time from a container's start until it crashes.",
+        "rollproof's estimate of the time until a new container crashes: a process with an invalid configuration exits \
+         before it starts listening",
+    ),
+]}
 
 fn image_crash_loop_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::App(app) = victim else { return None };
-    Some(container_crash_loop_fault(CrashTarget::App(app), values.span("after"), false))
+    Some(container_crash_loop_fault(CrashTarget::App(app), values.get(CRASH_AFTER), false))
 }
 
 pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {

@@ -3,18 +3,19 @@
 use super::entry::{FaultActions, FaultDuration};
 use super::target::ResolvedTarget;
 use crate::base::Span;
-use crate::config::{Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{SettingKind, SettingValues, settings};
 use crate::world::messages::{ControlPlaneProcess, Disturbance, Signal};
 
-/// The `signal` setting, which selects SIGKILL or SIGTERM.
-pub(super) static PROCESS_KILL_SIGNAL_SETTINGS: [Setting; 1] = [Setting {
-    key: "signal",
-    about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
-    kind: SettingKind::Choice(&["kill", "term"]),
-    default: "\"kill\"",
-    unit: "",
-    source: "rollproof's choice: the default signal is SIGKILL, because a crash allows no graceful shutdown",
-}];
+settings! { pub(super) static PROCESS_KILL_SIGNAL_SETTINGS = [
+    SIGNAL: &str = setting(
+        "signal",
+        SettingKind::Choice(&["kill", "term"]),
+        "\"kill\"",
+        "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
+        "rollproof's choice: the default signal is SIGKILL, because a crash allows no graceful shutdown",
+    ),
+]}
 
 /// How long a crashed control-plane process stays down by default.
 pub(super) const STATIC_POD_RESTART_TIME: FaultDuration = FaultDuration {
@@ -30,7 +31,7 @@ pub(super) fn control_plane_process_stop_fault(
     process: ControlPlaneProcess,
 ) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
-    let signal = if values.choice("signal") == "term" { Signal::Term } else { Signal::Kill };
+    let signal = if values.get(SIGNAL) == "term" { Signal::Term } else { Signal::Kill };
     Some(FaultActions {
         disturbance: Disturbance::StopProcess { master, process, signal },
         repair: Some(Disturbance::StartProcess { master, process }),

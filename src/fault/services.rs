@@ -4,7 +4,8 @@ use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 use super::pods::container_crash_loop_fault;
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::count_setting;
+use crate::config::{CatalogEntry, SettingValues, settings};
 use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::{CrashTarget, Disturbance, Registry};
 use crate::world::traffic::TrafficDisturbance;
@@ -132,7 +133,7 @@ pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
         about: "The image registry is slow: image pulls take `factor` times as long.",
         details: "While the image registry is slow, pods on new nodes start later, which delays any upgrade step that \
              waits for them. Each pull keeps the speed that it had when it began.",
-        settings: &REGISTRY_THROTTLED_SETTINGS,
+        settings: REGISTRY_THROTTLED_SETTINGS,
         sources: &["Kubernetes documentation, \"Images\"", "Docker documentation, \"Docker Hub usage and limits\""],
     },
     set: FaultSet::Correlated,
@@ -144,18 +145,19 @@ pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
     strike: registry_throttled_fault,
 };
 
-static REGISTRY_THROTTLED_SETTINGS: [Setting; 1] = [Setting {
-    key: "factor",
-    about: "Slowdown factor for image pulls.",
-    kind: SettingKind::Count { min: 2, max: 1_000 },
-    default: "10",
-    unit: "times",
-    source: "rollproof's estimate of the slowdown of image pulls: all new nodes of a rolling update share one network \
-             link",
-}];
+settings! { static REGISTRY_THROTTLED_SETTINGS = [
+    THROTTLE_FACTOR: u32 = count_setting(
+        "factor",
+        "times",
+        2..=1_000,
+        "10",
+        "Slowdown factor for image pulls.",
+        "rollproof's estimate of the slowdown of image pulls: all new nodes of a rolling update share one network link",
+    ),
+]}
 
 fn registry_throttled_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Cluster = victim else { return None };
     let slow_down = |factor| Disturbance::Kubelet(KubeletDisturbance::RegistryIs(Registry::Slower(factor)));
-    Some(FaultActions { disturbance: slow_down(values.count("factor") as u32), repair: Some(slow_down(1)) })
+    Some(FaultActions { disturbance: slow_down(values.get(THROTTLE_FACTOR)), repair: Some(slow_down(1)) })
 }

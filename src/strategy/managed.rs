@@ -6,7 +6,7 @@ use super::actor_sequence::UpgradeToolSequence;
 use super::machinery::parts::{managed_control_plane, reverting_control_plane};
 use super::machinery::{Plan, PlanExecutor, Stage, Window};
 use super::managed_provider::ManagedProvider;
-use super::providers::eks_managed::EKS_MANAGED;
+use super::providers::eks_managed::{CONTROL_PLANE_TIMEOUT, EKS_MANAGED};
 use super::runbook::RunbookRun;
 use crate::base::Span;
 use crate::world::messages::{CommandResponse, ReportedState};
@@ -15,7 +15,7 @@ impl ManagedProvider {
     /// Returns the upgrade plan's stage for the control plane, the same as in the provider's built-in strategies.
     fn control_plane_stage(self) -> Stage {
         match self {
-            ManagedProvider::Eks => reverting_control_plane(EKS_MANAGED.entry.defaults().span("control_plane_timeout")),
+            ManagedProvider::Eks => reverting_control_plane(EKS_MANAGED.entry.defaults().get(CONTROL_PLANE_TIMEOUT)),
             ManagedProvider::Gke | ManagedProvider::Aks | ManagedProvider::Other => managed_control_plane(),
         }
     }

@@ -1,7 +1,7 @@
 //! Models commands run from an operator's shell, each of which has a startup delay before its first request or signal.
 
 use crate::base::{Span, Time};
-use crate::config::{Setting, SettingKind, SettingValues};
+use crate::config::{Handle, Setting, SettingKind, SettingValues};
 use crate::engine::Dist;
 use crate::strategy::drain::{DELETION_POLL, DrainSettings};
 use crate::strategy::turn::ActorTurn;
@@ -60,30 +60,34 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
              nodes\", does not use this flag",
 };
 
+pub(crate) const COMMAND_TIME: Handle<Dist> = Handle::of(&SHELL_COMMAND_STARTUP_TIME_SETTING);
+const DRAIN_BY: Handle<&str> = Handle::of(&DRAIN_METHOD_SETTING);
+const RETRY_TIME: Handle<Dist> = Handle::of(&EXTRA_EVICTION_RETRY_DELAY_SETTING);
+const FORCE: Handle<bool> = Handle::of(&DRAIN_FORCE_SETTING);
+const DELETE_EMPTYDIR_DATA: Handle<bool> = Handle::of(&DELETE_EMPTYDIR_DATA_SETTING);
+/// Whether nodes are drained, in a strategy that can skip it.
+pub(crate) const DRAIN: Handle<bool> = Handle::new("drain");
+/// `kubectl drain --timeout`, whose default differs between strategies.
+pub(crate) const DRAIN_TIMEOUT: Handle<Span> = Handle::new("drain_timeout");
+
 /// Returns the drain settings that result from a strategy's `kubectl drain` flags. Returns `None` if the strategy does
 /// not run that command, for example because it calls the drain library or sends evictions itself.
 pub fn kubectl_drain_settings(values: &SettingValues) -> Option<DrainSettings> {
-    let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
-    let by_script = has(DRAIN_METHOD_SETTING.key) && values.choice(DRAIN_METHOD_SETTING.key) == "requests";
-    let typed = has(DELETE_EMPTYDIR_DATA_SETTING.key) && !by_script && (!has("drain") || values.flag("drain"));
-    let (force, delete_emptydir_data) = (DRAIN_FORCE_SETTING.key, DELETE_EMPTYDIR_DATA_SETTING.key);
-    typed.then(|| DrainSettings {
-        force: values.flag(force),
-        delete_emptydir_data: values.flag(delete_emptydir_data),
-        ..DrainSettings::new()
-    })
+    let delete_emptydir_data = values.find(DELETE_EMPTYDIR_DATA.key)?;
+    let typed = values.find(DRAIN_BY.key) != Some("requests") && values.find(DRAIN.key) != Some(false);
+    typed.then(|| DrainSettings { force: values.get(FORCE), delete_emptydir_data, ..DrainSettings::new() })
 }
 
 /// Returns the settings of a drain that a person runs from a shell: `kubectl drain` or, if the `drain_by` setting is
 /// "requests", a script that sends each eviction request itself.
 pub(crate) fn manual_drain_settings(values: &SettingValues) -> DrainSettings {
-    let is_scripted = values.choice("drain_by") == "requests";
-    let script_delay = |key| if is_scripted { values.dist(key) } else { Dist::Fixed(Span::ZERO) };
+    let is_scripted = values.get(DRAIN_BY) == "requests";
+    let script_delay = |delay| if is_scripted { values.get(delay) } else { Dist::Fixed(Span::ZERO) };
     DrainSettings {
-        timeout: Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero()),
-        command_time: script_delay("command_time"),
-        retry_time: script_delay("retry_time"),
-        look: DELETION_POLL + script_delay("command_time").median(),
+        timeout: values.nonzero(DRAIN_TIMEOUT),
+        command_time: script_delay(COMMAND_TIME),
+        retry_time: script_delay(RETRY_TIME),
+        look: DELETION_POLL + script_delay(COMMAND_TIME).median(),
         ..kubectl_drain_settings(values).unwrap_or_default()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::turn::ActorTurn;
 use crate::base::{Span, Time};
-use crate::config::{Setting, SettingKind};
+use crate::config::{Handle, Setting, SettingKind};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::waits_for_start as waits_for;
@@ -20,6 +20,7 @@ pub const START: Setting = Setting {
     source: "rollproof's choice: the upgrade starts after one minute, so that the cluster is first observed in a \
              steady state",
 };
+pub(crate) const START_DELAY: Handle<Span> = Handle::of(&START);
 
 /// Whether the upgrade's start time is still in the future. If so, also sets a timer that wakes the tool then.
 pub fn waits_for_start(start: Span, turn: &mut ActorTurn<'_, '_>) -> bool {

@@ -8,7 +8,7 @@ use crate::import::message::UnusableInput;
 use crate::import::output::{Origin, TomlLine};
 use crate::import::syntax::tree::Location;
 use crate::observe::laws;
-use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole};
+use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole, operator_keys};
 
 const FACTS_SCHEMA_VERSION: u32 = 1;
 const FACTS: FileKind = FileKind {
@@ -225,11 +225,15 @@ impl FactsParser<'_> {
     /// Reads a workload's `replication` table, which has the same settings as in a scenario.
     fn parse_replication_settings(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
         let values = crate::config::read(&REPLICATION_SETTINGS_SCHEMA, &mut reader);
-        let (copies, min_in_sync) = (values.count("copies"), values.count("min_in_sync"));
+        let (copies, min_in_sync) = (values.get(operator_keys::COPIES), values.get(operator_keys::MIN_IN_SYNC));
         if (1..min_in_sync).contains(&copies) {
             let text =
                 format!("`min_in_sync` is {min_in_sync}, but there are only {copies} `copies`, so no write succeeds");
-            self.report_error(reader.place_of("min_in_sync"), text, "lower `min_in_sync`, or raise `copies`");
+            self.report_error(
+                reader.place_of(operator_keys::MIN_IN_SYNC.key),
+                text,
+                "lower `min_in_sync`, or raise `copies`",
+            );
         }
         let row = |(key, _)| {
             let origin = Origin::Taken(self.location(reader.place_of(key)));

@@ -3,7 +3,8 @@
 use super::ScenarioIndex;
 use super::change::{SettingChange, TunableSetting};
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::{SettingKind, SettingValues};
+use crate::config::SettingValues;
+use crate::strategy::aks::SPOT;
 use crate::strategy::descriptor::{Platform, Role};
 use crate::world::ids::PoolId;
 
@@ -113,7 +114,7 @@ impl ScenarioIndex<'_> {
         tools.find_map(|(tool, values)| {
             if tool.is_karpenter && layouts.iter().any(|it| it.tolerates_karpenter) {
                 Some("remove any toleration that matches karpenter.sh/disrupted: Karpenter never evicts such pods")
-            } else if tool.pool_keys.contains(&"spot") && values.flag("spot") {
+            } else if tool.pool_keys.contains(&SPOT.key) && values.get(SPOT) {
                 Some("run the pods in a regular node pool: AKS does not drain a Spot pool")
             } else if matches!(tool.platform, Platform::Eks | Platform::Gke | Platform::Aks)
                 && layouts.iter().any(|it| it.tolerates_cordon)
@@ -150,11 +151,8 @@ impl ScenarioIndex<'_> {
 /// The value to suggest for `key`, as TOML. A percentage is one of `nodes`. `None` if the setting needs no change, or
 /// if a custom strategy has no such setting of a suitable kind.
 fn suggest(values: &SettingValues, adjustment: ToolAdjustment, role: Role, key: &str, nodes: u32) -> Option<String> {
-    let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;
-    let flag = matches!(kind, SettingKind::Bool).then(|| values.flag(key));
-    let span = matches!(kind, SettingKind::Duration { .. }).then(|| values.span(key));
-    let amount = matches!(kind, SettingKind::IntOrPercent).then(|| values.int_or_percent(key));
-    let count = matches!(kind, SettingKind::Count { .. }).then(|| u32::try_from(values.count(key)).unwrap_or(u32::MAX));
+    let (flag, span, amount) = (values.find::<bool>(key), values.find::<Span>(key), values.find::<IntOrPercent>(key));
+    let count = values.find::<u64>(key).map(|count| u32::try_from(count).unwrap_or(u32::MAX));
     let count = amount.or(count.map(IntOrPercent::Int)).map(|amount| amount.of_rounding_up(nodes));
     let raise = |mins: u64| (span? < Span::mins(mins)).then(|| format!("\"{mins}m\""));
     let one = || "1".to_owned();

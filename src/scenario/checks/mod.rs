@@ -8,8 +8,8 @@ use super::platform::cluster::ClusterTomlKeyLocations;
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::SelectedStrategy;
-use super::workload::apis;
 use super::workload::parsed::ParsedWorkload;
+use super::workload::{apis, app_records as keys};
 use crate::base::{Collect, IntOrPercent};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
 use crate::strategy::catalog::check_settings;
@@ -91,7 +91,7 @@ fn check_size_limits(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostic
     report_if_over_limit("nodes", "MAX_NODES", nodes + masters, MAX_NODES, place, problems);
     let pods = input.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
     let largest_app = input.apps.iter().max_by_key(|app| app.spec.replicas);
-    let place = largest_app.map_or(InputLocation::Nowhere, |app| app.key_location("replicas"));
+    let place = largest_app.map_or(InputLocation::Nowhere, |app| app.key_location(keys::REPLICAS.key));
     report_if_over_limit("pods", "MAX_PODS", pods, MAX_PODS, place, problems);
 }
 
@@ -157,7 +157,7 @@ fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let uses_max_skew = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
     // Warn about an unused `max_skew` only if it is above 1. `rollproof check --resolved` prints `max_skew = 1` for
     // every workload, and that output must load again without warnings.
-    let max_skew = app.fields.location_if_set("max_skew").filter(|_| app.fields.values.count("max_skew") > 1);
+    let max_skew = app.fields.location_if_set(keys::MAX_SKEW.key).filter(|_| app.fields.get(keys::MAX_SKEW) > 1);
     if let Some(place) = max_skew.filter(|_| !uses_max_skew) {
         let message = "`max_skew` has no effect unless `spread` is \"hosts\" or \"zones\"";
         problems.report(Diagnostic::warning(code::VALUE, message, place));
@@ -188,7 +188,7 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
         PodController::Nobody => "a set of bare pods",
     };
     for (given, key, what) in [
-        (spec.restart_at.is_some(), "restart_at", "has no rolling restart"),
+        (spec.restart_at.is_some(), keys::RESTART_AT.key, "has no rolling restart"),
         (spec.hpa.is_some(), "hpa", "cannot be autoscaled"),
     ] {
         if given {
@@ -208,24 +208,24 @@ fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &D
         }
     };
     if !spec.is_stateful() {
-        warn_if_set("pod_management", "StatefulSet");
+        warn_if_set(keys::POD_MANAGEMENT.key, "StatefulSet");
     }
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
         let message = format!("`{header}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`");
-        problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
+        problems.report(Diagnostic::error(code::VALUE, message, app.key_location(keys::ADDON.key)));
     }
     if spec.is_cni && !(spec.host_network && spec.kind == WorkloadKind::DaemonSet { everywhere: true }) {
         let message = format!(
             "`{header}`: a CNI plugin must be a DaemonSet with `host_network = true` and `tolerate_all = true`, \
              because a node without it never becomes Ready"
         );
-        problems.report(Diagnostic::error(code::VALUE, message, app.key_location("addon")));
+        problems.report(Diagnostic::error(code::VALUE, message, app.key_location(keys::ADDON.key)));
     }
     if !spec.is_daemon() {
-        warn_if_set("tolerate_all", "DaemonSet");
+        warn_if_set(keys::TOLERATE_ALL.key, "DaemonSet");
         return;
     }
-    if let Some(place) = app.fields.location_if_set("replicas") {
+    if let Some(place) = app.fields.location_if_set(keys::REPLICAS.key) {
         let message = format!("`{header}.replicas` has no effect: a DaemonSet runs one pod on each eligible node");
         problems.report(Diagnostic::warning(code::VALUE, message, place));
     }
@@ -235,7 +235,7 @@ fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &D
              holds the port",
             spec.name
         );
-        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("host_port")));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location(keys::HOST_PORT.key)));
     }
     // A DaemonSet has no scale subresource, so its PDB works only with an integer minAvailable. Source: kubernetes
     // pkg/controller/disruption/disruption.go, getExpectedScale.
@@ -256,7 +256,7 @@ fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &Parse
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =
             format!("workload `{}` has 0 replicas: every request to it fails, even without an upgrade", spec.name);
-        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location("replicas")));
+        problems.report(Diagnostic::warning(code::VALUE, message, app.key_location(keys::REPLICAS.key)));
     }
     let to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
     // With a layer 2 announcement, as by MetalLB, schedulable control-plane nodes can receive the Service's traffic.
@@ -264,7 +264,7 @@ fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &Parse
     if to_nodes && !is_announced && !input.pools.iter().any(|pool| pool.spec.in_load_balancer) {
         let message = format!("the load balancer of workload `{}` has no target nodes", spec.name);
         let help = "add a `[[node_pool]]` with `in_load_balancer = true`, or use a load balancer with `to_pods = true`";
-        problems.report(Diagnostic::error(code::VALUE, message, app.key_location("service")).help(help));
+        problems.report(Diagnostic::error(code::VALUE, message, app.key_location(keys::SERVICE.key)).help(help));
     }
 }
 

@@ -1,9 +1,11 @@
 //! Presets for how clients reach the API servers: a load balancer, DNS records or a virtual IP.
 
+use crate::base::Span;
 use crate::config::constructors::{
     bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting, setting,
 };
-use crate::config::{Setting, SettingKind};
+use crate::config::{Setting, SettingKind, settings};
+use crate::engine::Dist;
 use crate::scenario::settings::section::{SettingPresetCatalog, TomlTableDefinition};
 
 /// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
@@ -34,26 +36,16 @@ pub(crate) const NLB_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
                      `next_tries` is above 0",
 };
 
-/// Defines the `next_tries` and `connect_timeout` settings with the given defaults.
-pub(crate) const fn lb_retry_settings(defaults: &RetryDefaults) -> [Setting; 2] {
-    [
-        count_setting(
-            "next_tries",
-            "tries",
-            0..=100,
-            defaults.max_retries,
-            "Number of other targets that the load balancer tries when a connection is refused or times out. \
-             Requests that were already sent are not retried.",
-            defaults.max_retries_source,
-        ),
-        interval_setting(
-            "connect_timeout",
-            defaults.connect_timeout,
-            "How long the load balancer waits for a connection to a target before it tries the next one (see \
-             `next_tries`).",
-            defaults.timeout_source,
-        ),
-    ]
+pub(crate) const fn next_tries_setting(key: &'static str, defaults: &RetryDefaults) -> Setting {
+    let about = "Number of other targets that the load balancer tries when a connection is refused or times out. \
+                 Requests that were already sent are not retried.";
+    count_setting(key, "tries", 0..=100, defaults.max_retries, about, defaults.max_retries_source)
+}
+
+pub(crate) const fn connect_timeout_setting(key: &'static str, defaults: &RetryDefaults) -> Setting {
+    let about = "How long the load balancer waits for a connection to a target before it tries the next one (see \
+                 `next_tries`).";
+    interval_setting(key, defaults.connect_timeout, about, defaults.timeout_source)
 }
 
 /// The presets for `[cluster.control_plane.load_balancer]`.
@@ -73,7 +65,7 @@ pub(crate) static API_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingPrese
 };
 
 /// The defaults of one API load balancer preset, as TOML values, and their sources.
-struct ApiBalancerDefaults {
+pub(super) struct ApiBalancerDefaults {
     source: &'static str,
     algorithm: &'static str,
     algorithm_source: &'static str,
@@ -98,110 +90,92 @@ const UNUSED_LEASE_DURATION_CITATION: &str =
 const HEALTH_CHECK_INTERVAL_HELP: &str = "Interval between health checks of each API server.";
 const HEALTH_CHECK_TIMEOUT_HELP: &str = "Time after which an unanswered health check counts as failed.";
 
-const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) -> [Setting; 14] {
-    let source = defaults.source;
-    let [next_tries, connect_timeout] = lb_retry_settings(&defaults.retry);
-    let [propagation, deregistration, lease] = propagation_delay_settings(defaults);
-    [
-        setting(
-            "balance",
-            SettingKind::Choice(&["random", "round-robin", "held", "preferred"]),
-            defaults.algorithm,
-            "How new connections are assigned to healthy API servers: `random` or `round-robin`; `held`: all go to \
-             the node that holds the virtual IP; `preferred`: like `held`, but the first healthy control-plane node \
-             takes the IP back.",
-            defaults.algorithm_source,
-        ),
-        setting(
-            "check",
-            SettingKind::Choice(&["tcp", "healthz", "readyz"]),
-            defaults.health_check,
-            "Health check for API servers: a TCP connection, /healthz or /readyz. Only /readyz starts failing at \
-             SIGTERM.",
-            source,
-        ),
-        interval_setting("interval", defaults.check_interval, HEALTH_CHECK_INTERVAL_HELP, source),
-        interval_setting("timeout", defaults.check_timeout, HEALTH_CHECK_TIMEOUT_HELP, source),
-        count_setting(
-            "unhealthy_threshold",
-            "failures",
-            1..=100,
-            defaults.check_threshold,
-            "Consecutive failed health checks before an API server is marked unhealthy.",
-            source,
-        ),
-        count_setting(
-            "healthy_threshold",
-            "successes",
-            1..=100,
-            defaults.check_threshold,
-            "Consecutive successful health checks before an API server is marked healthy.",
-            source,
-        ),
-        duration_setting(
-            "connect_retry",
-            defaults.connect_retry,
-            "How long the load balancer retries an API server that refuses connections before the client gets the \
-             error.",
-            source,
-        ),
-        next_tries,
-        connect_timeout,
-        propagation,
-        deregistration,
-        lease,
-        setting(
-            "on_down",
-            SettingKind::Choice(&["keep", "cut"]),
-            defaults.on_unhealthy,
-            "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to an API server that is \
-             marked unhealthy.",
-            source,
-        ),
-        bool_setting(
-            "fail_open",
-            defaults.fail_open,
-            "Whether new connections are sent to any API server, instead of being refused, when all are marked \
-             unhealthy.",
-            source,
-        ),
-    ]
-}
-
-/// Defines the settings for how long an API load balancer takes to act on a change, such as an API server becoming
-/// unhealthy or being deregistered.
-const fn propagation_delay_settings(defaults: &ApiBalancerDefaults) -> [Setting; 3] {
-    [
-        dist_setting(
-            "propagation",
-            defaults.propagation_delay,
-            "Delay between a change in an API server's health status and its effect on new connections.",
-            defaults.propagation_source,
-        ),
-        dist_setting(
-            "deregistration",
-            defaults.deregistration_delay,
-            "Time from a deregistration request until the API server gets no new connections. For a virtual IP: time \
-             from the holder's graceful shutdown until another node takes over.",
-            defaults.propagation_source,
-        ),
-        dist_setting(
-            "lease",
-            defaults.vip_lease,
-            "How long a virtual IP stays with an unresponsive control-plane node before another node can take it over.",
-            defaults.vip_lease_source,
-        ),
-    ]
-}
+settings! { pub(super) const fn api_load_balancer_settings(defaults: &ApiBalancerDefaults) = [
+    BALANCE: &str = setting(
+        "balance",
+        SettingKind::Choice(&["random", "round-robin", "held", "preferred"]),
+        defaults.algorithm,
+        "How new connections are assigned to healthy API servers: `random` or `round-robin`; `held`: all go to the \
+         node that holds the virtual IP; `preferred`: like `held`, but the first healthy control-plane node takes the \
+         IP back.",
+        defaults.algorithm_source,
+    ),
+    CHECK: &str = setting(
+        "check",
+        SettingKind::Choice(&["tcp", "healthz", "readyz"]),
+        defaults.health_check,
+        "Health check for API servers: a TCP connection, /healthz or /readyz. Only /readyz starts failing at SIGTERM.",
+        defaults.source,
+    ),
+    INTERVAL: Span = interval_setting("interval", defaults.check_interval, HEALTH_CHECK_INTERVAL_HELP, defaults.source),
+    TIMEOUT: Span = interval_setting("timeout", defaults.check_timeout, HEALTH_CHECK_TIMEOUT_HELP, defaults.source),
+    UNHEALTHY_THRESHOLD: u32 = count_setting(
+        "unhealthy_threshold",
+        "failures",
+        1..=100,
+        defaults.check_threshold,
+        "Consecutive failed health checks before an API server is marked unhealthy.",
+        defaults.source,
+    ),
+    HEALTHY_THRESHOLD: u32 = count_setting(
+        "healthy_threshold",
+        "successes",
+        1..=100,
+        defaults.check_threshold,
+        "Consecutive successful health checks before an API server is marked healthy.",
+        defaults.source,
+    ),
+    CONNECT_RETRY: Span = duration_setting(
+        "connect_retry",
+        defaults.connect_retry,
+        "How long the load balancer retries an API server that refuses connections before the client gets the error.",
+        defaults.source,
+    ),
+    NEXT_TRIES: u32 = next_tries_setting("next_tries", &defaults.retry),
+    CONNECT_TIMEOUT: Span = connect_timeout_setting("connect_timeout", &defaults.retry),
+    PROPAGATION: Dist = dist_setting(
+        "propagation",
+        defaults.propagation_delay,
+        "Delay between a change in an API server's health status and its effect on new connections.",
+        defaults.propagation_source,
+    ),
+    DEREGISTRATION: Dist = dist_setting(
+        "deregistration",
+        defaults.deregistration_delay,
+        "Time from a deregistration request until the API server gets no new connections. For a virtual IP: time from \
+         the holder's graceful shutdown until another node takes over.",
+        defaults.propagation_source,
+    ),
+    LEASE: Dist = dist_setting(
+        "lease",
+        defaults.vip_lease,
+        "How long a virtual IP stays with an unresponsive control-plane node before another node can take it over.",
+        defaults.vip_lease_source,
+    ),
+    ON_DOWN: &str = setting(
+        "on_down",
+        SettingKind::Choice(&["keep", "cut"]),
+        defaults.on_unhealthy,
+        "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to an API server that is marked \
+         unhealthy.",
+        defaults.source,
+    ),
+    FAIL_OPEN: bool = bool_setting(
+        "fail_open",
+        defaults.fail_open,
+        "Whether new connections are sent to any API server, instead of being refused, when all are marked unhealthy.",
+        defaults.source,
+    ),
+]}
 
 static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "elb-classic",
     "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
-    &ELB_CLASSIC_SETTINGS,
+    ELB_CLASSIC_SETTINGS,
     &[KOPS_ELB_CITATION],
 ));
 const KOPS_ELB_CITATION: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go";
-static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static ELB_CLASSIC_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: KOPS_ELB_CITATION,
     algorithm: "\"random\"",
     algorithm_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
@@ -224,11 +198,11 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBala
 static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb",
     "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
-    &NLB_SETTINGS,
+    NLB_SETTINGS,
     &[KOPS_NLB_CITATION, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
 ));
 const KOPS_NLB_CITATION: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB documentation";
-static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static NLB_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: KOPS_NLB_CITATION,
     algorithm: "\"random\"",
     algorithm_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
@@ -251,7 +225,7 @@ static NLB_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefa
 static HAPROXY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "haproxy",
     "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
-    &HAPROXY_SETTINGS,
+    HAPROXY_SETTINGS,
     &[HAPROXY_MANUAL_CITATION],
 ));
 const HAPROXY_MANUAL_CITATION: &str =
@@ -262,7 +236,7 @@ const HAPROXY_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     connect_timeout: "\"5s\"",
     timeout_source: "kubeadm docs/ha-considerations.md: timeout connect 5s",
 };
-static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static HAPROXY_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: HAPROXY_MANUAL_CITATION,
     algorithm: "\"round-robin\"",
     algorithm_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
@@ -284,7 +258,7 @@ static HAPROXY_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancer
 static NO_LOAD_BALANCER_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "none",
     "No load balancer: clients find API servers through DNS and cache the records for one minute.",
-    &DNS_ROUND_ROBIN_API_SETTINGS,
+    DNS_ROUND_ROBIN_API_SETTINGS,
     &[KOPS_DNS_TTL_CITATION],
 ));
 const KOPS_DNS_TTL_CITATION: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
@@ -296,7 +270,7 @@ const API_DNS_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     connect_timeout: "\"10s\"",
     timeout_source: GO_DIALER_ADDRESS_FALLBACK_CITATION,
 };
-static DNS_ROUND_ROBIN_API_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static DNS_ROUND_ROBIN_API_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: KOPS_DNS_TTL_CITATION,
     algorithm: "\"random\"",
     algorithm_source: "DNS round robin: the order of the addresses changes with each response",
@@ -318,7 +292,7 @@ static DNS_ROUND_ROBIN_API_SETTINGS: [Setting; 14] = api_load_balancer_settings(
 static KUBE_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "kube-vip",
     "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
-    &KUBE_VIP_SETTINGS,
+    KUBE_VIP_SETTINGS,
     &[KUBE_VIP_LEASE_CITATION],
 ));
 const KUBE_VIP_LEASE_CITATION: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline \
@@ -330,7 +304,7 @@ const VIRTUAL_IP_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
                      `next_tries` is above 0",
 };
-static KUBE_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static KUBE_VIP_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",
     algorithm: "\"held\"",
     algorithm_source: KUBE_VIP_LEASE_CITATION,
@@ -353,14 +327,14 @@ static KEEPALIVED_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&
     "keepalived",
     "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
      priority.",
-    &KEEPALIVED_SETTINGS,
+    KEEPALIVED_SETTINGS,
     &[KUBEADM_HA_GUIDE_CITATION, VRRP_FAILOVER_CITATION],
 ));
 const KUBEADM_HA_GUIDE_CITATION: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
 const VRRP_FAILOVER_CITATION: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus \
     the skew time (0.6 s at priority 100), or only the skew time if the holder resigns";
-static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static KEEPALIVED_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: KUBEADM_HA_GUIDE_CITATION,
     algorithm: "\"preferred\"",
     algorithm_source: KUBEADM_HA_GUIDE_CITATION,
@@ -382,13 +356,13 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalan
 static TALOS_VIP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "talos-vip",
     "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
-    &TALOS_VIP_SETTINGS,
+    TALOS_VIP_SETTINGS,
     &[TALOS_VIP_ELECTION_CITATION, "siderolabs/talos issue 7859"],
 ));
 const TALOS_VIP_ELECTION_CITATION: &str = "siderolabs/talos \
     internal/app/machined/pkg/controllers/network/operator/vip.go: the election uses a 60 s session, which a node \
     gives up when etcd stops or its kube-apiserver static pod is gone";
-static TALOS_VIP_SETTINGS: [Setting; 14] = api_load_balancer_settings(&ApiBalancerDefaults {
+static TALOS_VIP_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
     algorithm: "\"held\"",
     algorithm_source: TALOS_VIP_ELECTION_CITATION,

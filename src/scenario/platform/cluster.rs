@@ -1,16 +1,16 @@
 //! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
-use super::balancer_records::API_LOAD_BALANCER_PRESETS;
+use super::balancer_records::{self as balancer, API_LOAD_BALANCER_PRESETS};
 use super::control_plane_records::{
-    API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
+    self as keys, API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
     ETCD_VERSION_CITATION,
 };
 use super::layout::ParsedNodeGroup;
 use super::managed;
 use super::pool::{build_machine_spec, build_node_group_spec};
-use super::pool_records::{CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
+use super::pool_records::{self, CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
 use crate::base::{Collect, Span, Version};
-use crate::config::{Diagnostic, InputLocation, Item, Reader, SettingValues, Table, code};
+use crate::config::{Diagnostic, InputLocation, Item, Reader, Table, code};
 use crate::scenario::cloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
@@ -72,7 +72,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     ctx.resolved_toml.write_table("[cluster.timings]", &timings.to_toml_lines());
     let cloud = TableValues::read_or_defaults(&CLOUD_SETTINGS_TABLE, &cluster.optional("cloud"));
     ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
-    let quota = cloud.get_setting_if_enabled("quota", SettingValues::count).map(|count| count as u32);
+    let quota = cloud.optional(pool_records::QUOTA);
     let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
     let stress = StatedStress::read(&mut cluster);
     let pending = allows_pending.then(|| "allow_pending_pods = true".to_owned());
@@ -146,14 +146,17 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
     let spec = EtcdSpec {
         from: etcd_from,
         to: etcd_to,
-        heartbeat: fields.values.span("heartbeat"),
-        election: fields.values.span("election"),
-        pre_vote: fields.get_setting_if_enabled("pre_vote", SettingValues::flag),
-        fsync: fields.values.dist("fsync"),
-        fsync_busy: fields.get_setting_if_enabled("fsync_busy", SettingValues::dist),
+        heartbeat: fields.get(keys::ETCD_HEARTBEAT),
+        election: fields.get(keys::ETCD_ELECTION),
+        pre_vote: fields.optional(keys::ETCD_PRE_VOTE),
+        fsync: fields.get(keys::ETCD_FSYNC),
+        fsync_busy: fields.optional(keys::ETCD_FSYNC_BUSY),
     };
     if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
-        let place = fields.location_if_set("election").or(fields.location_if_set("heartbeat")).unwrap_or(item.place());
+        let place = fields
+            .location_if_set(keys::ETCD_ELECTION.key)
+            .or(fields.location_if_set(keys::ETCD_HEARTBEAT.key))
+            .unwrap_or(item.place());
         let message = format!(
             "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_TIMEOUT_IN_HEARTBEATS} \
              times its heartbeat interval ({})",
@@ -186,7 +189,7 @@ fn read_control_plane(
     let controllers = TableValues::read_or_defaults(&CONTROLLER_MANAGER_TABLE, &reader.optional("controllers"));
     let options = ParsedControlPlaneOptions {
         node_group,
-        is_hidden: own.values.flag("hidden"),
+        is_hidden: own.get(keys::HIDDEN),
         managed,
         controller_limits: build_controller_limits(&controllers),
     };
@@ -207,14 +210,14 @@ fn read_control_plane(
         from,
         to,
         hops: Vec::new(),
-        replicas: own.values.count("replicas") as u32,
-        zones: own.values.count("zones") as u32,
+        replicas: own.get(keys::REPLICAS),
+        zones: own.get(keys::ZONES),
         // Placeholder: whether the control plane is managed depends on `[strategy]`, which is read later.
         managed: false,
-        schedulable: own.values.flag("schedulable"),
-        kubelets_balanced: own.values.choice("kubelet_to") == "load-balancer",
-        cpu: own.values.count("cpu") as u32,
-        memory: own.values.count("memory") as u32,
+        schedulable: own.get(keys::SCHEDULABLE),
+        kubelets_balanced: own.get(keys::KUBELET_TO) == "load-balancer",
+        cpu: own.get(keys::CPU),
+        memory: own.get(keys::MEMORY),
         etcd,
         api_server: build_api_server_spec(&server, api_liveness_failure_threshold(ctx.is_kops, from)),
         load_balancer: build_api_balancer_spec(&balancer),
@@ -223,126 +226,124 @@ fn read_control_plane(
         // A control-plane node cannot change zones, because its etcd volume is zonal.
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..build_node_group_spec(&groups) },
     };
-    (spec, options, own.location_if_set("replicas").unwrap_or(item.place()))
+    (spec, options, own.location_if_set(keys::REPLICAS.key).unwrap_or(item.place()))
 }
 
 /// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
 fn check_leader_election(ctx: &mut ReadContext<'_>, fields: &TableValues, item: &Item<'_>) {
-    let (lease, renew) = (fields.values.span("lease_duration"), fields.values.span("renew_deadline"));
-    let retry = fields.values.span("retry_period");
+    let (lease, renew) = (fields.get(keys::LEASE_DURATION), fields.get(keys::RENEW_DEADLINE));
+    let retry = fields.get(keys::RETRY_PERIOD);
     let place = |key: &str| fields.location_if_set(key).unwrap_or(item.place());
     if lease <= renew {
         let message =
             format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
-        ctx.problems.report(Diagnostic::error(code::VALUE, message, place("lease_duration")));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, place(keys::LEASE_DURATION.key)));
     }
     // client-go requires the renew deadline to exceed 1.2 times the retry period (its jitter factor).
     if renew <= retry + retry / 5 {
         let message = format!(
             "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"
         );
-        ctx.problems.report(Diagnostic::error(code::VALUE, message, place("renew_deadline")));
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, place(keys::RENEW_DEADLINE.key)));
     }
 }
 
 /// The default failureThreshold of kube-apiserver's liveness probe. Sources: kops `upup/models/nodeup` manifest of
 /// kube-apiserver: 3, and 8 since kops 1.31; kubeadm `cmd/kubeadm/app/util/staticpod`: 8.
-fn api_liveness_failure_threshold(is_kops: bool, start_version: Version) -> u64 {
+fn api_liveness_failure_threshold(is_kops: bool, start_version: Version) -> u32 {
     if is_kops && !start_version.at_least(1, 31) { 3 } else { 8 }
 }
 
-fn build_api_server_spec(fields: &TableValues, default_liveness_failures: u64) -> ApiServerSpec {
+fn build_api_server_spec(fields: &TableValues, default_liveness_failures: u32) -> ApiServerSpec {
     let values = &fields.values;
-    let liveness_failures = fields.get_setting_if_enabled("liveness_failures", SettingValues::count);
+    let liveness_failures = fields.optional(keys::API_SERVER_LIVENESS_FAILURES);
     ApiServerSpec {
-        shutdown_delay: values.span("shutdown_delay"),
-        listen: values.dist("listen"),
-        ready: values.dist("ready"),
-        grace: values.span("grace"),
-        liveness: values.flag("liveness"),
-        liveness_failures: liveness_failures.unwrap_or(default_liveness_failures) as u32,
-        etcd_of_all: values.choice("etcd_servers") == "all",
+        shutdown_delay: values.get(keys::API_SERVER_SHUTDOWN_DELAY),
+        listen: values.get(keys::API_SERVER_LISTEN),
+        ready: values.get(keys::API_SERVER_READY),
+        grace: values.get(keys::API_SERVER_GRACE),
+        liveness: values.get(keys::API_SERVER_LIVENESS),
+        liveness_failures: liveness_failures.unwrap_or(default_liveness_failures),
+        etcd_of_all: values.get(keys::API_SERVER_ETCD_SERVERS) == "all",
     }
 }
 
 fn build_api_balancer_spec(preset: &SelectedPreset) -> ApiBalancerSpec {
     let values = &preset.fields.values;
     ApiBalancerSpec {
-        balance: match values.choice("balance") {
+        balance: match values.get(balancer::BALANCE) {
             "round-robin" => BalancingPolicy::RoundRobin,
             "held" => BalancingPolicy::Held { preferred: false },
             "preferred" => BalancingPolicy::Held { preferred: true },
             _ => BalancingPolicy::Random,
         },
-        check: match values.choice("check") {
+        check: match values.get(balancer::CHECK) {
             "healthz" => HealthCheck::Healthz,
             "readyz" => HealthCheck::Readyz,
             _ => HealthCheck::Tcp,
         },
-        interval: values.span("interval"),
-        timeout: values.span("timeout"),
-        unhealthy: values.count("unhealthy_threshold") as u32,
-        healthy: values.count("healthy_threshold") as u32,
-        connect_retry: values.span("connect_retry"),
-        next_tries: values.count("next_tries") as u32,
-        connect_timeout: values.span("connect_timeout"),
-        propagation: values.dist("propagation"),
-        deregistration: values.dist("deregistration"),
-        lease: values.dist("lease"),
-        on_down: if values.choice("on_down") == "cut" { OnDown::Cut } else { OnDown::Keep },
-        fail_open: values.flag("fail_open"),
+        interval: values.get(balancer::INTERVAL),
+        timeout: values.get(balancer::TIMEOUT),
+        unhealthy: values.get(balancer::UNHEALTHY_THRESHOLD),
+        healthy: values.get(balancer::HEALTHY_THRESHOLD),
+        connect_retry: values.get(balancer::CONNECT_RETRY),
+        next_tries: values.get(balancer::NEXT_TRIES),
+        connect_timeout: values.get(balancer::CONNECT_TIMEOUT),
+        propagation: values.get(balancer::PROPAGATION),
+        deregistration: values.get(balancer::DEREGISTRATION),
+        lease: values.get(balancer::LEASE),
+        on_down: if values.get(balancer::ON_DOWN) == "cut" { OnDown::Cut } else { OnDown::Keep },
+        fail_open: values.get(balancer::FAIL_OPEN),
     }
 }
 
 fn build_controller_limits(fields: &TableValues) -> ControllerLimits {
-    let count = |key| fields.values.count(key) as u32;
     ControllerLimits {
-        qps: count("kube_api_qps"),
-        burst: count("kube_api_burst"),
-        deployment_workers: count("concurrent_deployment_syncs"),
-        stateful_set_workers: count("concurrent_statefulset_syncs"),
-        daemon_set_workers: count("concurrent_daemonset_syncs"),
-        replica_set_workers: count("concurrent_replicaset_syncs"),
-        job_workers: count("concurrent_job_syncs"),
-        endpoint_slice_workers: count("concurrent_service_endpoint_syncs"),
+        qps: fields.get(keys::KUBE_API_QPS),
+        burst: fields.get(keys::KUBE_API_BURST),
+        deployment_workers: fields.get(keys::CONCURRENT_DEPLOYMENT_SYNCS),
+        stateful_set_workers: fields.get(keys::CONCURRENT_STATEFULSET_SYNCS),
+        daemon_set_workers: fields.get(keys::CONCURRENT_DAEMONSET_SYNCS),
+        replica_set_workers: fields.get(keys::CONCURRENT_REPLICASET_SYNCS),
+        job_workers: fields.get(keys::CONCURRENT_JOB_SYNCS),
+        endpoint_slice_workers: fields.get(keys::CONCURRENT_SERVICE_ENDPOINT_SYNCS),
     }
 }
 
 fn build_controllers_spec(fields: &TableValues) -> ControllersSpec {
     let values = &fields.values;
     ControllersSpec {
-        node_monitor_grace: fields.get_setting_if_enabled("node_monitor_grace", SettingValues::span),
-        node_monitor_period: values.span("node_monitor_period"),
-        lease_duration: values.span("lease_duration"),
-        renew_deadline: values.span("renew_deadline"),
-        retry_period: values.span("retry_period"),
-        toleration: values.span("toleration"),
-        eviction: fields.setting_values_if_enabled("eviction").map(|values| match values.choice("eviction") {
+        node_monitor_grace: fields.optional(keys::NODE_MONITOR_GRACE),
+        node_monitor_period: values.get(keys::NODE_MONITOR_PERIOD),
+        lease_duration: values.get(keys::LEASE_DURATION),
+        renew_deadline: values.get(keys::RENEW_DEADLINE),
+        retry_period: values.get(keys::RETRY_PERIOD),
+        toleration: values.get(keys::TOLERATION),
+        eviction: fields.optional(keys::EVICTION).map(|eviction| match eviction {
             "timeout" => Eviction::Timeout,
             _ => Eviction::Taints,
         }),
-        pod_eviction_timeout: values.span("pod_eviction_timeout"),
-        cache_sync: values.dist("cache_sync"),
-        restart: fields.get_setting_if_enabled("restart", SettingValues::dist),
+        pod_eviction_timeout: values.get(keys::POD_EVICTION_TIMEOUT),
+        cache_sync: values.get(keys::CACHE_SYNC),
+        restart: fields.optional(keys::RESTART),
     }
 }
 
 fn build_component_latencies(fields: &TableValues) -> Timings {
-    let dist = |key: &str| fields.values.dist(key);
     Timings {
-        network: dist("network"),
-        watch: dist("watch"),
-        reconcile: dist("reconcile"),
-        scheduling: dist("scheduling"),
-        pod_worker: dist("pod_worker"),
-        sandbox: dist("sandbox"),
-        container_start: dist("container_start"),
-        sandbox_removal: dist("sandbox_removal"),
-        kubelets_together: fields.values.choice("kubelets_started") == "together",
-        reclaim: fields.get_setting_if_enabled("reclaim", SettingValues::dist),
-        proxy_sync: dist("proxy_sync"),
-        proxy_start: dist("proxy_start"),
-        kubelet_start: dist("kubelet_start"),
-        proxy_min_sync: fields.get_setting_if_enabled("proxy_min_sync", SettingValues::span),
+        network: fields.get(keys::NETWORK),
+        watch: fields.get(keys::WATCH),
+        reconcile: fields.get(keys::RECONCILE),
+        scheduling: fields.get(keys::SCHEDULING),
+        pod_worker: fields.get(keys::POD_WORKER),
+        sandbox: fields.get(keys::SANDBOX),
+        container_start: fields.get(keys::CONTAINER_START),
+        sandbox_removal: fields.get(keys::SANDBOX_REMOVAL),
+        kubelets_together: fields.get(keys::KUBELETS_STARTED) == "together",
+        reclaim: fields.optional(keys::RECLAIM),
+        proxy_sync: fields.get(keys::PROXY_SYNC),
+        proxy_start: fields.get(keys::PROXY_START),
+        kubelet_start: fields.get(keys::KUBELET_START),
+        proxy_min_sync: fields.optional(keys::PROXY_MIN_SYNC),
     }
 }

@@ -5,8 +5,9 @@ use crate::config::constructors::{
     UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
-use crate::config::{CatalogEntry, Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, TomlTableDefinition};
+use crate::config::{CatalogEntry, Resource, SettingKind, settings};
+use crate::engine::Dist;
+use crate::scenario::settings::section::{Optional, TomlTableDefinition};
 use crate::world::spec::MAX_CONTROLLER_QPS_BURST_OR_WORKERS;
 
 const LEADER_ELECTION_CITATION: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
@@ -19,11 +20,11 @@ const ETCD_DEFAULTS_CITATION: &str = "etcd embed/config.go";
 pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "control-plane",
     "The control-plane nodes.",
-    &CONTROL_PLANE_SETTINGS,
+    CONTROL_PLANE_SETTINGS,
     &["kops docs/operations/high_availability.md"],
 ));
-static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
-    count_setting(
+settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
+    REPLICAS: u32 = count_setting(
         "replicas",
         "nodes",
         1..=9,
@@ -31,7 +32,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
         "Number of control-plane nodes. Each runs a voting etcd member.",
         "kops docs/operations/high_availability.md: three control-plane nodes",
     ),
-    count_setting(
+    ZONES: u32 = count_setting(
         "zones",
         "zones",
         1..=9,
@@ -39,13 +40,13 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
         "Number of availability zones that control-plane nodes are spread over, round-robin.",
         "kops docs/operations/high_availability.md: one zone per control-plane node",
     ),
-    bool_setting(
+    SCHEDULABLE: bool = bool_setting(
         "schedulable",
         "false",
         "Whether workload pods can be scheduled on control-plane nodes (no NoSchedule taint).",
         "kops: control-plane nodes have the taint node-role.kubernetes.io/master:NoSchedule",
     ),
-    resource_setting(
+    CPU: u32 = resource_setting(
         "cpu",
         Resource::Cpu,
         UNITLESS_NODE_CAPACITY_WARN_BELOW,
@@ -54,7 +55,7 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
         "Allocatable CPU of each control-plane node.",
         "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: m3.medium, one core",
     ),
-    resource_setting(
+    MEMORY: u32 = resource_setting(
         "memory",
         Resource::Memory,
         UNITLESS_NODE_CAPACITY_WARN_BELOW,
@@ -63,33 +64,33 @@ static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
         "Allocatable memory of each control-plane node.",
         "AWS: an m3.medium has 3.75 GiB; the kubelet's eviction threshold is 100 MiB",
     ),
-    setting(
+    KUBELET_TO: &str = setting(
         "kubelet_to",
         SettingKind::Choice(&["own", "load-balancer"]),
         "\"own\"",
         "Which API server the kubelet on a control-plane node uses. `own`: the local one, whose shutdown then waits \
          for that kubelet's watches; `load-balancer`: any, through the load balancer.",
-        "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses \
-         the load balancer",
+        "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses the \
+         load balancer",
     ),
-    bool_setting(
+    HIDDEN: bool = bool_setting(
         "hidden",
         "false",
         "Whether the control-plane nodes are invisible to the scheduler, so that they are not topology domains and run \
          no workloads. A managed control plane is always invisible.",
         "kubeadm and kOps register control-plane nodes as Node objects",
     ),
-];
+]}
 
 pub(crate) static API_SERVER_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "api-server",
     "The kube-apiserver on each control-plane node.",
-    &API_SERVER_SETTINGS,
+    API_SERVER_SETTINGS,
     &["kubernetes apiserver pkg/server/config.go"],
 ))
-.with_optional_keys(&[&OPTIONAL_LIVENESS_FAILURE_THRESHOLD]);
+.with_optional_keys(&[&API_SERVER_LIVENESS_FAILURES.setting]);
 /// The failureThreshold of kube-apiserver's liveness probe. Source: kops upup/models/nodeup.
-static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = count_setting(
+pub(super) const API_SERVER_LIVENESS_FAILURES: Optional<u32> = count_setting(
     "liveness_failures",
     "probes",
     1..=1000,
@@ -99,38 +100,38 @@ static OPTIONAL_LIVENESS_FAILURE_THRESHOLD: OptionalSetting = count_setting(
     "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
 )
 .disabled_by_default("by-tool");
-static API_SERVER_SETTINGS: [Setting; 6] = [
-    duration_setting(
+settings! { pub(super) static API_SERVER_SETTINGS = [
+    API_SERVER_SHUTDOWN_DELAY: Span = duration_setting(
         "shutdown_delay",
         "\"0s\"",
         "How long an API server keeps serving after SIGTERM (--shutdown-delay-duration).",
         "kubernetes apiserver pkg/server/config.go",
     ),
-    dist_setting(
+    API_SERVER_LISTEN: Dist = dist_setting(
         "listen",
         "{ uniform = [\"1s\", \"3s\"] }",
         "Time from the start of kube-apiserver until it accepts connections.",
         estimate!("kube-apiserver 1.20 took about 2 s to restart on a 2-core host"),
     ),
-    dist_setting(
+    API_SERVER_READY: Dist = dist_setting(
         "ready",
         "{ uniform = [\"5s\", \"15s\"] }",
         "Time from kube-apiserver accepting connections until /readyz succeeds, provided that etcd is available.",
         estimate!("post-start hooks and informer syncs take 5 to 20 s in a small cluster"),
     ),
-    duration_setting(
+    API_SERVER_GRACE: Span = duration_setting(
         "grace",
         "\"30s\"",
         "Termination grace period of kube-apiserver: the maximum time from SIGTERM to SIGKILL.",
         "kubernetes pkg/apis/core/v1/defaults.go: the default termination grace period, also used for static pods",
     ),
-    bool_setting(
+    API_SERVER_LIVENESS: bool = bool_setting(
         "liveness",
         "true",
         "Whether kube-apiserver has a liveness probe, so that the kubelet restarts it when etcd stays unreachable.",
         "kubeadm and kops, kube-apiserver manifest: a liveness probe every 10 s",
     ),
-    setting(
+    API_SERVER_ETCD_SERVERS: &str = setting(
         "etcd_servers",
         SettingKind::Choice(&["own", "all"]),
         "\"own\"",
@@ -138,59 +139,55 @@ static API_SERVER_SETTINGS: [Setting; 6] = [
          so the API server keeps working while its local member is down.",
         "kubeadm and kOps list only the local etcd member; Kubespray and external etcd setups list all members",
     ),
-];
+]}
 
 pub(crate) static CONTROLLER_MANAGER_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "controllers",
     "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
-    &CONTROLLER_MANAGER_SETTINGS,
+    CONTROLLER_MANAGER_SETTINGS,
     &[LEADER_ELECTION_CITATION, NODE_LIFECYCLE_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[
-    &OPTIONAL_NODE_MONITOR_GRACE_PERIOD,
-    &OPTIONAL_POD_EVICTION_MODE,
-    &OPTIONAL_CONTROLLER_RESTART_DELAY,
-]);
-static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
-    interval_setting(
+.with_optional_keys(&[&NODE_MONITOR_GRACE.setting, &EVICTION.setting, &RESTART.setting]);
+settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
+    NODE_MONITOR_PERIOD: Span = interval_setting(
         "node_monitor_period",
         "\"5s\"",
         "How often the node lifecycle controller checks node health (--node-monitor-period).",
         NODE_LIFECYCLE_DEFAULTS_CITATION,
     ),
-    interval_setting(
+    LEASE_DURATION: Span = interval_setting(
         "lease_duration",
         "\"15s\"",
         "Time without renewal after which another candidate can take over the leader's Lease \
          (--leader-elect-lease-duration).",
         LEADER_ELECTION_CITATION,
     ),
-    interval_setting(
+    RENEW_DEADLINE: Span = interval_setting(
         "renew_deadline",
         "\"10s\"",
         "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
         LEADER_ELECTION_CITATION,
     ),
-    interval_setting(
+    RETRY_PERIOD: Span = interval_setting(
         "retry_period",
         "\"2s\"",
         "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
         LEADER_ELECTION_CITATION,
     ),
-    duration_setting(
+    TOLERATION: Span = duration_setting(
         "toleration",
         "\"5m\"",
         "How long pods stay on a not-ready or unreachable node before they are evicted (default tolerationSeconds).",
         "kubernetes plugin/pkg/admission/defaulttolerationseconds/admission.go",
     ),
-    duration_setting(
+    POD_EVICTION_TIMEOUT: Span = duration_setting(
         "pod_eviction_timeout",
         "\"5m\"",
         "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
          `eviction = \"timeout\"`.",
         NODE_LIFECYCLE_DEFAULTS_CITATION,
     ),
-    dist_setting(
+    CACHE_SYNC: Dist = dist_setting(
         "cache_sync",
         "{ uniform = [\"1s\", \"3s\"] }",
         "Time that a newly elected leader needs to sync its informer caches before its controllers start.",
@@ -199,16 +196,16 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
              at 5,000 nodes"
         ),
     ),
-    count_setting(
+    KUBE_API_QPS: u32 = count_setting(
         "kube_api_qps",
         "requests/s",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
         "20",
-        "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, \
-         it limits how soon they leave the endpoints and are replaced.",
+        "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, it \
+         limits how soon they leave the endpoints and are replaced.",
         API_CLIENT_LIMITS_CITATION,
     ),
-    count_setting(
+    KUBE_API_BURST: u32 = count_setting(
         "kube_api_burst",
         "requests",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -216,7 +213,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
         API_CLIENT_LIMITS_CITATION,
     ),
-    count_setting(
+    CONCURRENT_DEPLOYMENT_SYNCS: u32 = count_setting(
         "concurrent_deployment_syncs",
         "workers",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -224,7 +221,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
         CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
-    count_setting(
+    CONCURRENT_STATEFULSET_SYNCS: u32 = count_setting(
         "concurrent_statefulset_syncs",
         "workers",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -232,7 +229,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
         CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
-    count_setting(
+    CONCURRENT_DAEMONSET_SYNCS: u32 = count_setting(
         "concurrent_daemonset_syncs",
         "workers",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -240,7 +237,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
         CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
-    count_setting(
+    CONCURRENT_REPLICASET_SYNCS: u32 = count_setting(
         "concurrent_replicaset_syncs",
         "workers",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -248,7 +245,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
         CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
-    count_setting(
+    CONCURRENT_JOB_SYNCS: u32 = count_setting(
         "concurrent_job_syncs",
         "workers",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -256,7 +253,7 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
         CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
-    count_setting(
+    CONCURRENT_SERVICE_ENDPOINT_SYNCS: u32 = count_setting(
         "concurrent_service_endpoint_syncs",
         "workers",
         1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
@@ -265,10 +262,10 @@ static CONTROLLER_MANAGER_SETTINGS: [Setting; 15] = [
          (--concurrent-service-endpoint-syncs).",
         CONTROLLER_WORKER_DEFAULTS_CITATION,
     ),
-];
+]}
 /// kube-controller-manager's `--node-monitor-grace-period`. Source: kubernetes
 /// pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
-static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = interval_setting(
+pub(super) const NODE_MONITOR_GRACE: Optional<Span> = interval_setting(
     "node_monitor_grace",
     "\"40s\"",
     "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
@@ -277,7 +274,7 @@ static OPTIONAL_NODE_MONITOR_GRACE_PERIOD: OptionalSetting = interval_setting(
 .disabled_by_default("by-version");
 /// Whether pods are evicted from a failed node by a NoExecute taint or after `--pod-eviction-timeout`. Source:
 /// kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go.
-static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = setting(
+pub(super) const EVICTION: Optional<&str> = setting(
     "eviction",
     SettingKind::Choice(&["taints", "timeout"]),
     "\"taints\"",
@@ -286,7 +283,7 @@ static OPTIONAL_POD_EVICTION_MODE: OptionalSetting = setting(
     "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
 )
 .disabled_by_default("by-version");
-static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = dist_setting(
+pub(super) const RESTART: Optional<Dist> = dist_setting(
     "restart",
     "{ uniform = [\"1s\", \"3s\"] }",
     "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
@@ -297,21 +294,21 @@ static OPTIONAL_CONTROLLER_RESTART_DELAY: OptionalSetting = dist_setting(
 pub(crate) static ETCD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "etcd",
     "The etcd cluster, with one member on each control-plane node.",
-    &ETCD_SETTINGS,
+    ETCD_SETTINGS,
     &[ETCD_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_ETCD_PRE_VOTE, &OPTIONAL_FSYNC_LATENCY_WHEN_BUSY]);
+.with_optional_keys(&[&ETCD_PRE_VOTE.setting, &ETCD_FSYNC_BUSY.setting]);
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
-static ETCD_SETTINGS: [Setting; 3] = [
-    setting(
+settings! { pub(super) static ETCD_SETTINGS = [
+    ETCD_HEARTBEAT: Span = setting(
         "heartbeat",
         SettingKind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
         "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
         ETCD_DEFAULTS_CITATION,
     ),
-    setting(
+    ETCD_ELECTION: Span = setting(
         "election",
         SettingKind::Duration { min: Span::millis(5), max: MAX_ELECTION_TIMEOUT },
         "\"1s\"",
@@ -319,15 +316,15 @@ static ETCD_SETTINGS: [Setting; 3] = [
          least five times `heartbeat`.",
         ETCD_DEFAULTS_CITATION,
     ),
-    dist_setting(
+    ETCD_FSYNC: Dist = dist_setting(
         "fsync",
         "{ lognormal = { median = \"1500us\", p99 = \"10ms\" } }",
         "Time for an etcd member to write a log entry to disk (WAL fsync latency).",
         "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
     ),
-];
+]}
 /// Whether etcd runs a Raft pre-vote before each election (`--pre-vote`). Source: etcd embed/config.go.
-static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = bool_setting(
+pub(super) const ETCD_PRE_VOTE: Optional<bool> = bool_setting(
     "pre_vote",
     "true",
     "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
@@ -335,7 +332,7 @@ static OPTIONAL_ETCD_PRE_VOTE: OptionalSetting = bool_setting(
 )
 .disabled_by_default("by-version");
 
-static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = dist_setting(
+pub(super) const ETCD_FSYNC_BUSY: Optional<Dist> = dist_setting(
     "fsync_busy",
     "{ uniform = [\"10ms\", \"100ms\"] }",
     "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
@@ -347,8 +344,8 @@ static OPTIONAL_FSYNC_LATENCY_WHEN_BUSY: OptionalSetting = dist_setting(
 
 pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition =
     TomlTableDefinition::new(&COMPONENT_LATENCIES_CATALOG_ENTRY)
-        .with_optional_keys(&[&OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD, &OPTIONAL_POD_RESOURCE_RECLAIM_DELAY]);
-static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = duration_setting(
+        .with_optional_keys(&[&PROXY_MIN_SYNC.setting, &RECLAIM.setting]);
+pub(super) const PROXY_MIN_SYNC: Optional<Span> = duration_setting(
     "proxy_min_sync",
     "\"1s\"",
     "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
@@ -357,7 +354,7 @@ static OPTIONAL_KUBE_PROXY_MIN_SYNC_PERIOD: OptionalSetting = duration_setting(
 )
 .disabled_by_default("by-version");
 /// How long the kubelet takes to reclaim a terminated pod's resources. Source: kubernetes pkg/kubelet/kubelet.go.
-static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = dist_setting(
+pub(super) const RECLAIM: Optional<Dist> = dist_setting(
     "reclaim",
     "{ uniform = [\"500ms\", \"3s\"] }",
     "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
@@ -368,59 +365,59 @@ static OPTIONAL_POD_RESOURCE_RECLAIM_DELAY: OptionalSetting = dist_setting(
 static COMPONENT_LATENCIES_CATALOG_ENTRY: CatalogEntry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
-    &COMPONENT_LATENCY_SETTINGS,
+    COMPONENT_LATENCY_SETTINGS,
     &["kubernetes issue 124272", "kubernetes community sig-scalability/slos/pod_startup_latency.md"],
 );
-static COMPONENT_LATENCY_SETTINGS: [Setting; 12] = [
-    dist_setting(
+settings! { pub(super) static COMPONENT_LATENCY_SETTINGS = [
+    NETWORK: Dist = dist_setting(
         "network",
         "{ uniform = [\"100us\", \"900us\"] }",
         "One-way network latency between two nodes.",
         estimate!("network latency is about 0.5 ms between availability zones in one region"),
     ),
-    dist_setting(
+    WATCH: Dist = dist_setting(
         "watch",
         "{ uniform = [\"2ms\", \"20ms\"] }",
         "Time from an etcd commit until a watcher receives the event, excluding network latency.",
         estimate!("a watcher reacts 5 to 50 ms after an API write"),
     ),
-    dist_setting(
+    RECONCILE: Dist = dist_setting(
         "reconcile",
         "{ uniform = [\"5ms\", \"50ms\"] }",
         "Time that a controller needs to reconcile one object.",
         estimate!("an EndpointSlice is updated 10 to 100 ms after a pod changes"),
     ),
-    dist_setting(
+    SCHEDULING: Dist = dist_setting(
         "scheduling",
         "{ uniform = [\"1ms\", \"5ms\"] }",
         "Time that kube-scheduler needs to schedule one pod.",
         "kubernetes PR 115422: kube-scheduler schedules about 300 to 1,000 pods per second",
     ),
-    dist_setting(
+    POD_WORKER: Dist = dist_setting(
         "pod_worker",
         "{ uniform = [\"2ms\", \"50ms\"] }",
         "Time from the kubelet receiving a pod update until its pod worker acts on it.",
         estimate!("a container gets SIGTERM 10 to 100 ms after its pod is deleted"),
     ),
-    dist_setting(
+    SANDBOX: Dist = dist_setting(
         "sandbox",
         "{ uniform = [\"300ms\", \"1s\"] }",
         "Time to create a pod sandbox and set up its network.",
         "kubernetes issue 42000: 200 to 731 ms from scheduled to running, measured with kubemark",
     ),
-    dist_setting(
+    CONTAINER_START: Dist = dist_setting(
         "container_start",
         "{ uniform = [\"100ms\", \"500ms\"] }",
         "Time to create and start a container whose image is already on the node.",
         "kubernetes community sig-scalability/slos/pod_startup_latency.md",
     ),
-    dist_setting(
+    SANDBOX_REMOVAL: Dist = dist_setting(
         "sandbox_removal",
         "{ uniform = [\"50ms\", \"500ms\"] }",
         "Time from the exit of a pod's last container until its network is torn down.",
         "kubernetes pkg/kubelet/kuberuntime: the sandbox is stopped right after its containers",
     ),
-    dist_setting(
+    PROXY_SYNC: Dist = dist_setting(
         "proxy_sync",
         "{ uniform = [\"30ms\", \"150ms\"] }",
         "Time that kube-proxy needs for one sync of its rules.",
@@ -429,28 +426,28 @@ static COMPONENT_LATENCY_SETTINGS: [Setting; 12] = [
              2.8 s with 139,000 endpoints"
         ),
     ),
-    dist_setting(
+    PROXY_START: Dist = dist_setting(
         "proxy_start",
         "{ uniform = [\"2s\", \"5s\"] }",
         "Time from the start of kube-proxy until it begins its first rule sync.",
         "kubernetes issues 75360 and 76376: kube-proxy's first sync takes about 3 s",
     ),
-    dist_setting(
+    KUBELET_START: Dist = dist_setting(
         "kubelet_start",
         "{ uniform = [\"1s\", \"4s\"] }",
         "Time from a kubelet restart until its pod workers are running.",
         estimate!("a kubelet takes 1 to 5 s to register its node"),
     ),
-    setting(
+    KUBELETS_STARTED: &str = setting(
         "kubelets_started",
         SettingKind::Choice(&["apart", "together"]),
         "\"apart\"",
-        "Whether the cluster's initial kubelets were started at different times (`apart`) or at once (`together`). \
-         If together, their status syncs (every 10 s) and garbage collections (every minute) coincide.",
+        "Whether the cluster's initial kubelets were started at different times (`apart`) or at once (`together`). If \
+         together, their status syncs (every 10 s) and garbage collections (every minute) coincide.",
         "kubernetes pkg/kubelet: the status sync and garbage collection periods are measured from the start of the \
          kubelet process",
     ),
-];
+]}
 
 pub(crate) const ETCD_VERSION_CITATION: &str =
     "kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's etcd version for this Kubernetes version";

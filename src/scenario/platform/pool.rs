@@ -1,9 +1,9 @@
 //! `[[node_pool]]`: pools of worker nodes.
 
 use super::layout::ParsedNodeGroup;
-use super::pool_records::{INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
+use super::pool_records::{self as keys, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
 use crate::base::{Collect, Id, Span};
-use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, SettingValues, code};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, code};
 use crate::scenario::cloud::ManagedKubernetesCloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
@@ -66,16 +66,16 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         ctx.resolved_toml.write_lines(&nodes.toml_lines);
         ctx.resolved_toml.write_table("[node_pool.machine]", &machines.to_toml_lines());
         ctx.resolved_toml.write_table("[node_pool.group]", &groups.to_toml_lines());
-        let strategy = pool_strategy::read_pool_strategy(ctx, &strategy, fields.values.flag("upgrade"));
+        let strategy = pool_strategy::read_pool_strategy(ctx, &strategy, fields.get(keys::UPGRADE));
         let tool = strategy.as_ref().map(|own| own.tool).or_else(|| Descriptor::find(ctx.strategy.as_deref()?));
         let replacement = replacement.string().map_or_else(|| format!("{name}-new"), str::to_owned);
-        let is_renamed = fields.values.flag("upgrade") && tool.is_some_and(|tool| tool.renames_pools);
+        let is_renamed = fields.get(keys::UPGRADE) && tool.is_some_and(|tool| tool.renames_pools);
         nodes.replacement_name = is_renamed.then_some(replacement);
         let size = read_autoscaling_range(ctx, &fields, place);
         places.push(name_item.place());
         let spec = PoolSpec { size, ..build_pool_spec(name, &fields, &machines, ctx.shutdown_grace, &groups) };
-        let count_location = fields.location_if_set("count").unwrap_or(place);
-        let rebalance_drain_timeout = groups.fields.values.span("rebalance_drain");
+        let count_location = fields.location_if_set(keys::COUNT.key).unwrap_or(place);
+        let rebalance_drain_timeout = groups.fields.get(keys::REBALANCE_DRAIN);
         let price = price.f64_in_range(0.0..=MAX_NODE_PRICE_PER_HOUR);
         pools.push(ParsedPool { spec, nodes, strategy, count_location, rebalance_drain_timeout, price });
     }
@@ -104,14 +104,14 @@ pub(crate) fn collect_pool_prices(pools: &[ParsedPool], problems: &Diagnostics) 
 
 /// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
 fn read_autoscaling_range(ctx: &ReadContext<'_>, fields: &TableValues, place: InputLocation) -> Option<(u32, u32)> {
-    let least = fields.get_setting_if_enabled("min_size", SettingValues::count).map(|count| count as u32);
-    let most = fields.get_setting_if_enabled("max_size", SettingValues::count).map(|count| count as u32);
+    let least = fields.optional(keys::MIN_SIZE);
+    let most = fields.optional(keys::MAX_SIZE);
     match (least, most) {
         (least, Some(most)) if least.unwrap_or(1) <= most => Some((least.unwrap_or(1), most)),
         (None, None) => None,
         (Some(_), Some(_)) | (None, Some(_)) | (Some(_), None) => {
             let message = "`min_size` requires a `max_size` that is at least as large";
-            let place = fields.location_if_set("min_size").unwrap_or(place);
+            let place = fields.location_if_set(keys::MIN_SIZE.key).unwrap_or(place);
             ctx.problems.report(Diagnostic::error(code::VALUE, message, place));
             None
         }
@@ -128,14 +128,14 @@ fn build_pool_spec(
     let values = &fields.values;
     PoolSpec {
         name,
-        count: values.count("count") as u32,
-        zones: values.count("zones") as u32,
-        cpu: values.count("cpu") as u32,
-        memory: values.count("memory") as u32,
-        max_pods: values.count("max_pods") as u32,
-        upgrade: values.flag("upgrade"),
-        runs_apps: values.flag("runs_apps"),
-        in_load_balancer: values.flag("in_load_balancer"),
+        count: values.get(keys::COUNT),
+        zones: values.get(keys::ZONES),
+        cpu: values.get(keys::CPU),
+        memory: values.get(keys::MEMORY),
+        max_pods: values.get(keys::MAX_PODS),
+        upgrade: values.get(keys::UPGRADE),
+        runs_apps: values.get(keys::RUNS_APPS),
+        in_load_balancer: values.get(keys::IN_LOAD_BALANCER),
         machine: build_machine_spec(machine_preset, shutdown_grace),
         group: build_node_group_spec(node_group_preset),
         size: None,
@@ -146,32 +146,31 @@ fn build_pool_spec(
 /// `shutdown_grace`.
 pub(crate) fn build_machine_spec(preset: &SelectedPreset, default_shutdown_grace: Span) -> MachineSpec {
     let values = &preset.fields.values;
-    let shutdown_grace = preset.fields.get_setting_if_enabled("shutdown_grace", SettingValues::span);
+    let shutdown_grace = preset.fields.optional(keys::SHUTDOWN_GRACE);
     MachineSpec {
-        shutdown: values.dist("shutdown"),
-        launch: values.dist("launch"),
-        boot: values.dist("boot"),
-        join: values.dist("join"),
-        volume_attach: values.dist("volume_attach"),
+        shutdown: values.get(keys::SHUTDOWN),
+        launch: values.get(keys::LAUNCH),
+        boot: values.get(keys::BOOT),
+        join: values.get(keys::JOIN),
+        volume_attach: values.get(keys::VOLUME_ATTACH),
         shutdown_grace: shutdown_grace.unwrap_or(default_shutdown_grace),
-        closes_sockets: values.flag("closes_sockets"),
+        closes_sockets: values.get(keys::CLOSES_SOCKETS),
     }
 }
 
 pub(crate) fn build_node_group_spec(preset: &SelectedPreset) -> NodeGroupSpec {
     let values = &preset.fields.values;
-    let capacity = preset.fields.setting_values_if_enabled("zone_capacity");
     NodeGroupSpec {
-        zone_fallback: values.flag("zone_fallback"),
-        zone_capacity: capacity.map(|values| values.count("zone_capacity") as u32),
-        retry: (values.span("retry"), values.span("retry_longest").max(values.span("retry"))),
-        health_check: match values.choice("health_check") {
+        zone_fallback: values.get(keys::ZONE_FALLBACK),
+        zone_capacity: preset.fields.optional(keys::ZONE_CAPACITY),
+        retry: (values.get(keys::RETRY), values.get(keys::RETRY_LONGEST).max(values.get(keys::RETRY))),
+        health_check: match values.get(keys::HEALTH_CHECK) {
             "boot" => HealthCheckKind::Boot,
             _ => HealthCheckKind::None,
         },
-        health_grace: values.span("health_grace"),
-        rebalance: values.flag("rebalance"),
-        scale_in: match values.choice("scale_in") {
+        health_grace: values.get(keys::HEALTH_GRACE),
+        rebalance: values.get(keys::REBALANCE),
+        scale_in: match values.get(keys::SCALE_IN) {
             "oldest" => ScaleIn::Oldest,
             "newest" => ScaleIn::Newest,
             _ => ScaleIn::OldestTemplate,

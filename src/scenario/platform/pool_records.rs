@@ -1,11 +1,13 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
+use crate::base::Span;
 use crate::config::constructors::{
     UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
-use crate::config::{Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, SettingPresetCatalog, TomlTableDefinition};
+use crate::config::{Resource, Setting, SettingKind, settings};
+use crate::engine::Dist;
+use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
 
 const KOPS_DEFAULT_INSTANCE_TYPE_CITATION: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
@@ -14,12 +16,12 @@ const KOPS_DEFAULT_INSTANCE_TYPE_CITATION: &str =
 pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "node-pool",
     "A pool of identical worker nodes.",
-    &NODE_POOL_SETTINGS,
+    NODE_POOL_SETTINGS,
     &[KOPS_DEFAULT_INSTANCE_TYPE_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_POOL_MIN_SIZE, &OPTIONAL_POOL_MAX_SIZE]);
-static NODE_POOL_SETTINGS: [Setting; 8] = [
-    count_setting(
+.with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting]);
+settings! { pub(super) static NODE_POOL_SETTINGS = [
+    COUNT: u32 = count_setting(
         "count",
         "nodes",
         1..=u32::MAX as u64,
@@ -27,7 +29,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
         "Number of nodes in the pool. The whole cluster, including the control plane, can have at most 100,000.",
         "`kops create cluster` creates two worker nodes by default",
     ),
-    count_setting(
+    ZONES: u32 = count_setting(
         "zones",
         "zones",
         1..=100,
@@ -35,7 +37,7 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
         "Number of availability zones that the pool's nodes are spread over, round-robin.",
         "kops docs/operations/high_availability.md",
     ),
-    resource_setting(
+    CPU: u32 = resource_setting(
         "cpu",
         Resource::Cpu,
         UNITLESS_NODE_CAPACITY_WARN_BELOW,
@@ -44,17 +46,17 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
         "Allocatable CPU of each node in the pool.",
         KOPS_DEFAULT_INSTANCE_TYPE_CITATION,
     ),
-    resource_setting(
+    MEMORY: u32 = resource_setting(
         "memory",
         Resource::Memory,
         UNITLESS_NODE_CAPACITY_WARN_BELOW,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
-        "allocatable memory is the 4 GiB of a t2.medium, minus memory used by Linux and the kubelet's 100 MiB \
-         eviction threshold",
+        "allocatable memory is the 4 GiB of a t2.medium, minus memory used by Linux and the kubelet's 100 MiB eviction \
+         threshold",
     ),
-    count_setting(
+    MAX_PODS: u32 = count_setting(
         "max_pods",
         "pods",
         1..=10_000,
@@ -62,26 +64,26 @@ static NODE_POOL_SETTINGS: [Setting; 8] = [
         "Maximum number of pods per node (the kubelet's maxPods).",
         "kubernetes pkg/kubelet/apis/config/v1beta1/defaults.go",
     ),
-    bool_setting(
+    UPGRADE: bool = bool_setting(
         "upgrade",
         "true",
         "Whether the upgrade includes this node pool. Set it to false for a pool that only hosts simulated clients.",
         "rollproof's choice: every node pool is upgraded by default, because an upgrade normally covers the whole \
          cluster",
     ),
-    bool_setting(
+    RUNS_APPS: bool = bool_setting(
         "runs_apps",
         "true",
         "Whether workloads that do not set `pool` can be scheduled in this node pool.",
         "kubernetes: a pod without a nodeSelector can run on any node",
     ),
-    bool_setting(
+    IN_LOAD_BALANCER: bool = bool_setting(
         "in_load_balancer",
         "true",
         "Whether the pool's nodes are registered as targets of external load balancers.",
         "kubernetes cloud-provider controllers/service: all worker nodes are targets",
     ),
-];
+]}
 
 /// The instance presets for the `machine` key of the control plane and of node pools.
 pub(crate) static INSTANCE_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
@@ -97,7 +99,7 @@ pub(crate) static INSTANCE_PRESETS: SettingPresetCatalog = SettingPresetCatalog 
         their binaries at boot",
 };
 
-struct MachineLifecycleTimeDefaults {
+pub(super) struct MachineLifecycleTimeDefaults {
     source: &'static str,
     shutdown_time: &'static str,
     launch_delay: &'static str,
@@ -106,57 +108,54 @@ struct MachineLifecycleTimeDefaults {
     volume_attach_time: &'static str,
 }
 
-const fn machine_settings(defaults: &MachineLifecycleTimeDefaults) -> [Setting; 6] {
-    let source = defaults.source;
-    [
-        dist_setting(
-            "shutdown",
-            defaults.shutdown_time,
-            "Time from the request to terminate an instance until it is powered off.",
-            source,
-        ),
-        dist_setting(
-            "launch",
-            defaults.launch_delay,
-            "Time from an instance's termination until its node group launches a replacement.",
-            source,
-        ),
-        dist_setting(
-            "boot",
-            defaults.boot_time,
-            "Time from an instance's launch until its kubelet is running.",
-            source,
-        ),
-        dist_setting(
-            "join",
-            defaults.join_time,
-            "Time from the kubelet's start until the node is registered and Ready.",
-            source,
-        ),
-        dist_setting(
-            "volume_attach",
-            defaults.volume_attach_time,
-            "Time from the launch of a control-plane instance until its etcd volume is attached.",
-            source,
-        ),
-        bool_setting(
-            "closes_sockets",
-            "true",
-            "Whether an instance closes its TCP connections when it shuts down. If false, peers get no response and \
-             time out.",
-            "systemd stops services, which closes their sockets, before it stops the network",
-        ),
-    ]
-}
+settings! { pub(super) const fn machine_settings(defaults: &MachineLifecycleTimeDefaults) = [
+    SHUTDOWN: Dist = dist_setting(
+        "shutdown",
+        defaults.shutdown_time,
+        "Time from the request to terminate an instance until it is powered off.",
+        defaults.source,
+    ),
+    LAUNCH: Dist = dist_setting(
+        "launch",
+        defaults.launch_delay,
+        "Time from an instance's termination until its node group launches a replacement.",
+        defaults.source,
+    ),
+    BOOT: Dist = dist_setting(
+        "boot",
+        defaults.boot_time,
+        "Time from an instance's launch until its kubelet is running.",
+        defaults.source,
+    ),
+    JOIN: Dist = dist_setting(
+        "join",
+        defaults.join_time,
+        "Time from the kubelet's start until the node is registered and Ready.",
+        defaults.source,
+    ),
+    VOLUME_ATTACH: Dist = dist_setting(
+        "volume_attach",
+        defaults.volume_attach_time,
+        "Time from the launch of a control-plane instance until its etcd volume is attached.",
+        defaults.source,
+    ),
+    CLOSES_SOCKETS: bool = bool_setting(
+        "closes_sockets",
+        "true",
+        "Whether an instance closes its TCP connections when it shuts down. If false, peers get no response and time \
+         out.",
+        "systemd stops services, which closes their sockets, before it stops the network",
+    ),
+]}
 
 static EC2_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "ec2",
     "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
-    &EC2_SETTINGS,
+    EC2_SETTINGS,
     &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
 ))
-.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+.with_optional_keys(&[&SHUTDOWN_GRACE.setting]);
+static EC2_SETTINGS: &[Setting] = &machine_settings(&MachineLifecycleTimeDefaults {
     source: estimate!(
         "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
          60 s and nodeup 60 to 150 s"
@@ -171,13 +170,13 @@ static EC2_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaul
 static EC2_PREBUILT_IMAGE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "ec2-image",
     "An EC2 instance that boots from an image with all binaries preinstalled.",
-    &EC2_PREBUILT_IMAGE_SETTINGS,
+    EC2_PREBUILT_IMAGE_SETTINGS,
     &[EC2_BOOT_TIME_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&SHUTDOWN_GRACE.setting]);
 const EC2_BOOT_TIME_CITATION: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch \
     request; aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
-static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+static EC2_PREBUILT_IMAGE_SETTINGS: &[Setting] = &machine_settings(&MachineLifecycleTimeDefaults {
     source: EC2_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
@@ -189,13 +188,13 @@ static EC2_PREBUILT_IMAGE_SETTINGS: [Setting; 6] = machine_settings(&MachineLife
 static GCE_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "gce",
     "A Compute Engine instance, as provisioned by GKE.",
-    &GCE_SETTINGS,
+    GCE_SETTINGS,
     &[GCE_BOOT_TIME_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&SHUTDOWN_GRACE.setting]);
 const GCE_BOOT_TIME_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes \
     from a scale-up request until pods run";
-static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+static GCE_SETTINGS: &[Setting] = &machine_settings(&MachineLifecycleTimeDefaults {
     source: GCE_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
@@ -207,13 +206,13 @@ static GCE_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaul
 static AZURE_VM_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "azure",
     "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
-    &AZURE_VM_SETTINGS,
+    AZURE_VM_SETTINGS,
     &[AZURE_BOOT_TIME_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
+.with_optional_keys(&[&SHUTDOWN_GRACE.setting]);
 const AZURE_BOOT_TIME_CITATION: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation \
     gives the same time for pods that wait for a new node";
-static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+static AZURE_VM_SETTINGS: &[Setting] = &machine_settings(&MachineLifecycleTimeDefaults {
     source: AZURE_BOOT_TIME_CITATION,
     shutdown_time: "{ uniform = [\"5s\", \"30s\"] }",
     launch_delay: "{ uniform = [\"10s\", \"40s\"] }",
@@ -225,12 +224,12 @@ static AZURE_VM_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeD
 static IN_PLACE_HOST_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "in-place",
     "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
-    &IN_PLACE_NODE_RESTART_SETTINGS,
+    IN_PLACE_NODE_RESTART_SETTINGS,
     &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
          host"],
 ))
-.with_optional_keys(&[&OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD]);
-static IN_PLACE_NODE_RESTART_SETTINGS: [Setting; 6] = machine_settings(&MachineLifecycleTimeDefaults {
+.with_optional_keys(&[&SHUTDOWN_GRACE.setting]);
+static IN_PLACE_NODE_RESTART_SETTINGS: &[Setting] = &machine_settings(&MachineLifecycleTimeDefaults {
     source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
              a 2-core Linux host",
     shutdown_time: "{ uniform = [\"200ms\", \"2s\"] }",
@@ -241,7 +240,7 @@ static IN_PLACE_NODE_RESTART_SETTINGS: [Setting; 6] = machine_settings(&MachineL
 });
 
 /// How long a node delays its shutdown so that pods can terminate. Source: kubernetes pkg/kubelet/nodeshutdown.
-static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = duration_setting(
+pub(super) const SHUTDOWN_GRACE: Optional<Span> = duration_setting(
     "shutdown_grace",
     "\"20s\"",
     "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
@@ -251,7 +250,7 @@ static OPTIONAL_NODE_SHUTDOWN_GRACE_PERIOD: OptionalSetting = duration_setting(
 )
 .disabled_by_default("by-tool");
 
-static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = count_setting(
+pub(super) const MIN_SIZE: Optional<u32> = count_setting(
     "min_size",
     "nodes",
     0..=100_000,
@@ -260,7 +259,7 @@ static OPTIONAL_POOL_MIN_SIZE: OptionalSetting = count_setting(
     AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
 )
 .disabled_by_default("none");
-static OPTIONAL_POOL_MAX_SIZE: OptionalSetting = count_setting(
+pub(super) const MAX_SIZE: Optional<u32> = count_setting(
     "max_size",
     "nodes",
     1..=100_000,
@@ -285,7 +284,7 @@ pub(crate) static NODE_GROUP_PRESETS: SettingPresetCatalog = SettingPresetCatalo
     default_citation: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
 };
 
-struct CloudNodeGroupDefaults {
+pub(super) struct CloudNodeGroupDefaults {
     zone_fallback: (&'static str, &'static str),
     launch_retry: &'static str,
     retry_source: &'static str,
@@ -295,66 +294,63 @@ struct CloudNodeGroupDefaults {
     rebalance_drain_timeout: (&'static str, &'static str),
 }
 
-const fn node_group_settings(defaults: &CloudNodeGroupDefaults) -> [Setting; 8] {
-    [
-        bool_setting(
-            "zone_fallback",
-            defaults.zone_fallback.0,
-            "Whether an instance is launched in another zone when its own zone has no capacity. Never applies to \
-             control-plane nodes, whose etcd volumes are zonal.",
-            defaults.zone_fallback.1,
-        ),
-        interval_setting(
-            "retry",
-            defaults.launch_retry,
-            "Initial delay before the node group retries a failed instance launch. The delay doubles with each \
-             attempt.",
-            defaults.retry_source,
-        ),
-        interval_setting(
-            "retry_longest",
-            "\"5m\"",
-            "Maximum delay between retries of a failed instance launch.",
-            estimate!("node groups retry a failed launch every few minutes, indefinitely"),
-        ),
-        setting(
-            "health_check",
-            SettingKind::Choice(&["none", "boot"]),
-            "\"none\"",
-            "The node group's instance health check. With `boot`, an instance that is not running `health_grace` \
-             after a launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
-            defaults.health_source,
-        ),
-        interval_setting(
-            "health_grace",
-            "\"5m\"",
-            "Time after an instance's launch, restart or power loss before the node group checks its health.",
-            "Amazon EC2 Auto Scaling, health check grace period: 300 s in the console",
-        ),
-        setting(
-            "scale_in",
-            SettingKind::Choice(&["oldest-template", "oldest", "newest"]),
-            defaults.scale_in_policy.0,
-            "Which instance the node group terminates when it scales in: the one with the oldest launch template, \
-             the oldest or the newest, from the zone with the most instances.",
-            defaults.scale_in_policy.1,
-        ),
-        bool_setting(
-            "rebalance",
-            defaults.rebalances_zones.0,
-            "Whether the node group rebalances zones. If one zone has two instances fewer than another, the group \
-             launches one there and removes one from the largest zone.",
-            defaults.rebalances_zones.1,
-        ),
-        duration_setting(
-            "rebalance_drain",
-            defaults.rebalance_drain_timeout.0,
-            "Maximum time to drain a node that zone rebalancing removes. The node is then terminated even if \
-             PodDisruptionBudgets still block evictions. 0s terminates it without a drain.",
-            defaults.rebalance_drain_timeout.1,
-        ),
-    ]
-}
+settings! { pub(super) const fn node_group_settings(defaults: &CloudNodeGroupDefaults) = [
+    ZONE_FALLBACK: bool = bool_setting(
+        "zone_fallback",
+        defaults.zone_fallback.0,
+        "Whether an instance is launched in another zone when its own zone has no capacity. Never applies to \
+         control-plane nodes, whose etcd volumes are zonal.",
+        defaults.zone_fallback.1,
+    ),
+    RETRY: Span = interval_setting(
+        "retry",
+        defaults.launch_retry,
+        "Initial delay before the node group retries a failed instance launch. The delay doubles with each attempt.",
+        defaults.retry_source,
+    ),
+    RETRY_LONGEST: Span = interval_setting(
+        "retry_longest",
+        "\"5m\"",
+        "Maximum delay between retries of a failed instance launch.",
+        estimate!("node groups retry a failed launch every few minutes, indefinitely"),
+    ),
+    HEALTH_CHECK: &str = setting(
+        "health_check",
+        SettingKind::Choice(&["none", "boot"]),
+        "\"none\"",
+        "The node group's instance health check. With `boot`, an instance that is not running `health_grace` after a \
+         launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
+        defaults.health_source,
+    ),
+    HEALTH_GRACE: Span = interval_setting(
+        "health_grace",
+        "\"5m\"",
+        "Time after an instance's launch, restart or power loss before the node group checks its health.",
+        "Amazon EC2 Auto Scaling, health check grace period: 300 s in the console",
+    ),
+    SCALE_IN: &str = setting(
+        "scale_in",
+        SettingKind::Choice(&["oldest-template", "oldest", "newest"]),
+        defaults.scale_in_policy.0,
+        "Which instance the node group terminates when it scales in: the one with the oldest launch template, the \
+         oldest or the newest, from the zone with the most instances.",
+        defaults.scale_in_policy.1,
+    ),
+    REBALANCE: bool = bool_setting(
+        "rebalance",
+        defaults.rebalances_zones.0,
+        "Whether the node group rebalances zones. If one zone has two instances fewer than another, the group launches \
+         one there and removes one from the largest zone.",
+        defaults.rebalances_zones.1,
+    ),
+    REBALANCE_DRAIN: Span = duration_setting(
+        "rebalance_drain",
+        defaults.rebalance_drain_timeout.0,
+        "Maximum time to drain a node that zone rebalancing removes. The node is then terminated even if \
+         PodDisruptionBudgets still block evictions. 0s terminates it without a drain.",
+        defaults.rebalance_drain_timeout.1,
+    ),
+]}
 
 const INSTANCE_HEALTH_CHECKS_OFF_CITATION: &str = "rollproof's choice: instance health checks are off, so that \
     automatic replacement does not shorten injected faults; real Auto Scaling groups enable them";
@@ -363,15 +359,15 @@ static AUTO_SCALING_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinitio
     "auto-scaling-group",
     "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
      with the oldest launch template.",
-    &AUTO_SCALING_GROUP_SETTINGS,
+    AUTO_SCALING_GROUP_SETTINGS,
     &[
         "Amazon EC2 Auto Scaling, Availability Zone distribution",
         "Amazon EC2 Auto Scaling, Control which instances terminate during scale in",
     ],
 ))
-.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
-static AUTO_SCALING_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
-static MANAGED_NODE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGroupDefaults {
+.with_optional_keys(&[&ZONE_CAPACITY.setting]);
+static AUTO_SCALING_GROUP_SETTINGS: &[Setting] = &node_group_settings(&AUTO_SCALING_GROUP_DEFAULTS);
+static MANAGED_NODE_GROUP_SETTINGS: &[Setting] = &node_group_settings(&CloudNodeGroupDefaults {
     rebalances_zones: ("true", ZONE_REBALANCE_CITATION),
     rebalance_drain_timeout: (
         "\"15m\"",
@@ -402,20 +398,20 @@ const NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT: (&str, &str) =
 static MANAGED_NODE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "managed-node-group",
     "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
-    &MANAGED_NODE_GROUP_SETTINGS,
+    MANAGED_NODE_GROUP_SETTINGS,
     &["Amazon EC2 Auto Scaling, Availability Zone distribution", ZONE_REBALANCE_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
+.with_optional_keys(&[&ZONE_CAPACITY.setting]);
 const ZONE_REBALANCE_CITATION: &str = "aws/containers-roadmap issue 1453";
 
 static GCE_INSTANCE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "instance-group",
     "A Compute Engine managed instance group. GKE creates one per zone.",
-    &GCE_INSTANCE_GROUP_SETTINGS,
+    GCE_INSTANCE_GROUP_SETTINGS,
     &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
 ))
-.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
-static GCE_INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGroupDefaults {
+.with_optional_keys(&[&ZONE_CAPACITY.setting]);
+static GCE_INSTANCE_GROUP_SETTINGS: &[Setting] = &node_group_settings(&CloudNodeGroupDefaults {
     zone_fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     launch_retry: "\"15s\"",
     retry_source: estimate!(
@@ -433,11 +429,11 @@ static GCE_INSTANCE_GROUP_SETTINGS: [Setting; 8] = node_group_settings(&CloudNod
 static AZURE_SCALE_SET_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "scale-set",
     "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
-    &AZURE_SCALE_SET_SETTINGS,
+    AZURE_SCALE_SET_SETTINGS,
     &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
 ))
-.with_optional_keys(&[&OPTIONAL_ZONE_INSTANCE_CAPACITY]);
-static AZURE_SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGroupDefaults {
+.with_optional_keys(&[&ZONE_CAPACITY.setting]);
+static AZURE_SCALE_SET_SETTINGS: &[Setting] = &node_group_settings(&CloudNodeGroupDefaults {
     zone_fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
     launch_retry: "\"60s\"",
     retry_source: estimate!("a scale set fails the launch request, and AKS retries it"),
@@ -447,7 +443,7 @@ static AZURE_SCALE_SET_SETTINGS: [Setting; 8] = node_group_settings(&CloudNodeGr
     rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
 });
 
-static OPTIONAL_ZONE_INSTANCE_CAPACITY: OptionalSetting = count_setting(
+pub(super) const ZONE_CAPACITY: Optional<u32> = count_setting(
     "zone_capacity",
     "instances",
     1..=100_000,
@@ -463,9 +459,9 @@ pub(crate) static CLOUD_SETTINGS_TABLE: TomlTableDefinition = TomlTableDefinitio
     &[],
     &["AWS Service Quotas; Compute Engine quotas"],
 ))
-.with_optional_keys(&[&OPTIONAL_INSTANCE_QUOTA]);
+.with_optional_keys(&[&QUOTA.setting]);
 /// How many instances the cloud account may run at once. Source: AWS Service Quotas; Compute Engine quotas.
-static OPTIONAL_INSTANCE_QUOTA: OptionalSetting = count_setting(
+pub(super) const QUOTA: Optional<u32> = count_setting(
     "quota",
     "instances",
     1..=200_000,

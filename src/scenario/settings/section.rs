@@ -5,8 +5,8 @@ use std::slice;
 use crate::base::{Collect, Ratio};
 use crate::config::constructors::define_table;
 use crate::config::{
-    CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Reader, Setting, SettingValues, Table, code, nearest,
-    resolved,
+    CatalogEntry, Diagnostic, Diagnostics, Handle, InputLocation, Item, Reader, Setting, SettingType, SettingValues,
+    Table, code, nearest, resolved,
 };
 use crate::scenario::cloud::PresetNameAndCitation;
 
@@ -41,25 +41,39 @@ pub(crate) struct OptionalSetting {
     pub(crate) accepts_percentage: bool,
 }
 
+/// The declaration and handle of an [`OptionalSetting`] whose value is a `T`.
+pub(crate) struct Optional<T> {
+    pub(crate) key: &'static str,
+    pub(crate) setting: OptionalSetting,
+    handle: Handle<T>,
+}
+
 impl Setting {
     /// Defines a setting that has no value unless the scenario gives one.
-    pub(crate) const fn disabled_by_default(&'static self, disabling_keyword: &'static str) -> OptionalSetting {
+    pub(crate) const fn disabled_by_default<T: SettingType>(&'static self, keyword: &'static str) -> Optional<T> {
         let (settings, sources) = (slice::from_ref(self), slice::from_ref(&self.source));
         let entry = define_table("optional-setting", self.about, settings, sources);
-        OptionalSetting { entry, disabling_keyword, is_unset_by_default: true, accepts_percentage: false }
+        let setting =
+            OptionalSetting { entry, disabling_keyword: keyword, is_unset_by_default: true, accepts_percentage: false };
+        Optional { key: self.key, setting, handle: Handle::of(self) }
     }
 
-    /// Defines a setting that has its default value unless the scenario gives another value or `disabling_keyword`.
-    pub(crate) const fn enabled_by_default(&'static self, disabling_keyword: &'static str) -> OptionalSetting {
-        OptionalSetting { is_unset_by_default: false, ..self.disabled_by_default(disabling_keyword) }
+    /// Defines a setting that has its default value unless the scenario gives another value or `keyword`.
+    pub(crate) const fn enabled_by_default<T: SettingType>(&'static self, keyword: &'static str) -> Optional<T> {
+        let mut optional = self.disabled_by_default(keyword);
+        optional.setting.is_unset_by_default = false;
+        optional
+    }
+}
+
+impl<T> Optional<T> {
+    pub(crate) const fn or_percentage(mut self) -> Self {
+        self.setting.accepts_percentage = true;
+        self
     }
 }
 
 impl OptionalSetting {
-    pub(crate) const fn or_percentage(self) -> OptionalSetting {
-        OptionalSetting { accepts_percentage: true, ..self }
-    }
-
     pub(crate) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
     }
@@ -140,16 +154,25 @@ impl TableValues {
         TableValues::read_rejecting_unknown_keys(section, Reader::new(&table, &problems))
     }
 
-    /// The value of the optional setting `key`, or `None` if it is turned off.
-    pub(crate) fn setting_values_if_enabled(&self, key: &str) -> Option<&SettingValues> {
+    pub(crate) fn get<T: SettingType>(&self, handle: Handle<T>) -> T {
+        self.values.get(handle)
+    }
+
+    /// The value of an optional setting, or `None` if it is turned off.
+    pub(crate) fn optional<T: SettingType>(&self, optional: Optional<T>) -> Option<T> {
+        Some(self.enabled(optional.key)?.get(optional.handle))
+    }
+
+    /// Like [`Self::optional`], but also `None` if the scenario's value is invalid.
+    pub(crate) fn stated<T: SettingType>(&self, optional: Optional<T>) -> Option<T> {
+        self.enabled(optional.key)?.given(optional.key)?;
+        self.optional(optional)
+    }
+
+    fn enabled(&self, key: &str) -> Option<&SettingValues> {
         let field = self.optionals.iter().find(|field| field.definition.key() == key);
         debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
-    }
-
-    /// Applies `getter`, such as [`SettingValues::span`], to the optional setting `key`. `None` if it is turned off.
-    pub(crate) fn get_setting_if_enabled<T>(&self, key: &str, getter: fn(&SettingValues, &str) -> T) -> Option<T> {
-        self.setting_values_if_enabled(key).map(|values| getter(values, key))
     }
 
     /// The percentage that stands in place of the value of the optional setting `key`.

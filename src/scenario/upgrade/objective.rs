@@ -7,12 +7,10 @@ use crate::base::{Collect, DynSort, Ratio, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::printed::printed_string;
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{Diagnostic, Item, Setting, SettingKind, SettingValues, code};
+use crate::config::{Diagnostic, Item, SettingKind, code, settings};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::section::{
-    OptionalSetting, TableValues, TomlTableDefinition, find_name_index_or_report,
-};
+use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, find_name_index_or_report};
 
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,30 +28,32 @@ const ZERO_DOWNTIME_DEFAULT_CITATION: &str = "rollproof's choice: the default ob
 pub(crate) const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
 /// The scenario key that limits how long a workload may be at risk of dropping requests. If it is not set for runs with
 /// injected faults, their limit is derived from a run with the same faults but no upgrade.
-pub const EXPOSED_KEY: &str = "max_exposed";
+pub const EXPOSED_KEY: &str = MAX_EXPOSED.key;
 
 pub(crate) static PASS_CRITERIA_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "objective",
     "The limits that an upgrade must stay within for the verdict to be HOLDS.",
-    &PASS_CRITERIA_SETTINGS,
+    PASS_CRITERIA_SETTINGS,
     &[ZERO_DOWNTIME_DEFAULT_CITATION],
 ))
 .with_optional_keys(&[
-    &OPTIONAL_MAX_LOST_REQUESTS,
-    &OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME,
-    &OPTIONAL_MAX_QUORUM_LOSSES,
-    &OPTIONAL_MAX_API_OUTAGE,
-    &OPTIONAL_MAX_API_DEGRADED_TIME,
+    &MAX_LOST.setting,
+    &MAX_EXPOSED.setting,
+    &QUORUM_BREAKS.setting,
+    &MAX_API_GAP.setting,
+    &MAX_API_DEGRADED.setting,
 ]);
-static PASS_CRITERIA_SETTINGS: [Setting; 1] = [setting(
-    "completion",
-    SettingKind::Choice(&["must-complete", "may-stop-safely"]),
-    "\"must-complete\"",
-    "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
-     (`may-stop-safely`).",
-    ZERO_DOWNTIME_DEFAULT_CITATION,
-)];
-static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = count_setting(
+settings! { static PASS_CRITERIA_SETTINGS = [
+    COMPLETION: &str = setting(
+        "completion",
+        SettingKind::Choice(&["must-complete", "may-stop-safely"]),
+        "\"must-complete\"",
+        "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
+         (`may-stop-safely`).",
+        ZERO_DOWNTIME_DEFAULT_CITATION,
+    ),
+]}
+const MAX_LOST: Optional<u64> = count_setting(
     "max_lost",
     "requests",
     0..=i64::MAX as u64,
@@ -64,7 +64,7 @@ static OPTIONAL_MAX_LOST_REQUESTS: OptionalSetting = count_setting(
 )
 .enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD)
 .or_percentage();
-static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = duration_setting(
+const MAX_EXPOSED: Optional<Span> = duration_setting(
     "max_exposed",
     "\"0s\"",
     "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
@@ -72,7 +72,7 @@ static OPTIONAL_MAX_REQUEST_LOSS_RISK_TIME: OptionalSetting = duration_setting(
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
 .enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
-static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = count_setting(
+const QUORUM_BREAKS: Optional<u64> = count_setting(
     "quorum_breaks",
     "quorum losses",
     0..=i64::MAX as u64,
@@ -81,14 +81,14 @@ static OPTIONAL_MAX_QUORUM_LOSSES: OptionalSetting = count_setting(
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
 .enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
-static OPTIONAL_MAX_API_OUTAGE: OptionalSetting = duration_setting(
+const MAX_API_GAP: Optional<Span> = duration_setting(
     "max_api_gap",
     "\"5s\"",
     "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
 .disabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
-static OPTIONAL_MAX_API_DEGRADED_TIME: OptionalSetting = duration_setting(
+const MAX_API_DEGRADED: Optional<Span> = duration_setting(
     "max_api_degraded",
     "\"0s\"",
     "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
@@ -104,9 +104,9 @@ pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TomlTableDefinition = TomlTableDefin
     &[],
     &[NO_UPGRADE_TIME_LIMIT_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_MAX_UPGRADE_DURATION]);
+.with_optional_keys(&[&TIME_LIMIT.setting]);
 const NO_UPGRADE_TIME_LIMIT_CITATION: &str = "rollproof's choice: an upgrade may take any time unless you set a limit";
-static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = interval_setting(
+const TIME_LIMIT: Optional<Span> = interval_setting(
     "max_duration",
     "\"4h\"",
     "Maximum duration of the upgrade, including any time that it waits for a maintenance window. It does not apply \
@@ -118,9 +118,9 @@ static OPTIONAL_MAX_UPGRADE_DURATION: OptionalSetting = interval_setting(
 /// Defines `objective.max_chance` and `objective.mtbf`. `[objective.faults.N]` has no such keys.
 pub(crate) static RISK_BUDGET_TABLE: TomlTableDefinition =
     TomlTableDefinition::new(&define_table("risk", "The risk budget of a proof.", &[], &[NO_RISK_BUDGET_CITATION]))
-        .with_optional_keys(&[&OPTIONAL_MAX_CHANCE, &OPTIONAL_MTBF]);
+        .with_optional_keys(&[&MAX_CHANCE.setting, &MTBF.setting]);
 const NO_RISK_BUDGET_CITATION: &str = "rollproof's choice: any flaw refutes a plan unless you set a budget";
-static OPTIONAL_MAX_CHANCE: OptionalSetting = setting(
+const MAX_CHANCE: Optional<Ratio> = setting(
     "max_chance",
     SettingKind::Ratio,
     "0.001",
@@ -129,7 +129,7 @@ static OPTIONAL_MAX_CHANCE: OptionalSetting = setting(
     NO_RISK_BUDGET_CITATION,
 )
 .disabled_by_default("none");
-static OPTIONAL_MTBF: OptionalSetting = interval_setting(
+const MTBF: Optional<Span> = interval_setting(
     "mtbf",
     "\"90d\"",
     "Mean time between failures of each kind on each node or pod, from which `prove` computes chances. `default` means \
@@ -152,22 +152,22 @@ const MAINTENANCE_WINDOWS_TO_SIMULATE: u64 = 7;
 pub(crate) static SIMULATION_LIMITS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "limits",
     "Limits on the length of a simulation run.",
-    &SIMULATION_LIMIT_SETTINGS,
+    SIMULATION_LIMIT_SETTINGS,
     &["rollproof"],
 ));
 /// The highest allowed limit on simulation events. Events and etcd writes are numbered with 32 bits. This leaves a
 /// margin, because an etcd restore makes several writes at once.
 const MAX_SIMULATION_EVENT_LIMIT: u64 = 4_000_000_000;
 
-static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
-    interval_setting(
+settings! { static SIMULATION_LIMIT_SETTINGS = [
+    HORIZON: Span = interval_setting(
         "horizon",
         "\"24h\"",
         "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED. The default is extended to cover \
          seven maintenance windows and `objective.max_duration`.",
         "rollproof's choice: the simulated time limit is 24 h, because no upgrade should take longer",
     ),
-    count_setting(
+    EVENTS: u64 = count_setting(
         "events",
         "events",
         1..=MAX_SIMULATION_EVENT_LIMIT,
@@ -176,14 +176,14 @@ static SIMULATION_LIMIT_SETTINGS: [Setting; 3] = [
         "rollproof's choice: the event limit is about 1,000 times the number of events in the example scenario \
          book-ch18",
     ),
-    duration_setting(
+    TAIL: Span = duration_setting(
         "tail",
         "\"1m\"",
         "How long client traffic continues after the upgrade ends, to catch late request failures.",
         "rollproof's choice: traffic continues for a minute after the upgrade, because late request failures appear \
          within seconds",
     ),
-];
+]}
 
 /// A scenario's objectives for runs without and with injected faults.
 pub(crate) struct PassCriteriaByFaultCount {
@@ -233,14 +233,11 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     reader.finish();
     let plain = build_fault_free_pass_criteria(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
-    let risk_budget = RiskBudget {
-        max_chance: risk.get_setting_if_enabled(OPTIONAL_MAX_CHANCE.key(), SettingValues::ratio),
-        mtbf: risk.get_setting_if_enabled(OPTIONAL_MTBF.key(), SettingValues::span),
-    };
+    let risk_budget = RiskBudget { max_chance: risk.optional(MAX_CHANCE), mtbf: risk.optional(MTBF) };
     if risk_budget.max_chance.is_some() || risk_budget.mtbf.is_some() {
         ctx.resolved_toml.write_lines(&risk.to_toml_lines());
     }
-    let (mut faults, mut shares) = (Vec::new(), BTreeMap::from([(0, fields.percentage("max_lost"))]));
+    let (mut faults, mut shares) = (Vec::new(), BTreeMap::from([(0, fields.percentage(MAX_LOST.key))]));
     for (key, item) in by_number.entries() {
         let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULT_COUNT_IN_PASS_CRITERIA).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
@@ -255,7 +252,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
         let named = read_invariant_names(ctx, &reader.optional("laws"));
         reader.finish();
-        shares.insert(number, fields.percentage("max_lost"));
+        shares.insert(number, fields.percentage(MAX_LOST.key));
         faults.push((number, build_pass_criteria_for_fault_count(ctx, number, &fields, named, &plain)));
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
@@ -270,8 +267,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
-    let key = OPTIONAL_MAX_UPGRADE_DURATION.key();
-    let (most, place) = (fields.setting_values_if_enabled(key)?.span(key), fields.location_if_set(key)?);
+    let (most, place) = (fields.optional(TIME_LIMIT)?, fields.location_if_set(TIME_LIMIT.key)?);
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     if !objective.laws.contains(&laws::COMPLETION) {
         let message = "`objective.max_duration` has no effect unless `objective.laws` includes \"completion\"";
@@ -299,18 +295,22 @@ fn build_pass_criteria_for_fault_count(
         (pass_criteria_from_fields(fields, invariants.clone()), default_with_faults(no_fault_objective));
     let given = |key: &str| fields.location_if_set(key).is_some();
     let objective = Objective {
-        max_lost: if given("max_lost") { explicit.max_lost } else { default.max_lost },
-        max_exposed: if given(EXPOSED_KEY) { explicit.max_exposed } else { default.max_exposed },
-        quorum_breaks: if given("quorum_breaks") { explicit.quorum_breaks } else { default.quorum_breaks },
-        max_api_gap: if given("max_api_gap") { explicit.max_api_gap } else { default.max_api_gap },
-        max_api_degraded: if given("max_api_degraded") { explicit.max_api_degraded } else { default.max_api_degraded },
-        completion: if given("completion") { explicit.completion } else { default.completion },
+        max_lost: if given(MAX_LOST.key) { explicit.max_lost } else { default.max_lost },
+        max_exposed: if given(MAX_EXPOSED.key) { explicit.max_exposed } else { default.max_exposed },
+        quorum_breaks: if given(QUORUM_BREAKS.key) { explicit.quorum_breaks } else { default.quorum_breaks },
+        max_api_gap: if given(MAX_API_GAP.key) { explicit.max_api_gap } else { default.max_api_gap },
+        max_api_degraded: if given(MAX_API_DEGRADED.key) {
+            explicit.max_api_degraded
+        } else {
+            default.max_api_degraded
+        },
+        completion: if given(COMPLETION.key) { explicit.completion } else { default.completion },
         laws: if invariants.is_some() { explicit.laws } else { default.laws },
     };
     // Write `max_exposed` (the allowed time at risk of dropping requests) only if the scenario sets it. A written
     // default would count as explicit when parsed again, and replace the limit derived from a run with no upgrade.
-    let lines = entries_with_share(&objective, fields.percentage("max_lost"))
-        .filter(|(key, _)| *key != EXPOSED_KEY || given(EXPOSED_KEY));
+    let lines = entries_with_share(&objective, fields.percentage(MAX_LOST.key))
+        .filter(|(key, _)| *key != EXPOSED_KEY || given(MAX_EXPOSED.key));
     let lines =
         lines.map(|(key, value)| format!("{key} = {value}{}", toml_comment_if_defaulted(given(key)))).collect_vec();
     ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
@@ -328,12 +328,12 @@ pub fn objective_entries(objective: &Objective) -> [(&'static str, String); 6] {
         Completion::MayStopSafely => "may-stop-safely",
     };
     [
-        ("completion", printed_string(completion)),
-        ("max_lost", count(objective.max_lost)),
+        (COMPLETION.key, printed_string(completion)),
+        (MAX_LOST.key, count(objective.max_lost)),
         (EXPOSED_KEY, span(objective.max_exposed)),
-        ("quorum_breaks", count(objective.quorum_breaks)),
-        ("max_api_gap", span(objective.max_api_gap)),
-        ("max_api_degraded", span(objective.max_api_degraded)),
+        (QUORUM_BREAKS.key, count(objective.quorum_breaks)),
+        (MAX_API_GAP.key, span(objective.max_api_gap)),
+        (MAX_API_DEGRADED.key, span(objective.max_api_degraded)),
     ]
 }
 
@@ -342,7 +342,7 @@ pub(crate) fn entries_with_share(
     objective: &Objective,
     share: Option<Ratio>,
 ) -> impl Iterator<Item = (&'static str, String)> {
-    objective_entries(objective).into_iter().map(move |(key, value)| match share.filter(|_| key == "max_lost") {
+    objective_entries(objective).into_iter().map(move |(key, value)| match share.filter(|_| key == MAX_LOST.key) {
         Some(share) => (key, format!("\"{share}\"")),
         None => (key, value),
     })
@@ -353,14 +353,14 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
     // If the user sets only `max_lost` (allowed lost requests), drop the limit on the time at risk of losing requests
     // (`max_exposed`). Its default of 0 s would otherwise fail any run that loses a request.
     let sets_only_max_lost =
-        fields.location_if_set("max_lost").is_some() && fields.location_if_set(EXPOSED_KEY).is_none();
+        fields.location_if_set(MAX_LOST.key).is_some() && fields.location_if_set(MAX_EXPOSED.key).is_none();
     Objective {
-        max_lost: fields.get_setting_if_enabled("max_lost", SettingValues::count),
-        max_exposed: fields.get_setting_if_enabled(EXPOSED_KEY, SettingValues::span).filter(|_| !sets_only_max_lost),
-        quorum_breaks: fields.get_setting_if_enabled("quorum_breaks", SettingValues::count),
-        max_api_gap: fields.get_setting_if_enabled("max_api_gap", SettingValues::span),
-        max_api_degraded: fields.get_setting_if_enabled("max_api_degraded", SettingValues::span),
-        completion: match fields.values.choice("completion") {
+        max_lost: fields.optional(MAX_LOST),
+        max_exposed: fields.optional(MAX_EXPOSED).filter(|_| !sets_only_max_lost),
+        quorum_breaks: fields.optional(QUORUM_BREAKS),
+        max_api_gap: fields.optional(MAX_API_GAP),
+        max_api_degraded: fields.optional(MAX_API_DEGRADED),
+        completion: match fields.get(COMPLETION) {
             "may-stop-safely" => Completion::MayStopSafely,
             _ => Completion::MustComplete,
         },
@@ -414,17 +414,17 @@ pub(crate) fn read_limits_table(
     max_duration: Option<Span>,
 ) -> Limits {
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
-    let (mut horizon, mut lines) = (fields.values.span("horizon"), fields.to_toml_lines());
+    let (mut horizon, mut lines) = (fields.get(HORIZON), fields.to_toml_lines());
     let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
     let windows = window.map(|window| window.opens + window.every * MAINTENANCE_WINDOWS_TO_SIMULATE);
-    let allowed = max_duration.map(|most| most + fields.values.span("tail") + Span::secs(1));
+    let allowed = max_duration.map(|most| most + fields.get(TAIL) + Span::secs(1));
     let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
-    if fields.location_if_set("horizon").is_none() && needed > horizon {
+    if fields.location_if_set(HORIZON.key).is_none() && needed > horizon {
         horizon = needed;
         let why = "extended to cover the maintenance windows and `objective.max_duration`";
         lines.retain(|line| !line.starts_with("horizon "));
         lines.insert(0, format!("horizon = \"{horizon}\"  # default: {why}"));
     }
     ctx.resolved_toml.write_table("[limits]", &lines);
-    Limits { horizon, events: fields.values.count("events"), tail: fields.values.span("tail") }
+    Limits { horizon, events: fields.get(EVENTS), tail: fields.get(TAIL) }
 }

@@ -1,13 +1,14 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
-use crate::base::IdVec;
+use crate::base::{IdVec, Span};
 use crate::config::constructors::{
     count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting,
 };
-use crate::config::{Diagnostic, Item, Reader, Setting, SettingValues, code};
+use crate::config::{Diagnostic, Item, Reader, code, settings};
+use crate::engine::Dist;
 use crate::fault::{FaultTarget, FaultTargetKind};
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::section::{OptionalSetting, TableValues, TomlTableDefinition};
+use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
@@ -16,46 +17,46 @@ pub(crate) static SYNTHETIC_PROBE_TABLE: TomlTableDefinition = TomlTableDefiniti
     "probe",
     "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
      simulation events and control-plane load.",
-    &SYNTHETIC_PROBE_SETTINGS,
+    SYNTHETIC_PROBE_SETTINGS,
     &[SYNTHETIC_PROBE_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_MAX_IN_FLIGHT_REQUESTS, &OPTIONAL_PROBE_STOP_TIME]);
+.with_optional_keys(&[&IN_FLIGHT_MAX.setting, &UNTIL.setting]);
 const SYNTHETIC_PROBE_DEFAULTS_CITATION: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
-static SYNTHETIC_PROBE_SETTINGS: [Setting; 5] = [
-    interval_setting(
+settings! { static SYNTHETIC_PROBE_SETTINGS = [
+    INTERVAL: Span = interval_setting(
         "interval",
         "\"50ms\"",
         "How long the synthetic probe sleeps between requests.",
         SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
-    dist_setting(
+    OVERHEAD: Dist = dist_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
         SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
-    dist_setting(
+    REACTION: Dist = dist_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
         SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
-    interval_setting(
+    TIMEOUT: Span = interval_setting(
         "timeout",
         "\"10s\"",
         "Time after which an unanswered synthetic probe request counts as failed.",
         estimate!("a synthetic probe's timeout is longer than etcd's own 7 s request timeout"),
     ),
-    duration_setting(
+    FROM: Span = duration_setting(
         "from",
         "\"0s\"",
         "Time at which the synthetic probe starts, from the start of the run.",
         SYNTHETIC_PROBE_DEFAULTS_CITATION,
     ),
-];
-static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = count_setting(
+]}
+const IN_FLIGHT_MAX: Optional<u32> = count_setting(
     "in_flight_max",
     "requests",
     1..=1_000_000,
@@ -64,7 +65,7 @@ static OPTIONAL_MAX_IN_FLIGHT_REQUESTS: OptionalSetting = count_setting(
     SYNTHETIC_PROBE_DEFAULTS_CITATION,
 )
 .disabled_by_default("none");
-static OPTIONAL_PROBE_STOP_TIME: OptionalSetting = duration_setting(
+const UNTIL: Optional<Span> = duration_setting(
     "until",
     "\"1h\"",
     "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
@@ -116,13 +117,13 @@ fn read_synthetic_probe(
         name,
         kind,
         target,
-        interval: fields.values.span("interval"),
-        overhead: fields.values.dist("overhead"),
-        reaction: fields.values.dist("reaction"),
-        timeout: fields.values.span("timeout"),
-        in_flight_max: fields.get_setting_if_enabled("in_flight_max", SettingValues::count).map(|count| count as u32),
-        from: fields.values.span("from"),
-        until: fields.get_setting_if_enabled("until", SettingValues::span),
+        interval: fields.get(INTERVAL),
+        overhead: fields.get(OVERHEAD),
+        reaction: fields.get(REACTION),
+        timeout: fields.get(TIMEOUT),
+        in_flight_max: fields.optional(IN_FLIGHT_MAX),
+        from: fields.get(FROM),
+        until: fields.optional(UNTIL),
     })
 }
 

@@ -56,8 +56,7 @@ impl SelectedStrategy {
 
     /// When the upgrade begins, from the start of the run: the `start` setting, or zero if the strategy has none.
     pub fn start(&self) -> Span {
-        let has = self.entry.entry.settings.iter().any(|setting| setting.key == START.key);
-        if has { self.values.span(START.key) } else { Span::ZERO }
+        self.values.find(START.key).unwrap_or(Span::ZERO)
     }
 
     /// Builds the simulated upgrade tool in its initial state. The result ignores the scenario's `[node_pool.strategy]`

@@ -1,14 +1,16 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
 use super::app_records::{
-    BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
+    self as keys, BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
     OFF_UNLESS_IN_MANIFESTS_CITATION, VOLUME_TABLE, WORKLOAD_TABLE,
 };
 use super::network::KUBE_PROXY_REPLACING_CNI;
 use super::parsed::{ParsedAnnouncement, ParsedPdb, ParsedWorkload};
-use super::rollout_records::{DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE};
+use super::rollout_records::{
+    self as rollout, DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
+};
 use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
-use super::{apis, containers, pdb};
+use super::{apis, containers, pdb, service_balancer_settings as balancer};
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
@@ -68,7 +70,7 @@ fn read_hpa(
     ctx: &mut ReadContext<'_>,
     header: &str,
     item: &Item<'_>,
-    cpu_request: u64,
+    cpu_request: u32,
 ) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
     if write_none_to_toml_if_disabled(ctx, "hpa", item) {
         return (None, None);
@@ -81,17 +83,17 @@ fn read_hpa(
     let texts =
         fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line).trim_end().to_owned()).collect_vec();
     ctx.resolved_toml.write_line(&format!("hpa = {{ {} }}", texts.join(", ")));
-    let (min, max) = (values.count("min") as u32, values.count("max") as u32);
+    let (min, max) = (values.get(keys::HPA_MIN), values.get(keys::HPA_MAX));
     if min > max {
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
     // The request rate at which one pod reaches the HPA's target CPU utilization, in millionths of a request per
     // second.
-    let rate_at_target_cpu = u128::from(cpu_request) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
-        / u128::from(values.span("cpu_time").as_nanos().max(1));
+    let rate_at_target_cpu = u128::from(cpu_request) * u128::from(values.get(keys::HPA_TARGET_CPU).ppm()) * 1_000_000
+        / u128::from(values.get(keys::HPA_CPU_TIME).as_nanos().max(1));
     let rate_at_target_cpu = Rate::from_micros(u64::try_from(rate_at_target_cpu).unwrap_or(u64::MAX));
-    let target = fields.setting_values_if_enabled("target").map_or(rate_at_target_cpu, |values| values.rate("target"));
+    let target = fields.optional(keys::HPA_TARGET).unwrap_or(rate_at_target_cpu);
     if target == Rate::ZERO {
         let message = format!(
             "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
@@ -99,8 +101,8 @@ fn read_hpa(
         );
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
-    let metrics = fields.setting_values_if_enabled("metrics").map(|values| values.text("metrics").to_owned());
-    let metrics = metrics.map(|name| (name, fields.location_if_set("metrics").unwrap_or(item.place())));
+    let metrics = fields.optional(keys::HPA_METRICS);
+    let metrics = metrics.map(|name| (name, fields.location_if_set(keys::HPA_METRICS.key).unwrap_or(item.place())));
     (Some(HpaSpec { min, max: max.max(min), target, metrics: None }), metrics)
 }
 
@@ -125,8 +127,8 @@ fn read_workload_table<'a>(
     let probes = ["readiness", "liveness", "startup"]
         .map(|probe| read_container_probe(ctx, &header, probe, &reader.optional(probe)));
     let uses_apis = apis::read_used_api_versions(ctx, &reader.optional("uses_apis"));
-    let own_pools = read_eligible_pools(ctx, &fields, &reader.optional("pool"), pools);
-    let (hpa, metrics) = read_hpa(ctx, &header, &reader.optional("hpa"), fields.values.count("cpu"));
+    let own_pools = read_eligible_pools(ctx, &fields, &reader.optional(keys::POOL.key), pools);
+    let (hpa, metrics) = read_hpa(ctx, &header, &reader.optional("hpa"), fields.get(keys::CPU));
     let kind = read_workload_kind(&fields);
     let volume = read_volume(ctx, &header, kind, &reader.optional("volume"));
     let pdb = read_pdb(ctx, &header, &reader.optional("pdb"));
@@ -179,15 +181,13 @@ fn read_eligible_pools(
     item: &Item<'_>,
     pools: &[ParsedPool],
 ) -> Vec<PoolId> {
-    let Some(values) = fields.setting_values_if_enabled("pool").filter(|values| values.given("pool").is_some()) else {
-        return Vec::new();
-    };
+    let Some(names) = fields.stated(keys::POOL) else { return Vec::new() };
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let known = pools.iter().map(|pool| pool.spec.name.as_str());
     let find = |(name, item): (&String, &Item<'_>)| {
         find_name_index_or_report(ctx.problems, item, name, "node pool", known.clone())
     };
-    let mut found = values.names("pool").iter().zip(&items).filter_map(find).map(PoolId::from_index).collect_vec();
+    let mut found = names.iter().zip(&items).filter_map(find).map(PoolId::from_index).collect_vec();
     found.dyn_sort();
     found
 }
@@ -207,11 +207,11 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
     let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
     ctx.resolved_toml.write_line(&format!("{name} = {{ {} }}", texts.join(", ")));
     Some(ProbeSpec {
-        initial_delay: values.span("initial_delay"),
-        period: values.span("period"),
-        timeout: values.span("timeout"),
-        successes: values.count("success_threshold") as u32,
-        failures: values.count("failure_threshold") as u32,
+        initial_delay: values.get(keys::PROBE_INITIAL_DELAY),
+        period: values.get(keys::PROBE_PERIOD),
+        timeout: values.get(keys::PROBE_TIMEOUT),
+        successes: values.get(keys::PROBE_SUCCESS_THRESHOLD),
+        failures: values.get(keys::PROBE_FAILURE_THRESHOLD),
     })
 }
 
@@ -256,8 +256,8 @@ fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item
         );
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
-    let on_node = fields.values.choice("binds") == "node";
-    Some(VolumeSpec { on_node, attach: fields.values.dist("attach"), detach: fields.values.dist("detach") })
+    let on_node = fields.get(keys::VOLUME_BINDS) == "node";
+    Some(VolumeSpec { on_node, attach: fields.get(keys::VOLUME_ATTACH), detach: fields.get(keys::VOLUME_DETACH) })
 }
 
 fn read_load_balancer(
@@ -267,7 +267,7 @@ fn read_load_balancer(
     has_l2_announcement: bool,
     item: &Item<'_>,
 ) -> Option<ServiceBalancerSpec> {
-    if fields.values.choice("service") != "LoadBalancer" {
+    if fields.get(keys::SERVICE) != "LoadBalancer" {
         if item.is_given() {
             let message = format!("`{header}.load_balancer` has no effect: the Service is of type ClusterIP");
             let help = "set `service = \"LoadBalancer\"`, or remove `load_balancer`";
@@ -283,8 +283,8 @@ fn read_load_balancer(
     ctx.record_cloud_provider_default_if_used("load balancers for Services", &chosen);
     ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
     let spec = build_load_balancer_spec(&chosen.fields.values);
-    if let Some(place) = chosen.fields.location_if_set("readiness_gate")
-        && chosen.fields.values.flag("readiness_gate") != spec.readiness_gate
+    if let Some(place) = chosen.fields.location_if_set(balancer::READINESS_GATE.key)
+        && chosen.fields.get(balancer::READINESS_GATE) != spec.readiness_gate
     {
         let message = format!("`{header}.load_balancer.readiness_gate` has no effect: the targets are nodes");
         let help = "set `to_pods = true`, or remove `readiness_gate`";
@@ -315,43 +315,44 @@ fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_
 
 fn build_load_balancer_spec(values: &SettingValues) -> ServiceBalancerSpec {
     ServiceBalancerSpec {
-        policy: match values.choice("external_traffic_policy") {
+        policy: match values.get(balancer::EXTERNAL_TRAFFIC_POLICY) {
             "Local" => ExternalPolicy::Local,
             _ => ExternalPolicy::Cluster,
         },
-        interval: values.span("interval"),
-        timeout: values.span("timeout"),
-        unhealthy: values.count("unhealthy_threshold") as u32,
-        healthy: values.count("healthy_threshold") as u32,
-        propagation: values.dist("propagation"),
-        deregistration: values.dist("deregistration"),
-        registration: values.dist("registration"),
-        to_pods: values.flag("to_pods"),
-        next_tries: values.count("next_tries") as u32,
-        connect_timeout: values.span("connect_timeout"),
-        fail_open: values.flag("fail_open"),
-        per_request: values.flag("per_request"),
-        draining: (values.choice("on_deregistered") == "cut").then(|| values.span("draining")),
-        on_down: if values.choice("on_down") == "cut" { OnDown::Cut } else { OnDown::Keep },
-        readiness_gate: values.flag("readiness_gate") && values.flag("to_pods"),
+        interval: values.get(balancer::INTERVAL),
+        timeout: values.get(balancer::TIMEOUT),
+        unhealthy: values.get(balancer::UNHEALTHY_THRESHOLD),
+        healthy: values.get(balancer::HEALTHY_THRESHOLD),
+        propagation: values.get(balancer::PROPAGATION),
+        deregistration: values.get(balancer::DEREGISTRATION),
+        registration: values.get(balancer::REGISTRATION),
+        to_pods: values.get(balancer::TO_PODS),
+        next_tries: values.get(balancer::NEXT_TRIES),
+        connect_timeout: values.get(balancer::CONNECT_TIMEOUT),
+        fail_open: values.get(balancer::FAIL_OPEN),
+        per_request: values.get(balancer::PER_REQUEST),
+        draining: (values.get(balancer::ON_DEREGISTERED) == "cut").then(|| values.get(balancer::DRAINING)),
+        on_down: if values.get(balancer::ON_DOWN) == "cut" { OnDown::Cut } else { OnDown::Keep },
+        readiness_gate: values.get(balancer::READINESS_GATE) && values.get(balancer::TO_PODS),
     }
 }
 
 /// Whether a `load_balancer` table sets externalTrafficPolicy Local, for which some clouds use other health checks.
 fn has_local_traffic_policy(item: &Item<'_>) -> bool {
-    item.value().and_then(|value| value.as_table()?.get("external_traffic_policy")?.as_str()) == Some("Local")
+    item.value().and_then(|value| value.as_table()?.get(balancer::EXTERNAL_TRAFFIC_POLICY.key)?.as_str())
+        == Some("Local")
 }
 
 fn read_workload_kind(fields: &TableValues) -> WorkloadKind {
-    match fields.values.choice("kind") {
-        "StatefulSet" => WorkloadKind::StatefulSet { parallel: fields.values.choice("pod_management") == "Parallel" },
-        "DaemonSet" => WorkloadKind::DaemonSet { everywhere: fields.values.flag("tolerate_all") },
+    match fields.get(keys::KIND) {
+        "StatefulSet" => WorkloadKind::StatefulSet { parallel: fields.get(keys::POD_MANAGEMENT) == "Parallel" },
+        "DaemonSet" => WorkloadKind::DaemonSet { everywhere: fields.get(keys::TOLERATE_ALL) },
         _ => WorkloadKind::Deployment,
     }
 }
 
 fn read_pod_owner(fields: &TableValues) -> PodController {
-    match fields.values.choice("kind") {
+    match fields.get(keys::KIND) {
         "Pod" => PodController::Nobody,
         "Job" => PodController::Job,
         _ => PodController::Controller,
@@ -391,13 +392,13 @@ fn read_rollout(
     ctx.resolved_toml.write_table(&format!("[{header}.rollout]"), &fields.to_toml_lines());
     let values = &fields.values;
     let common = RolloutSpec {
-        kind: match values.choice("type") {
+        kind: match values.get(rollout::TYPE) {
             "Recreate" => RolloutKind::Recreate,
             "OnDelete" => RolloutKind::OnDelete,
             _ => RolloutKind::RollingUpdate,
         },
-        min_ready: values.span("min_ready"),
-        image: match values.choice("image") {
+        min_ready: values.get(rollout::MIN_READY),
+        image: match values.get(rollout::IMAGE) {
             "never-ready" => NewImage::NeverReady,
             _ => NewImage::Good,
         },
@@ -405,19 +406,19 @@ fn read_rollout(
     };
     match kind {
         WorkloadKind::Deployment => RolloutSpec {
-            max_surge: values.int_or_percent("max_surge"),
-            max_unavailable: values.int_or_percent("max_unavailable"),
-            progress_deadline: values.span("progress_deadline"),
+            max_surge: values.get(rollout::MAX_SURGE),
+            max_unavailable: values.get(rollout::MAX_UNAVAILABLE),
+            progress_deadline: values.get(rollout::PROGRESS_DEADLINE),
             ..common
         },
         WorkloadKind::DaemonSet { .. } => RolloutSpec {
-            max_surge: values.int_or_percent("max_surge"),
-            max_unavailable: values.int_or_percent("max_unavailable"),
+            max_surge: values.get(rollout::MAX_SURGE),
+            max_unavailable: values.get(rollout::MAX_UNAVAILABLE),
             ..common
         },
         WorkloadKind::StatefulSet { .. } => RolloutSpec {
-            partition: values.count("partition") as u32,
-            max_unavailable: values.int_or_percent("max_unavailable"),
+            partition: values.get(rollout::PARTITION),
+            max_unavailable: values.get(rollout::MAX_UNAVAILABLE),
             ..common
         },
     }
@@ -435,28 +436,28 @@ fn read_proxy_settings(
     let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
     ctx.resolved_toml.write_table(&format!("[{header}.router]"), &chosen.to_toml_lines());
     let values = &chosen.fields.values;
-    ext.ready_early = values.flag("ready_early");
-    ext.resends = values.flag("resends");
+    ext.ready_early = values.get(keys::ROUTER_READY_EARLY);
+    ext.resends = values.get(keys::ROUTER_RESENDS);
     Some(RouterSpec {
-        sync_gap: values.span("sync_gap"),
-        apply: values.dist("apply"),
-        next_tries: values.count("next_tries") as u32,
-        connect_timeout: values.span("connect_timeout"),
-        keeps: values.flag("keeps"),
+        sync_gap: values.get(keys::ROUTER_SYNC_GAP),
+        apply: values.get(keys::ROUTER_APPLY),
+        next_tries: values.get(keys::ROUTER_NEXT_TRIES),
+        connect_timeout: values.get(keys::ROUTER_CONNECT_TIMEOUT),
+        keeps: values.get(keys::ROUTER_KEEPS),
     })
 }
 
 fn read_bad_release_settings(fields: &TableValues) -> TemplateDefects {
     TemplateDefects {
-        never_ready: fields.values.flag("never_ready"),
-        errors: fields.values.ratio("errors"),
-        slower: fields.values.count("slower") as u32,
+        never_ready: fields.get(keys::FLAW_NEVER_READY),
+        errors: fields.get(keys::FLAW_ERRORS),
+        slower: fields.get(keys::FLAW_SLOWER),
     }
 }
 
 fn read_topology_spread_mode(fields: &TableValues) -> Spread {
-    let skew = fields.values.count("max_skew") as u32;
-    match fields.values.choice("spread") {
+    let skew = fields.get(keys::MAX_SKEW);
+    match fields.get(keys::SPREAD) {
         "none" => Spread::None,
         "together" => Spread::Together,
         "hosts" => Spread::Hosts(skew),
@@ -473,54 +474,54 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         name,
         kind: read_workload_kind(fields),
         keeper: read_pod_owner(fields),
-        replicas: values.count("replicas") as u32,
-        critical: values.flag("critical"),
-        priority: match values.flag("critical") {
-            true => (values.count("priority") as u32).max(SYSTEM_CLUSTER_CRITICAL_PRIORITY),
-            false => values.count("priority") as u32,
+        replicas: values.get(keys::REPLICAS),
+        critical: values.get(keys::CRITICAL),
+        priority: match values.get(keys::CRITICAL) {
+            true => (values.get(keys::PRIORITY)).max(SYSTEM_CLUSTER_CRITICAL_PRIORITY),
+            false => values.get(keys::PRIORITY),
         },
         pool: None,
         more_pools: Vec::new(),
-        cpu: values.count("cpu") as u32,
-        memory: values.count("memory") as u32,
+        cpu: values.get(keys::CPU),
+        memory: values.get(keys::MEMORY),
         spread: read_topology_spread_mode(fields),
-        spread_honours_taints: values.choice("node_taints_policy") == "Honor",
-        pre_stop: values.span("pre_stop"),
-        pre_stop_kind: match values.choice("pre_stop_kind") {
+        spread_honours_taints: values.get(keys::NODE_TAINTS_POLICY) == "Honor",
+        pre_stop: values.get(keys::PRE_STOP),
+        pre_stop_kind: match values.get(keys::PRE_STOP_KIND) {
             "sleep" => PreStopKind::Sleep,
             _ => PreStopKind::Exec,
         },
-        grace: values.span("grace"),
+        grace: values.get(keys::GRACE),
         on_sigterm: containers::read_on_sigterm(fields),
-        unready_at_stop: values.flag("unready_at_stop"),
+        unready_at_stop: values.get(keys::UNREADY_AT_STOP),
         sidecar_goes_first: false,
-        reaction: values.dist("reaction"),
-        start_up: values.dist("start_up"),
+        reaction: values.get(keys::REACTION),
+        start_up: values.get(keys::START_UP),
         readiness: None,
         liveness: None,
         startup: None,
-        image_pull: values.dist("image_pull"),
-        host_port: values.flag("host_port") || values.flag("host_network"),
-        host_network: values.flag("host_network"),
-        is_kube_proxy: matches!(values.choice("addon"), "kube-proxy" | KUBE_PROXY_REPLACING_CNI),
-        is_cni: matches!(values.choice("addon"), "cni" | KUBE_PROXY_REPLACING_CNI),
+        image_pull: values.get(keys::IMAGE_PULL),
+        host_port: values.get(keys::HOST_PORT) || values.get(keys::HOST_NETWORK),
+        host_network: values.get(keys::HOST_NETWORK),
+        is_kube_proxy: matches!(values.get(keys::ADDON), "kube-proxy" | KUBE_PROXY_REPLACING_CNI),
+        is_cni: matches!(values.get(keys::ADDON), "cni" | KUBE_PROXY_REPLACING_CNI),
         volume: None,
-        local_data: values.flag("local_data"),
+        local_data: values.get(keys::LOCAL_DATA),
         rollout: RolloutSpec::DEFAULT,
-        service: match values.choice("service") {
+        service: match values.get(keys::SERVICE) {
             "LoadBalancer" => ServiceKind::LoadBalancer,
             _ => ServiceKind::ClusterIp,
         },
         balancer: None,
-        latency: values.dist("latency"),
-        concurrency: fields.get_setting_if_enabled("concurrency", SettingValues::count).map(|count| count as u32),
-        latency_busy: fields.get_setting_if_enabled("latency_busy", SettingValues::dist),
-        warm_up: values.span("warm_up"),
+        latency: values.get(keys::LATENCY),
+        concurrency: fields.optional(keys::CONCURRENCY),
+        latency_busy: fields.optional(keys::LATENCY_BUSY),
+        warm_up: values.get(keys::WARM_UP),
         router: None,
         delivered: false,
         flaw: TemplateDefects::NONE,
         hpa: None,
         uses_apis: Vec::new(),
-        restart_at: fields.get_setting_if_enabled("restart_at", SettingValues::span),
+        restart_at: fields.optional(keys::RESTART_AT),
     }
 }

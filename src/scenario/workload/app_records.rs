@@ -1,14 +1,15 @@
 //! Setting definitions for `[app.NAME]`, its container probes, and its `volume`, `sidecar`, `hpa`, `router` and `flaw`
 //! tables.
 
-use crate::base::Span;
+use crate::base::{Rate, Ratio, Span};
 use crate::config::constructors::{
     UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{Resource, Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, SettingPresetCatalog, TomlTableDefinition};
+use crate::config::{Resource, Setting, SettingKind, settings};
+use crate::engine::Dist;
+use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
 
 const APPS_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 const CORE_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/core/v1/defaults.go";
@@ -17,17 +18,12 @@ const CORE_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/core/v1/default
 pub(crate) static WORKLOAD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "app",
     "A workload and its Service.",
-    &WORKLOAD_SETTINGS,
+    WORKLOAD_SETTINGS,
     &[APPS_V1_API_DEFAULTS_CITATION, CORE_V1_API_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[
-    &OPTIONAL_ELIGIBLE_NODE_POOLS,
-    &OPTIONAL_POD_REQUEST_CONCURRENCY,
-    &OPTIONAL_LATENCY_ON_CPU_CONTENTION,
-    &OPTIONAL_ROLLOUT_RESTART_TIME,
-]);
-static WORKLOAD_SETTINGS: [Setting; 26] = [
-    setting(
+.with_optional_keys(&[&POOL.setting, &CONCURRENCY.setting, &LATENCY_BUSY.setting, &RESTART_AT.setting]);
+settings! { pub(crate) static WORKLOAD_SETTINGS = [
+    KIND: &str = setting(
         "kind",
         SettingKind::Choice(&["Deployment", "StatefulSet", "DaemonSet", "Pod", "Job"]),
         "\"Deployment\"",
@@ -36,7 +32,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          bare pods, which are never replaced. A Job's pods run throughout the upgrade and start over when replaced.",
         "rollproof's choice: the default workload kind is Deployment, because it is the simplest in kubernetes apps/v1",
     ),
-    count_setting(
+    REPLICAS: u32 = count_setting(
         "replicas",
         "pods",
         0..=u32::MAX as u64,
@@ -44,7 +40,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "Number of pods (spec.replicas); at most 3,000,000 across all workloads. Ignored for a DaemonSet.",
         APPS_V1_API_DEFAULTS_CITATION,
     ),
-    setting(
+    POD_MANAGEMENT: &str = setting(
         "pod_management",
         SettingKind::Choice(&["OrderedReady", "Parallel"]),
         "\"OrderedReady\"",
@@ -52,28 +48,28 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          `Parallel` creates all pods at once.",
         APPS_V1_API_DEFAULTS_CITATION,
     ),
-    bool_setting(
+    TOLERATE_ALL: bool = bool_setting(
         "tolerate_all",
         "false",
         "Whether a DaemonSet tolerates every taint, so that it also runs on control-plane nodes and in other node \
          pools.",
         "kubernetes: by default a DaemonSet tolerates only the taints of not-ready or cordoned nodes",
     ),
-    bool_setting(
+    LOCAL_DATA: bool = bool_setting(
         "local_data",
         "false",
-        "Whether the pods keep data in an emptyDir volume. The data is lost with the pod, and `kubectl drain` fails \
-         on such a node without --delete-emptydir-data.",
+        "Whether the pods keep data in an emptyDir volume. The data is lost with the pod, and `kubectl drain` fails on \
+         such a node without --delete-emptydir-data.",
         "kubernetes: a pod has no emptyDir volume unless its manifest declares one",
     ),
-    bool_setting(
+    CRITICAL: bool = bool_setting(
         "critical",
         "false",
-        "Whether the pods have priorityClassName system-cluster-critical. Cluster validation, as in kOps, checks \
-         such pods.",
+        "Whether the pods have priorityClassName system-cluster-critical. Cluster validation, as in kOps, checks such \
+         pods.",
         "kubernetes: a pod has no PriorityClass unless its manifest sets one",
     ),
-    count_setting(
+    PRIORITY: u32 = count_setting(
         "priority",
         "",
         0..=2_000_001_000,
@@ -82,7 +78,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          system-cluster-critical (set by `critical`) is 2000000000; system-node-critical is 2000001000.",
         "kubernetes pkg/apis/scheduling/types.go: DefaultPriorityWhenNoDefaultClassExists",
     ),
-    resource_setting(
+    CPU: u32 = resource_setting(
         "cpu",
         Resource::Cpu,
         UNITLESS_POD_REQUEST_WARN_BELOW,
@@ -91,7 +87,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "CPU request of each pod (resources.requests.cpu).",
         "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a CPU request",
     ),
-    resource_setting(
+    MEMORY: u32 = resource_setting(
         "memory",
         Resource::Memory,
         UNITLESS_POD_REQUEST_WARN_BELOW,
@@ -100,18 +96,17 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "Memory request of each pod (resources.requests.memory).",
         "kubernetes pkg/scheduler/util/non_zero.go: the value that scoring assumes for a pod without a memory request",
     ),
-    setting(
+    SPREAD: &str = setting(
         "spread",
         SettingKind::Choice(&["default", "none", "together", "hosts", "zones", "one-per-host"]),
         "\"default\"",
         "How pods are spread over nodes. `default`: the scheduler's best-effort spreading; `none`: no spreading; \
          `together`: required podAffinity by hostname, which keeps all pods on one node at all times, so that a drain \
-         cannot finish if a PodDisruptionBudget keeps one of them running; `hosts`, `zones`: \
-         topologySpreadConstraints with DoNotSchedule; \
-         `one-per-host`: required podAntiAffinity by hostname.",
+         cannot finish if a PodDisruptionBudget keeps one of them running; `hosts`, `zones`: topologySpreadConstraints \
+         with DoNotSchedule; `one-per-host`: required podAntiAffinity by hostname.",
         "kubernetes pkg/scheduler: SelectorSpread, or default PodTopologySpread constraints since 1.20",
     ),
-    count_setting(
+    MAX_SKEW: u32 = count_setting(
         "max_skew",
         "pods",
         1..=1_000_000,
@@ -119,7 +114,7 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
         "maxSkew of the topology spread constraint, when `spread` is \"hosts\" or \"zones\".",
         "rollproof's choice: maxSkew is 1, the strictest value, because it has no default in Kubernetes",
     ),
-    setting(
+    NODE_TAINTS_POLICY: &str = setting(
         "node_taints_policy",
         SettingKind::Choice(&["Ignore", "Honor"]),
         "\"Ignore\"",
@@ -128,13 +123,13 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          node to `max_skew` pods.",
         "kubernetes pkg/scheduler/framework/plugins/podtopologyspread/common.go",
     ),
-    duration_setting(
+    PRE_STOP: Span = duration_setting(
         "pre_stop",
         "\"0s\"",
         "How long the preStop hook sleeps before the container receives SIGTERM; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    setting(
+    PRE_STOP_KIND: &str = setting(
         "pre_stop_kind",
         SettingKind::Choice(&["exec", "sleep"]),
         "\"exec\"",
@@ -142,13 +137,13 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          built-in sleep action (Kubernetes 1.30 and later).",
         "kubernetes: exec hooks work in all versions; the sleep action is KEP-3960",
     ),
-    duration_setting(
+    GRACE: Span = duration_setting(
         "grace",
         "\"30s\"",
         "Time that a pod has to shut down, including its preStop hook, before SIGKILL (terminationGracePeriodSeconds).",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    setting(
+    ON_SIGTERM: &str = setting(
         "on_sigterm",
         SettingKind::Choice(&["exit", "close-idle", "drain", "ignore"]),
         "\"exit\"",
@@ -157,32 +152,32 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          `ignore`: keeps serving until SIGKILL.",
         "POSIX signal(7): by default SIGTERM terminates the process",
     ),
-    bool_setting(
+    UNREADY_AT_STOP: bool = bool_setting(
         "unready_at_stop",
         "false",
-        "Whether the readiness probe fails as soon as the preStop hook starts or SIGTERM arrives, while the pod \
-         keeps serving. Routing that depends on readiness then stops sending traffic to the pod.",
+        "Whether the readiness probe fails as soon as the preStop hook starts or SIGTERM arrives, while the pod keeps \
+         serving. Routing that depends on readiness then stops sending traffic to the pod.",
         "kubernetes: the application decides the probe result; Envoy and some frameworks fail it at shutdown",
     ),
-    dist_setting(
+    REACTION: Dist = dist_setting(
         "reaction",
         "{ uniform = [\"1ms\", \"10ms\"] }",
         "Delay between SIGTERM and the moment the process starts to handle it.",
         estimate!("a process reacts to SIGTERM in the time that it takes to wake up a thread"),
     ),
-    dist_setting(
+    START_UP: Dist = dist_setting(
         "start_up",
         "{ uniform = [\"500ms\", \"2s\"] }",
         "Time from the start of the container's process until it accepts connections.",
         estimate!("a small web server typically starts listening within 2 s"),
     ),
-    dist_setting(
+    IMAGE_PULL: Dist = dist_setting(
         "image_pull",
         "{ uniform = [\"2s\", \"6s\"] }",
         "Time to pull the container image on a node that does not have it cached.",
         estimate!("pulling a 200 MB image runs at 50 to 100 MB/s, plus 1 to 2 s of overhead"),
     ),
-    setting(
+    SERVICE: &str = setting(
         "service",
         SettingKind::Choice(&["ClusterIP", "LoadBalancer"]),
         "\"ClusterIP\"",
@@ -190,46 +185,46 @@ static WORKLOAD_SETTINGS: [Setting; 26] = [
          external load balancer.",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    setting(
+    ADDON: &str = setting(
         "addon",
         SettingKind::Choice(&["none", "kube-proxy", "cni", "cni-proxy", "dns"]),
         "\"none\"",
-        "Marks a workload as a cluster add-on. `kube-proxy`: while its pod is down, the node's Service rules are \
-         not updated. `cni`: a new node is Ready only after its pod has started (`join` then covers only the \
-         container runtime); while the pod is down, running pods keep their network but no new pod sandbox can be \
-         created. `cni-proxy`: a CNI plugin that also replaces kube-proxy with eBPF, as Cilium can. `dns`: while none \
-         of its pods answers, clients inside the cluster cannot open new connections.",
-        "kubeadm, EKS and GKE run kube-proxy as a DaemonSet; kOps runs it as a static pod, which rollproof assumes \
-         by default; for cni, kubernetes pkg/kubelet/nodestatus (ReadyCondition)",
+        "Marks a workload as a cluster add-on. `kube-proxy`: while its pod is down, the node's Service rules are not \
+         updated. `cni`: a new node is Ready only after its pod has started (`join` then covers only the container \
+         runtime); while the pod is down, running pods keep their network but no new pod sandbox can be created. \
+         `cni-proxy`: a CNI plugin that also replaces kube-proxy with eBPF, as Cilium can. `dns`: while none of its \
+         pods answers, clients inside the cluster cannot open new connections.",
+        "kubeadm, EKS and GKE run kube-proxy as a DaemonSet; kOps runs it as a static pod, which rollproof assumes by \
+         default; for cni, kubernetes pkg/kubelet/nodestatus (ReadyCondition)",
     ),
-    bool_setting(
+    HOST_PORT: bool = bool_setting(
         "host_port",
         "false",
         "Whether the containers use a hostPort, which allows at most one of the workload's pods per node.",
         "kubernetes: no hostPort by default",
     ),
-    bool_setting(
+    HOST_NETWORK: bool = bool_setting(
         "host_network",
         "false",
         "Whether the pods use hostNetwork, which implies `host_port`. On a new node they can start before the pod \
          network is ready.",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    dist_setting(
+    LATENCY: Dist = dist_setting(
         "latency",
         "{ lognormal = { median = \"5ms\", p99 = \"20ms\" } }",
         "Time that a pod takes to process one request.",
         estimate!("request latency is that of a small web server; rollproof's measurements on real clusters used 5 ms"),
     ),
-    duration_setting(
+    WARM_UP: Span = duration_setting(
         "warm_up",
         "\"0s\"",
         "Warm-up period after a pod starts listening, during which requests take twice as long.",
         "rollproof's choice: pods have no warm-up period unless the scenario sets one",
     ),
-];
+]}
 /// The node pools that a workload's pods may be scheduled in. Source: kubernetes: nodeSelector.
-static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = setting(
+pub(crate) const POOL: Optional<Vec<String>> = setting(
     "pool",
     SettingKind::Names,
     "\"workers\"",
@@ -238,7 +233,7 @@ static OPTIONAL_ELIGIBLE_NODE_POOLS: OptionalSetting = setting(
     "kubernetes: a pod without a nodeSelector can run on any node",
 )
 .disabled_by_default("any");
-static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = count_setting(
+pub(crate) const CONCURRENCY: Optional<u32> = count_setting(
     "concurrency",
     "requests",
     1..=1_000_000,
@@ -248,7 +243,7 @@ static OPTIONAL_POD_REQUEST_CONCURRENCY: OptionalSetting = count_setting(
     "Go net/http: one goroutine per connection, with no limit",
 )
 .disabled_by_default("none");
-static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = dist_setting(
+pub(crate) const LATENCY_BUSY: Optional<Dist> = dist_setting(
     "latency_busy",
     "{ uniform = [\"10ms\", \"50ms\"] }",
     "Time to process a request while the container runtime on any node is creating, starting, stopping or cleaning \
@@ -257,7 +252,7 @@ static OPTIONAL_LATENCY_ON_CPU_CONTENTION: OptionalSetting = dist_setting(
      is set",
 )
 .disabled_by_default("none");
-static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = duration_setting(
+pub(crate) const RESTART_AT: Optional<Span> = duration_setting(
     "restart_at",
     "\"1m\"",
     "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
@@ -270,32 +265,32 @@ static OPTIONAL_ROLLOUT_RESTART_TIME: OptionalSetting = duration_setting(
 pub(crate) static CONTAINER_PROBE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "probe",
     "A readiness, liveness or startup probe that the kubelet runs.",
-    &CONTAINER_PROBE_SETTINGS,
+    CONTAINER_PROBE_SETTINGS,
     &[CORE_V1_API_DEFAULTS_CITATION],
 ));
 const DURATION_MIN_1S_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION };
-static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
-    duration_setting(
+settings! { pub(crate) static CONTAINER_PROBE_SETTINGS = [
+    PROBE_INITIAL_DELAY: Span = duration_setting(
         "initial_delay",
         "\"0s\"",
         "Delay between the container's start and the first probe (initialDelaySeconds).",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    setting(
+    PROBE_PERIOD: Span = setting(
         "period",
         DURATION_MIN_1S_SETTING_KIND,
         "\"10s\"",
         "Interval between probes (periodSeconds).",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    setting(
+    PROBE_TIMEOUT: Span = setting(
         "timeout",
         DURATION_MIN_1S_SETTING_KIND,
         "\"1s\"",
         "Time after which an unanswered probe counts as failed (timeoutSeconds).",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    count_setting(
+    PROBE_SUCCESS_THRESHOLD: u32 = count_setting(
         "success_threshold",
         "successes",
         1..=1000,
@@ -303,7 +298,7 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         "Consecutive successes needed for the probe to pass (successThreshold).",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-    count_setting(
+    PROBE_FAILURE_THRESHOLD: u32 = count_setting(
         "failure_threshold",
         "failures",
         1..=1000,
@@ -311,18 +306,18 @@ static CONTAINER_PROBE_SETTINGS: [Setting; 5] = [
         "Consecutive failures needed for the probe to fail (failureThreshold).",
         CORE_V1_API_DEFAULTS_CITATION,
     ),
-];
+]}
 pub(crate) const OFF_UNLESS_IN_MANIFESTS_CITATION: &str =
     "kubernetes: a workload has this feature only if its manifests define it";
 
 pub(crate) static VOLUME_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "volume",
     "A ReadWriteOnce PersistentVolume: one per pod of a StatefulSet, or one shared by all pods of a Deployment.",
-    &VOLUME_SETTINGS,
+    VOLUME_SETTINGS,
     &["kubernetes pkg/controller/volume/attachdetach", "Kubernetes documentation, \"Volumes\", local"],
 ));
-static VOLUME_SETTINGS: [Setting; 3] = [
-    setting(
+settings! { pub(crate) static VOLUME_SETTINGS = [
+    VOLUME_BINDS: &str = setting(
         "binds",
         SettingKind::Choice(&["zone", "node"]),
         "\"zone\"",
@@ -330,28 +325,28 @@ static VOLUME_SETTINGS: [Setting; 3] = [
          PersistentVolume, which is lost when its node is replaced or wiped.",
         "kubernetes: the node affinity that cloud provisioners set on a PersistentVolume",
     ),
-    dist_setting(
+    VOLUME_ATTACH: Dist = dist_setting(
         "attach",
         "{ lognormal = { median = \"8s\", p99 = \"40s\" } }",
         "Time to attach the volume to a node and mount it.",
         estimate!("cloud block volumes usually attach in a few seconds, occasionally in 30 s"),
     ),
-    dist_setting(
+    VOLUME_DETACH: Dist = dist_setting(
         "detach",
         "{ lognormal = { median = \"5s\", p99 = \"30s\" } }",
         "Time to detach the volume, after which another node can attach it.",
         estimate!("cloud block volumes usually detach in a few seconds, occasionally in 30 s"),
     ),
-];
+]}
 pub(crate) static SIDECAR_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "sidecar",
     "A service mesh proxy that the workload's requests pass through.",
-    &SIDECAR_SETTINGS,
+    SIDECAR_SETTINGS,
     &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go", "KEP-753", "istio issue 11682"],
 ))
-.with_optional_keys(&[&super::containers::SHUTDOWN_TIMEOUT]);
-static SIDECAR_SETTINGS: [Setting; 3] = [
-    bool_setting(
+.with_optional_keys(&[&super::containers::SHUTDOWN_TIMEOUT.setting]);
+settings! { pub(crate) static SIDECAR_SETTINGS = [
+    SIDECAR_NATIVE: bool = bool_setting(
         "native",
         "false",
         "Whether this is a native sidecar (an init container with restartPolicy Always, since 1.29), which starts \
@@ -359,31 +354,31 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
          using its own preStop hook.",
         "KEP-753: most service meshes run their sidecars as regular containers",
     ),
-    duration_setting(
+    SIDECAR_PRE_STOP: Span = duration_setting(
         "pre_stop",
         "\"0s\"",
         "How long the sidecar's own preStop hook sleeps; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    setting(
+    SIDECAR_ON_SIGTERM: &str = setting(
         "on_sigterm",
         SettingKind::Choice(&["exit", "close-idle", "drain"]),
         "\"close-idle\"",
         "How the sidecar handles SIGTERM. The values mean the same as in the workload's `on_sigterm`.",
         "Envoy and linkerd2-proxy stop accepting connections and take a few seconds to finish in-flight requests",
     ),
-];
+]}
 
 pub(crate) static HPA_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "hpa",
     "A HorizontalPodAutoscaler (HPA) for the workload.",
-    &HPA_SETTINGS,
+    HPA_SETTINGS,
     &[HPA_DEFAULTS_CITATION, "metrics-server README.md"],
 ))
-.with_optional_keys(&[&OPTIONAL_HPA_TARGET_RATE, &OPTIONAL_HPA_METRICS_SERVER]);
+.with_optional_keys(&[&HPA_TARGET.setting, &HPA_METRICS.setting]);
 const HPA_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/autoscaling/v2/defaults.go";
-static HPA_SETTINGS: [Setting; 4] = [
-    count_setting(
+settings! { pub(crate) static HPA_SETTINGS = [
+    HPA_MIN: u32 = count_setting(
         "min",
         "pods",
         1..=1_000_000,
@@ -391,7 +386,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         "Lowest number of replicas that the HPA scales down to (minReplicas).",
         HPA_DEFAULTS_CITATION,
     ),
-    count_setting(
+    HPA_MAX: u32 = count_setting(
         "max",
         "pods",
         1..=1_000_000,
@@ -399,22 +394,22 @@ static HPA_SETTINGS: [Setting; 4] = [
         "Highest number of replicas that the HPA scales up to (maxReplicas).",
         "rollproof's choice: an HPA scales up to 10 replicas, because maxReplicas has no default in Kubernetes",
     ),
-    setting(
+    HPA_TARGET_CPU: Ratio = setting(
         "target_cpu",
         SettingKind::Ratio,
         "0.8",
         "The HPA's target CPU usage, as a fraction of each pod's CPU request (averageUtilization).",
         HPA_DEFAULTS_CITATION,
     ),
-    interval_setting(
+    HPA_CPU_TIME: Span = interval_setting(
         "cpu_time",
         "\"5ms\"",
         "CPU time that one request consumes. With `target_cpu`, it determines the HPA's target request rate per pod.",
         estimate!("a request uses as much CPU time as a small web server takes to answer it"),
     ),
-];
+]}
 /// The HPA's target in requests per second per pod. Source: kubernetes pkg/apis/autoscaling/v2/defaults.go.
-static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = setting(
+pub(crate) const HPA_TARGET: Optional<Rate> = setting(
     "target",
     SettingKind::Rate,
     "100",
@@ -422,7 +417,7 @@ static OPTIONAL_HPA_TARGET_RATE: OptionalSetting = setting(
     "kubernetes: a per-pod request rate is a custom metric and needs a metrics adapter",
 )
 .disabled_by_default("cpu");
-static OPTIONAL_HPA_METRICS_SERVER: OptionalSetting = setting(
+pub(crate) const HPA_METRICS: Optional<String> = setting(
     "metrics",
     SettingKind::Text,
     "\"metrics-server\"",
@@ -443,13 +438,13 @@ pub(crate) static INGRESS_CONTROLLER_PRESETS: SettingPresetCatalog = SettingPres
 static INGRESS_NGINX_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nginx",
     "The ingress-nginx controller.",
-    &NGINX_SETTINGS,
+    NGINX_SETTINGS,
     &[NGINX_FLAGS_CITATION, NGINX_CONFIGMAP_CITATION, NGINX_LUA_BALANCER_CITATION],
 ));
 static ENVOY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "envoy",
     "Envoy, with endpoint updates pushed by its control plane.",
-    &ENVOY_SETTINGS,
+    ENVOY_SETTINGS,
     &[ENVOY_CITATION],
 ));
 const NGINX_FLAGS_CITATION: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
@@ -467,34 +462,66 @@ const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's
 const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 const READY_EARLY_HELP: &str = "Whether a new pod of the ingress controller passes its readiness probe before its \
     first endpoint sync, as Traefik's does. Requests to it fail until that sync.";
-static NGINX_SETTINGS: [Setting; 7] = [
-    duration_setting("sync_gap", "\"3333ms\"", ENDPOINT_SYNC_INTERVAL_HELP, NGINX_FLAGS_CITATION),
-    dist_setting(
+settings! { pub(crate) static NGINX_SETTINGS = [
+    ROUTER_SYNC_GAP: Span = duration_setting(
+        "sync_gap",
+        "\"3333ms\"",
+        ENDPOINT_SYNC_INTERVAL_HELP,
+        NGINX_FLAGS_CITATION,
+    ),
+    ROUTER_APPLY: Dist = dist_setting(
         "apply",
         "{ uniform = [\"0s\", \"1s\"] }",
         INGRESS_ENDPOINT_UPDATE_DELAY_HELP,
         NGINX_LUA_BALANCER_CITATION,
     ),
-    count_setting("next_tries", "tries", 0..=100, "2", UPSTREAM_RETRY_COUNT_HELP, NGINX_CONFIGMAP_CITATION),
-    bool_setting("resends", "true", RESENDS_HELP, "nginx: proxy_next_upstream error timeout"),
-    interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, NGINX_CONFIGMAP_CITATION),
-    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_CITATION),
-    bool_setting(
+    ROUTER_NEXT_TRIES: u32 = count_setting(
+        "next_tries",
+        "tries",
+        0..=100,
+        "2",
+        UPSTREAM_RETRY_COUNT_HELP,
+        NGINX_CONFIGMAP_CITATION,
+    ),
+    ROUTER_RESENDS: bool = bool_setting("resends", "true", RESENDS_HELP, "nginx: proxy_next_upstream error timeout"),
+    ROUTER_CONNECT_TIMEOUT: Span = interval_setting(
+        "connect_timeout",
+        "\"5s\"",
+        INGRESS_CONNECT_TIMEOUT_HELP,
+        NGINX_CONFIGMAP_CITATION,
+    ),
+    ROUTER_KEEPS: bool = bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_CITATION),
+    ROUTER_READY_EARLY: bool = bool_setting(
         "ready_early",
         "false",
         READY_EARLY_HELP,
         "ingress-nginx internal/ingress/controller/checker.go: /healthz fails until the backends are configured",
     ),
-];
-static ENVOY_SETTINGS: [Setting; 7] = [
-    duration_setting("sync_gap", "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
-    dist_setting("apply", "\"100ms\"", INGRESS_ENDPOINT_UPDATE_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
-    count_setting("next_tries", "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_CITATION),
-    bool_setting("resends", "true", RESENDS_HELP, "rollproof's choice: a route with retries also retries resets"),
-    interval_setting("connect_timeout", "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),
-    bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_CITATION),
+]}
+static ENVOY_SETTINGS: &[Setting] = &[
+    duration_setting(ROUTER_SYNC_GAP.key, "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
+    dist_setting(
+        ROUTER_APPLY.key,
+        "\"100ms\"",
+        INGRESS_ENDPOINT_UPDATE_DELAY_HELP,
+        "Istio: PILOT_DEBOUNCE_AFTER 100ms",
+    ),
+    count_setting(ROUTER_NEXT_TRIES.key, "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_CITATION),
     bool_setting(
-        "ready_early",
+        ROUTER_RESENDS.key,
+        "true",
+        RESENDS_HELP,
+        "rollproof's choice: a route with retries also retries resets",
+    ),
+    interval_setting(
+        ROUTER_CONNECT_TIMEOUT.key,
+        "\"5s\"",
+        INGRESS_CONNECT_TIMEOUT_HELP,
+        "Envoy cluster.connect_timeout: 5s",
+    ),
+    bool_setting(ROUTER_KEEPS.key, "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_CITATION),
+    bool_setting(
+        ROUTER_READY_EARLY.key,
         "false",
         READY_EARLY_HELP,
         "Envoy docs, Initialization; Istio pilot/cmd/pilot-agent/status/ready/probe.go",
@@ -505,26 +532,26 @@ static ENVOY_SETTINGS: [Setting; 7] = [
 pub(crate) static BAD_APP_VERSION_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "flaw",
     "Defects to simulate in each new version (pod template) of the workload.",
-    &BAD_APP_VERSION_SETTINGS,
+    BAD_APP_VERSION_SETTINGS,
     &[NO_RELEASE_DEFECTS_CITATION],
 ));
 const NO_RELEASE_DEFECTS_CITATION: &str =
     "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
-static BAD_APP_VERSION_SETTINGS: [Setting; 3] = [
-    bool_setting(
+settings! { pub(crate) static BAD_APP_VERSION_SETTINGS = [
+    FLAW_NEVER_READY: bool = bool_setting(
         "never_ready",
         "false",
         "Whether the new version never opens its port, so that its pods never pass a readiness probe.",
         NO_RELEASE_DEFECTS_CITATION,
     ),
-    setting(
+    FLAW_ERRORS: Ratio = setting(
         "errors",
         SettingKind::Ratio,
         "0",
         "Fraction of requests that pods of the new version answer with a 5xx error.",
         NO_RELEASE_DEFECTS_CITATION,
     ),
-    count_setting(
+    FLAW_SLOWER: u32 = count_setting(
         "slower",
         "times",
         1..=1000,
@@ -532,4 +559,4 @@ static BAD_APP_VERSION_SETTINGS: [Setting; 3] = [
         "Factor by which the new version's request latency exceeds the old version's.",
         NO_RELEASE_DEFECTS_CITATION,
     ),
-];
+]}

@@ -3,11 +3,11 @@
 use crate::base::{DynSort, Span};
 use crate::config::constructors::{bool_setting, define_table, dist_setting, duration_setting, setting};
 use crate::config::printed::printed_key;
-use crate::config::{Diagnostic, Item, Key, Reader, Setting, SettingKind, SettingValues, code};
+use crate::config::{Diagnostic, Item, Key, Reader, SettingKind, code, settings};
 use crate::engine::Dist;
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::section::{OptionalSetting, TableValues, TomlTableDefinition};
-use crate::scenario::workload::app_records::SIDECAR_TABLE;
+use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition};
+use crate::scenario::workload::app_records::{self, SIDECAR_TABLE};
 use crate::world::spec::{AppExtension, Container, ContainerKind, ContainerRole, OnSigterm, Process};
 
 const KILL_CITATION: &str = "kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go";
@@ -16,11 +16,11 @@ const KILL_CITATION: &str = "kubernetes pkg/kubelet/kuberuntime/kuberuntime_cont
 pub(crate) static APPLICATION_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "application",
     "The application container of a workload.",
-    &APPLICATION_SETTINGS,
+    APPLICATION_SETTINGS,
     &["kubernetes pkg/kubelet/prober/worker.go"],
 ))
-.with_optional_keys(&[&SHUTDOWN_TIMEOUT]);
-pub(super) static SHUTDOWN_TIMEOUT: OptionalSetting = duration_setting(
+.with_optional_keys(&[&SHUTDOWN_TIMEOUT.setting]);
+pub(super) const SHUTDOWN_TIMEOUT: Optional<Span> = duration_setting(
     "shutdown_timeout",
     "\"30s\"",
     "How long a graceful shutdown waits for requests before the process exits anyway, as with gunicorn's \
@@ -28,24 +28,26 @@ pub(super) static SHUTDOWN_TIMEOUT: OptionalSetting = duration_setting(
     "rollproof's choice: only the grace period limits a shutdown",
 )
 .disabled_by_default("none");
-static APPLICATION_SETTINGS: [Setting; 1] = [bool_setting(
-    "probed",
-    "true",
-    "Whether the `readiness` and `startup` probes fail until the application serves. False if another container \
-     answers them.",
-    "rollproof's choice: a workload's probes describe its application",
-)];
+settings! { static APPLICATION_SETTINGS = [
+    APPLICATION_PROBED: bool = bool_setting(
+        "probed",
+        "true",
+        "Whether the `readiness` and `startup` probes fail until the application serves. False if another container \
+         answers them.",
+        "rollproof's choice: a workload's probes describe its application",
+    ),
+]}
 
 pub(crate) static CONTAINER_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "container",
     "A container of the workload's pods. A pod serves while all of its needed containers do, and ends with the last \
      container.",
-    &CONTAINER_SETTINGS,
+    CONTAINER_SETTINGS,
     &[KILL_CITATION, "KEP-753"],
 ))
-.with_optional_keys(&[&SHUTDOWN_TIMEOUT]);
-static CONTAINER_SETTINGS: [Setting; 8] = [
-    setting(
+.with_optional_keys(&[&SHUTDOWN_TIMEOUT.setting]);
+settings! { static CONTAINER_SETTINGS = [
+    KIND: &str = setting(
         "kind",
         SettingKind::Choice(&["regular", "sidecar", "init"]),
         "\"regular\"",
@@ -53,7 +55,7 @@ static CONTAINER_SETTINGS: [Setting; 8] = [
          `init` container runs for `start_up` before the others start.",
         KILL_CITATION,
     ),
-    setting(
+    ROLE: &str = setting(
         "role",
         SettingKind::Choice(&["application", "proxy", "helper"]),
         "\"helper\"",
@@ -61,56 +63,57 @@ static CONTAINER_SETTINGS: [Setting; 8] = [
          A `proxy` holds the clients' connections, and answers with an error while a needed container is down.",
         "rollproof's choice: the application need not be listed",
     ),
-    bool_setting(
+    NEEDED: bool = bool_setting(
         "needed",
         "true",
         "Whether requests fail without this container.",
         "rollproof's choice: an unknown container may be on the path of requests",
     ),
-    bool_setting(
+    PROBED: bool = bool_setting(
         "probed",
         "false",
         "Whether the workload's `readiness` and `startup` probes fail until this container serves.",
         "kubernetes: a container has no probe by default",
     ),
-    duration_setting(
+    PRE_STOP: Span = duration_setting(
         "pre_stop",
         "\"0s\"",
         "How long the container's preStop hook sleeps; 0s means no hook.",
         "kubernetes: no preStop hook by default",
     ),
-    duration_setting(
+    LAMEDUCK: Span = duration_setting(
         "lameduck",
         "\"0s\"",
         "How long the container keeps serving after SIGTERM before `on_sigterm` applies.",
         "rollproof's choice: most programs react to SIGTERM at once",
     ),
-    setting(
+    ON_SIGTERM: &str = setting(
         "on_sigterm",
         SettingKind::Choice(&["exit", "close-idle", "drain", "ignore"]),
         "\"exit\"",
         "How the container handles SIGTERM. The values mean the same as in the workload's `on_sigterm`.",
         "signal(7): SIGTERM ends a process by default",
     ),
-    dist_setting(
+    START_UP: Dist = dist_setting(
         "start_up",
         "\"0s\"",
         "Time from the container's start until it serves, or the run time of an init container.",
         "rollproof's choice: a helper starts no slower than the application",
     ),
-];
+]}
 /// The keys that the application takes from `[app.NAME]`.
-const APPLICATION_KEYS: [&str; 6] = ["probed", "pre_stop", "lameduck", "on_sigterm", "shutdown_timeout", "start_up"];
+const APPLICATION_KEYS: [&str; 6] =
+    [PROBED.key, PRE_STOP.key, LAMEDUCK.key, ON_SIGTERM.key, SHUTDOWN_TIMEOUT.key, START_UP.key];
 
 /// Reads the workload's `shutdown_timeout`, and returns its `probed`. Call this before any nested table is written to
 /// `ctx.resolved_toml`.
 pub(super) fn read_application(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, ext: &mut AppExtension) -> bool {
     let fields = TableValues::read(&APPLICATION_TABLE, reader);
     ext.shutdown_timeout = read_shutdown_timeout(&fields);
-    if fields.location_if_set("probed").is_some() || ext.shutdown_timeout.is_some() {
+    if fields.location_if_set(APPLICATION_PROBED.key).is_some() || ext.shutdown_timeout.is_some() {
         ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     }
-    fields.values.flag("probed")
+    fields.get(APPLICATION_PROBED)
 }
 
 /// Reads `container` and `sidecar`. Returns no container if the pod is its application alone.
@@ -145,12 +148,12 @@ pub(super) fn read(ctx: &mut ReadContext<'_>, header: &str, reader: &mut Reader<
 fn read_container(ctx: &mut ReadContext<'_>, header: &str, key: &Key, item: &Item<'_>, probed: bool) -> Container {
     let fields = TableValues::read_or_defaults(&CONTAINER_TABLE, item);
     let values = &fields.values;
-    let role = match values.choice("role") {
+    let role = match values.get(ROLE) {
         "application" => ContainerRole::Application,
         "proxy" => ContainerRole::Proxy,
         _ => ContainerRole::Helper,
     };
-    let kind = match values.choice("kind") {
+    let kind = match values.get(KIND) {
         "sidecar" => ContainerKind::Sidecar,
         "init" => ContainerKind::Init,
         _ => ContainerKind::Regular,
@@ -165,18 +168,18 @@ fn read_container(ctx: &mut ReadContext<'_>, header: &str, key: &Key, item: &Ite
     }
     ctx.resolved_toml.write_table(&format!("[{header}.container.{}]", printed_key(&key.name)), &lines);
     let process = Process {
-        pre_stop: values.span("pre_stop"),
-        lameduck: values.span("lameduck"),
+        pre_stop: values.get(PRE_STOP),
+        lameduck: values.get(LAMEDUCK),
         on_sigterm: read_on_sigterm(&fields),
         shutdown_timeout: read_shutdown_timeout(&fields),
-        start_up: values.dist("start_up"),
+        start_up: values.get(START_UP),
     };
     Container {
         name: key.name.clone(),
         kind,
         role,
-        needed: values.flag("needed") && kind != ContainerKind::Init,
-        probed: if is_application { probed } else { values.flag("probed") },
+        needed: values.get(NEEDED) && kind != ContainerKind::Init,
+        probed: if is_application { probed } else { values.get(PROBED) },
         process: (!is_application).then_some(process),
     }
 }
@@ -184,10 +187,10 @@ fn read_container(ctx: &mut ReadContext<'_>, header: &str, key: &Key, item: &Ite
 fn read_mesh_proxy(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Container {
     let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
     ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
-    let (pre_stop, on_sigterm) = (fields.values.span("pre_stop"), read_on_sigterm(&fields));
+    let (pre_stop, on_sigterm) = (fields.get(app_records::SIDECAR_PRE_STOP), read_on_sigterm(&fields));
     Container {
         name: "sidecar".to_owned(),
-        kind: if fields.values.flag("native") { ContainerKind::Sidecar } else { ContainerKind::Regular },
+        kind: if fields.get(app_records::SIDECAR_NATIVE) { ContainerKind::Sidecar } else { ContainerKind::Regular },
         role: ContainerRole::Mesh,
         needed: true,
         probed: true,
@@ -202,11 +205,11 @@ fn read_mesh_proxy(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> 
 }
 
 fn read_shutdown_timeout(fields: &TableValues) -> Option<Span> {
-    fields.get_setting_if_enabled("shutdown_timeout", SettingValues::span)
+    fields.optional(SHUTDOWN_TIMEOUT)
 }
 
 pub(super) fn read_on_sigterm(fields: &TableValues) -> OnSigterm {
-    match fields.values.choice("on_sigterm") {
+    match fields.get(ON_SIGTERM) {
         "close-idle" => OnSigterm::CloseIdle,
         "drain" => OnSigterm::Drain,
         "ignore" => OnSigterm::Ignore,

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
+use super::app_records;
 use super::network_records::{
-    CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE,
+    self as keys, CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE,
     SERVICE_OPTIONS_TABLE,
 };
 use super::parsed::{ParsedAnnouncement, ParsedWorkload};
@@ -30,11 +31,11 @@ impl<'a> ParsedAnnouncement<'a> {
     /// Reads a workload's networking keys. Call this before any nested table is written to `ctx.resolved_toml`.
     pub(super) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'a>, ext: &mut AppExtension) -> Self {
         let fields = TableValues::read(&SERVE_AFTER_SIGTERM_TABLE, reader);
-        let duration = fields.values.span("lameduck");
-        let fails_readiness = fields.values.flag("lameduck_fails_readiness");
-        if fields.location_if_set("lameduck").is_some() {
+        let duration = fields.get(keys::LAMEDUCK);
+        let fails_readiness = fields.get(keys::LAMEDUCK_FAILS_READINESS);
+        if fields.location_if_set(keys::LAMEDUCK.key).is_some() {
             ctx.resolved_toml.write_lines(&fields.to_toml_lines());
-        } else if let Some(place) = fields.location_if_set("lameduck_fails_readiness") {
+        } else if let Some(place) = fields.location_if_set(keys::LAMEDUCK_FAILS_READINESS.key) {
             let message = "`lameduck_fails_readiness` has no effect without `lameduck`";
             ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
         }
@@ -42,8 +43,8 @@ impl<'a> ParsedAnnouncement<'a> {
         if SERVICE_OPTIONS_TABLE.entry.settings.iter().any(|setting| service.location_if_set(setting.key).is_some()) {
             ctx.resolved_toml.write_lines(&service.to_toml_lines());
         }
-        ext.publishes_unready = service.values.flag("publish_not_ready");
-        ext.is_node_local = service.values.choice("internal_traffic_policy") == "Local";
+        ext.publishes_unready = service.get(keys::PUBLISH_NOT_READY);
+        ext.is_node_local = service.get(keys::INTERNAL_TRAFFIC_POLICY) == "Local";
         let speaker = ctx.read_optional_and_record(reader, L2_SPEAKER_KEY);
         ext.lameduck = (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness });
         ParsedAnnouncement { announcement_item: reader.optional(L2_ANNOUNCEMENT_KEY), announcement: None, speaker }
@@ -60,15 +61,15 @@ impl<'a> ParsedAnnouncement<'a> {
         let values = &chosen.fields.values;
         self.announcement = Some(L2Announcement {
             speaker: None,
-            election: match values.choice("election") {
+            election: match values.get(keys::L2_ELECTION) {
                 "lease" => L2AnnouncerElection::Lease,
                 _ => L2AnnouncerElection::Hash,
             },
-            failover: values.dist("failover"),
-            handover: values.dist("handover"),
-            requires_local_endpoint: values.flag("follows_endpoints"),
-            waits_for_network: values.flag("waits_for_network"),
-            honors_exclude_label: values.flag("honors_exclude_label"),
+            failover: values.get(keys::L2_FAILOVER),
+            handover: values.get(keys::L2_HANDOVER),
+            requires_local_endpoint: values.get(keys::L2_FOLLOWS_ENDPOINTS),
+            waits_for_network: values.get(keys::L2_WAITS_FOR_NETWORK),
+            honors_exclude_label: values.get(keys::L2_HONORS_EXCLUDE_LABEL),
         });
         true
     }
@@ -93,16 +94,16 @@ impl<'a> UnparsedClientDnsKeys<'a> {
     ) -> Option<ClientDnsUsage> {
         let queries =
             read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsClientSettings {
-                reuses_ports: fields.values.choice("ports") == "reused",
-                tolerates_stale_entries: fields.values.flag("tolerate_stale"),
+                reuses_ports: fields.get(keys::DNS_PORTS) == "reused",
+                tolerates_stale_entries: fields.get(keys::DNS_TOLERATE_STALE),
             });
         let cache = read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| {
             DnsCacheSettings {
-                refresh: match fields.values.choice("refresh") {
+                refresh: match fields.get(keys::CACHE_REFRESH) {
                     "periodic" => DnsCacheRefresh::Periodic,
                     _ => DnsCacheRefresh::OnDisconnect,
                 },
-                interval: fields.values.span("interval"),
+                interval: fields.get(keys::CACHE_INTERVAL),
             }
         });
         let (addressing, item) = match (queries, cache) {
@@ -148,7 +149,7 @@ pub(crate) fn build_network_spec(
     let mut network = NetworkSpec { addressing, assumed_rates, ..NetworkSpec::default() };
     for (index, app) in apps.iter().enumerate() {
         let id = AppId::from_index(index);
-        match app.fields.values.choice("addon") {
+        match app.fields.get(app_records::ADDON) {
             DNS_ADDON_NAME => network.dns_apps.push(id),
             KUBE_PROXY_REPLACING_CNI => {
                 network.has_ebpf_proxy = true;
@@ -170,7 +171,8 @@ fn check_only_one_kube_proxy_workload(
         let message =
             format!("`{}` replaces kube-proxy, but `{}` also implements Services", plugin.spec.name, other.spec.name);
         let help = "remove the other workload, or set `addon = \"cni\"` on this one";
-        problems.report(Diagnostic::error(code::VALUE, message, plugin.key_location("addon")).help(help));
+        problems
+            .report(Diagnostic::error(code::VALUE, message, plugin.key_location(app_records::ADDON.key)).help(help));
     }
 }
 

@@ -14,7 +14,7 @@ use crate::world::spec::{
     self, AppLeadershipSpec, ClusterLayout, Connections, CustomResource, EVICTION_WEBHOOK_SCHEMA, EvictionHook,
     EvictionHookResponse, LeaderSwitchover, OPERATOR_SETTINGS_SCHEMA, OperatorManagedAppsSpec, OperatorPdbPolicy,
     PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ReplicatedVolumesSpec, Spec,
-    VolumeReplicaDrainPolicy,
+    VolumeReplicaDrainPolicy, operator_keys as keys,
 };
 
 pub(crate) static APP_DATA_REPLICATION_TOML_TABLE: TomlTableDefinition =
@@ -55,20 +55,20 @@ pub(crate) fn read_operator_settings<'a>(
     let entries = reader.optional("fields").entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
     let fields = entries.collect_map();
-    keys.pdb_location = reader.place_of("pdb");
+    keys.pdb_location = reader.place_of(keys::OPERATOR_PDB.key);
     let own = TableValues::read_rejecting_unknown_keys(&WORKLOAD_OPERATOR_TOML_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
     for (key, field) in &fields {
         ctx.resolved_toml.write_string(&format!("fields.{}", printed_key(key)), field);
     }
-    let name = own.values.text("resource").to_owned();
+    let name = own.get(keys::OPERATOR_RESOURCE);
     keys.resource = (!name.is_empty()).then_some(CustomResource { name, fields });
     keys.pdb = read_operator_pdb_mode(&own.values);
     keys
 }
 
 fn read_operator_pdb_mode(values: &SettingValues) -> OperatorPdbPolicy {
-    match (values.choice("pdb"), values.choice("last_copy")) {
+    match (values.get(keys::OPERATOR_PDB), values.get(keys::OPERATOR_LAST_COPY)) {
         ("by-role", _) => OperatorPdbPolicy::ByRole,
         ("leader", _) => OperatorPdbPolicy::Leader,
         ("closed", _) => OperatorPdbPolicy::Closed,
@@ -109,13 +109,13 @@ pub(crate) fn read_webhook_evictions_table(
     }
     let mut workloads = resolve_workload_names(ctx.problems, &list, apps);
     workloads.retain(|app| !spec.exempt.contains(app));
-    let response = match fields.values.choice("answer") {
+    let response = match fields.get(keys::EVICTION_ANSWER) {
         "retry" => EvictionHookResponse::TooManyRequests,
         "allow" => EvictionHookResponse::Allow,
         _ => EvictionHookResponse::Deny,
     };
-    let reconcile_period = Some(fields.values.span("moves_every")).filter(|period| !period.is_zero());
-    let admit_setting = fields.values.text("field").to_owned();
+    let reconcile_period = Some(fields.get(keys::EVICTION_MOVES_EVERY)).filter(|period| !period.is_zero());
+    let admit_setting = fields.get(keys::EVICTION_FIELD);
     Some(EvictionHook { webhook, workloads, response, reconcile_period, admit_setting })
 }
 
@@ -181,23 +181,23 @@ impl ParsedDataReplicationSettings<'_> {
         let [with, voters, used_by] =
             self.peer_voter_and_client_lists.each_ref().map(|list| resolve_workload_names(problems, list, apps));
         let members = [app].into_iter().chain(with.into_iter().filter(|other| *other != app)).collect_vec();
-        let unless_zero = |key: &str| Some(values.count(key) as u32).filter(|count| *count > 0);
+        let unless_zero = |count| Some(values.get(count)).filter(|count| *count > 0);
         let storage = ReplicatedVolumesSpec {
-            volume_count: unless_zero("volumes"),
+            volume_count: unless_zero(keys::VOLUMES),
             mounted_by: used_by,
-            rebuild_failed_copy_after: values.span("replace_after"),
+            rebuild_failed_copy_after: values.get(keys::REPLACE_AFTER),
         };
         ReplicatedApp {
             app,
-            voters: if voters.is_empty() && values.choice("quorum") == "majority" { members.clone() } else { voters },
+            voters: if voters.is_empty() && values.get(keys::QUORUM) == "majority" { members.clone() } else { voters },
             members,
-            replication_factor: unless_zero("copies"),
-            min_in_sync: values.count("min_in_sync") as u32,
-            spreads_over_nodes: values.choice("failure_domain") == "node",
-            catch_up_time: values.dist("catch_up"),
-            leader: values.flag("leader").then(|| build_app_leadership_spec(values, initial_leader_node)),
-            client_retry_period: values.span("client_retry"),
-            delays_shutdown_until_safe: values.flag("waits_to_stop"),
+            replication_factor: unless_zero(keys::COPIES),
+            min_in_sync: values.get(keys::MIN_IN_SYNC),
+            spreads_over_nodes: values.get(keys::FAILURE_DOMAIN) == "node",
+            catch_up_time: values.get(keys::CATCH_UP),
+            leader: values.get(keys::LEADER).then(|| build_app_leadership_spec(values, initial_leader_node)),
+            client_retry_period: values.get(keys::CLIENT_RETRY),
+            delays_shutdown_until_safe: values.get(keys::WAITS_TO_STOP),
             node_storage: parsed.spec.is_daemon().then_some(storage),
             pdb: parsed.operators.pdb,
         }
@@ -210,7 +210,7 @@ impl ParsedDataReplicationSettings<'_> {
         layout: &ClusterLayout,
         problems: &Diagnostics,
     ) -> Option<NodeId> {
-        let name = Some(self.values.text("leader_node")).filter(|name| !name.is_empty())?;
+        let name = Some(self.values.get(keys::LEADER_NODE)).filter(|name| !name.is_empty())?;
         let groups = spec.pools.ids().map(Some).chain([None]);
         let mut sites = groups.flat_map(|pool| layout.initial_node_locations(spec, pool));
         let found = sites.find_map(|site| {
@@ -218,7 +218,7 @@ impl ParsedDataReplicationSettings<'_> {
                 .filter(|node| layout.initial_node_by_id(site.pool, *node).is_some_and(|listed| listed.name == name))
         });
         if found.is_none() {
-            let place = self.values.given("leader_node").unwrap_or(self.place);
+            let place = self.values.given(keys::LEADER_NODE.key).unwrap_or(self.place);
             let problem =
                 Diagnostic::error(code::UNKNOWN_CHOICE, format!("`leader_node`: there is no node `{name}`"), place);
             problems.report(problem.help("name a node that a pool lists in `nodes`, or remove the key"));
@@ -229,14 +229,14 @@ impl ParsedDataReplicationSettings<'_> {
 
 fn build_app_leadership_spec(values: &SettingValues, initial_node: Option<NodeId>) -> AppLeadershipSpec {
     AppLeadershipSpec {
-        switchover: match values.choice("switchover") {
+        switchover: match values.get(keys::SWITCHOVER) {
             "on-stop" => LeaderSwitchover::OnStop,
             "on-cordon" => LeaderSwitchover::OnCordon,
             _ => LeaderSwitchover::Never,
         },
-        switchover_time: values.dist("switchover_time"),
-        failover_time: values.dist("failover_time"),
-        service: match values.choice("service") {
+        switchover_time: values.get(keys::SWITCHOVER_TIME),
+        failover_time: values.get(keys::FAILOVER_TIME),
+        service: match values.get(keys::SERVICE) {
             "leader" => PodsSelectedByService::Leader,
             "followers" => PodsSelectedByService::Followers,
             _ => PodsSelectedByService::All,
@@ -253,9 +253,9 @@ fn replication_setting_conflicts(
 ) -> Vec<&'static str> {
     let (is_daemon, has_leader) = (application.node_storage.is_some(), application.leader.is_some());
     let mut others = application.workloads().skip(1);
-    let is_about_leader = values.choice("switchover") != "never"
-        || values.choice("service") != "all"
-        || !values.text("leader_node").is_empty();
+    let is_about_leader = values.get(keys::SWITCHOVER) != "never"
+        || values.get(keys::SERVICE) != "all"
+        || !values.get(keys::LEADER_NODE).is_empty();
     let has_member_keys = has_leader || !application.voters.is_empty() || application.members.len() > 1;
     let has_pdb_by_role = application.pdb == OperatorPdbPolicy::ByRole;
     let has_pdb_per_node = matches!(application.pdb, OperatorPdbPolicy::PerNode(_));
@@ -272,10 +272,13 @@ fn replication_setting_conflicts(
             "`operator.pdb = \"closed\"` is not for a DaemonSet",
         ),
         (has_pdb_per_node && !is_daemon, "`operator.pdb = \"per-node\"` is only for a DaemonSet"),
-        (values.count("volumes") > 0 && !is_daemon, "`volumes` is only for a DaemonSet"),
+        (values.get(keys::VOLUMES) > 0 && !is_daemon, "`volumes` is only for a DaemonSet"),
         (is_daemon && has_member_keys, "a DaemonSet stores volumes, and cannot have `leader`, `quorum` or `with`"),
         (others.any(|app| spec.apps[app].is_daemon()), "`with` and `voters` cannot name a DaemonSet"),
-        (!application.voters.is_empty() && values.choice("quorum") == "none", "`voters` needs `quorum = \"majority\"`"),
+        (
+            !application.voters.is_empty() && values.get(keys::QUORUM) == "none",
+            "`voters` needs `quorum = \"majority\"`",
+        ),
         (has_hpa, "the number of members is fixed, so their workloads cannot have an `hpa`"),
     ];
     rules.into_iter().filter(|(is_broken, _)| *is_broken).map(|(_, conflict)| conflict).collect_vec()

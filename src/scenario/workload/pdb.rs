@@ -5,7 +5,7 @@ use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_string;
 use crate::config::printed::printed_value;
-use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
+use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::AppId;
@@ -15,18 +15,20 @@ use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 pub(crate) static PDB_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "pdb",
     "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
-    &PDB_SETTINGS,
+    PDB_SETTINGS,
     &["kubernetes KEP-3017"],
 ));
 
-static PDB_SETTINGS: [Setting; 1] = [setting(
-    "unhealthy_pod_eviction",
-    SettingKind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
-    "\"IfHealthyBudget\"",
-    "The PDB's unhealthyPodEvictionPolicy (since 1.27). `AlwaysAllow` permits evicting a pod that is not Ready even \
-     when the PDB is not met.",
-    "kubernetes KEP-3017",
-)];
+settings! { static PDB_SETTINGS = [
+    UNHEALTHY_POD_EVICTION: &str = setting(
+        "unhealthy_pod_eviction",
+        SettingKind::Choice(&["IfHealthyBudget", "AlwaysAllow"]),
+        "\"IfHealthyBudget\"",
+        "The PDB's unhealthyPodEvictionPolicy (since 1.27). `AlwaysAllow` permits evicting a pod that is not Ready \
+         even when the PDB is not met.",
+        "kubernetes KEP-3017",
+    ),
+]}
 
 /// Reads a PDB's rule: exactly one of `min_available` and `max_unavailable`. Source: policy/v1,
 /// PodDisruptionBudgetSpec.
@@ -38,7 +40,7 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
         "min_available" => PdbRule::MinAvailable(bound),
         _ => PdbRule::MaxUnavailable(bound),
     };
-    let unhealthy = match fields.values.choice("unhealthy_pod_eviction") {
+    let unhealthy = match fields.get(UNHEALTHY_POD_EVICTION) {
         "AlwaysAllow" => UnhealthyEviction::AlwaysAllow,
         _ => UnhealthyEviction::IfHealthyBudget,
     };

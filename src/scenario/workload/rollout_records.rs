@@ -1,7 +1,8 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
+use crate::base::{IntOrPercent, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, setting};
-use crate::config::{Setting, SettingKind};
+use crate::config::{Setting, SettingKind, settings};
 use crate::scenario::settings::section::TomlTableDefinition;
 
 const APPS_V1_ROLLOUT_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
@@ -9,11 +10,11 @@ const APPS_V1_ROLLOUT_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/def
 pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "rollout",
     "How the Deployment replaces its pods.",
-    &DEPLOYMENT_ROLLOUT_SETTINGS,
+    DEPLOYMENT_ROLLOUT_SETTINGS,
     &[APPS_V1_ROLLOUT_DEFAULTS_CITATION],
 ));
-static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
-    setting(
+settings! { pub(super) static DEPLOYMENT_ROLLOUT_SETTINGS = [
+    TYPE: &str = setting(
         "type",
         SettingKind::Choice(&["RollingUpdate", "Recreate"]),
         "\"RollingUpdate\"",
@@ -21,40 +22,40 @@ static DEPLOYMENT_ROLLOUT_SETTINGS: [Setting; 6] = [
          only after all old pods are gone.",
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "\"25%\"",
         "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "\"25%\"",
         "Pods that can be unavailable during a rolling update (maxUnavailable). A percentage is rounded down.",
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
-    MIN_READY_TIME_SETTING,
-    duration_setting(
+    MIN_READY: Span = MIN_READY_TIME_SETTING,
+    PROGRESS_DEADLINE: Span = duration_setting(
         "progress_deadline",
         "\"600s\"",
         "Time without progress after which the Deployment's Progressing condition becomes False \
          (progressDeadlineSeconds). Kubernetes does not roll back.",
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
-    ROLLOUT_IMAGE_SETTING,
-];
+    IMAGE: &str = ROLLOUT_IMAGE_SETTING,
+]}
 
 pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "stateful-rollout",
     "How the StatefulSet replaces its pods.",
-    &STATEFUL_SET_ROLLOUT_SETTINGS,
+    STATEFUL_SET_ROLLOUT_SETTINGS,
     &[APPS_V1_ROLLOUT_DEFAULTS_CITATION],
 ));
-static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
+settings! { pub(super) static STATEFUL_SET_ROLLOUT_SETTINGS = [
     UPDATE_STRATEGY_TYPE_SETTING,
-    count_setting(
+    PARTITION: u32 = count_setting(
         "partition",
         "ordinal",
         0..=1_000_000,
@@ -63,35 +64,35 @@ static STATEFUL_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
     setting(
-        "max_unavailable",
+        MAX_UNAVAILABLE.key,
         SettingKind::IntOrPercent,
         "1",
-        "StatefulSet pods that can be unavailable during a rollout (maxUnavailable). A percentage is rounded down, \
-         to at least one pod. Only Kubernetes 1.35.0 to 1.35.3, and 1.37 and later, honor it.",
+        "StatefulSet pods that can be unavailable during a rollout (maxUnavailable). A percentage is rounded down, to \
+         at least one pod. Only Kubernetes 1.35.0 to 1.35.3, and 1.37 and later, honor it.",
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
     MIN_READY_TIME_SETTING,
     ROLLOUT_IMAGE_SETTING,
-];
+]}
 
 pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "daemon-rollout",
     "How the DaemonSet replaces its pods.",
-    &DAEMON_SET_ROLLOUT_SETTINGS,
+    DAEMON_SET_ROLLOUT_SETTINGS,
     &[APPS_V1_ROLLOUT_DEFAULTS_CITATION],
 ));
-static DAEMON_SET_ROLLOUT_SETTINGS: [Setting; 5] = [
+static DAEMON_SET_ROLLOUT_SETTINGS: &[Setting] = &[
     UPDATE_STRATEGY_TYPE_SETTING,
     setting(
-        "max_unavailable",
+        MAX_UNAVAILABLE.key,
         SettingKind::IntOrPercent,
         "1",
-        "Nodes that can lack an available DaemonSet pod during a rollout (maxUnavailable). A percentage is rounded \
-         up. Must be 0 if `max_surge` is set.",
+        "Nodes that can lack an available DaemonSet pod during a rollout (maxUnavailable). A percentage is rounded up. \
+         Must be 0 if `max_surge` is set.",
         APPS_V1_ROLLOUT_DEFAULTS_CITATION,
     ),
     setting(
-        "max_surge",
+        MAX_SURGE.key,
         SettingKind::IntOrPercent,
         "0",
         "Nodes that can run an old and a new DaemonSet pod at once (maxSurge). A percentage is rounded up. Requires \

@@ -38,7 +38,7 @@ const READINESS_GATE_OFF_VALUE_AND_CITATION: (&str, &str) =
 static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "elb-classic",
     "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
-    &ELB_SETTINGS,
+    ELB_SETTINGS,
     &[AWS_IN_TREE_PROVIDER_CITATION],
 ));
 const AWS_IN_TREE_PROVIDER_CITATION: &str =
@@ -46,7 +46,7 @@ const AWS_IN_TREE_PROVIDER_CITATION: &str =
 const ELB_CONNECTION_DRAINING_CITATION: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is \
     off unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
     completed";
-static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
+static ELB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
     source: AWS_IN_TREE_PROVIDER_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
@@ -78,14 +78,14 @@ static ELB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefault
 static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb",
     "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
-    &NLB_SETTINGS,
+    NLB_SETTINGS,
     &[AWS_IN_TREE_PROVIDER_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
 static NLB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb-local",
     "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
      health checks.",
-    &NLB_LOCAL_POLICY_SETTINGS,
+    NLB_LOCAL_POLICY_SETTINGS,
     &[NLB_LOCAL_HEALTH_CHECK_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
 const NLB_LOCAL_HEALTH_CHECK_CITATION: &str =
@@ -94,7 +94,7 @@ static NLB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::n
     "nlb-ip",
     "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
      Controller.",
-    &NLB_IP_SETTINGS,
+    NLB_IP_SETTINGS,
     &[AWS_LB_CONTROLLER_SERVICE_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
 const AWS_LB_CONTROLLER_SERVICE_CITATION: &str =
@@ -131,19 +131,19 @@ const fn nlb_settings(
         readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
     })
 }
-static NLB_SETTINGS: [Setting; 17] = nlb_settings(
+static NLB_SETTINGS: &[Setting] = &nlb_settings(
     AWS_IN_TREE_PROVIDER_CITATION,
     "\"Cluster\"",
     LbHealthCheckDefaults { interval: "\"30s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
     "false",
 );
-static NLB_LOCAL_POLICY_SETTINGS: [Setting; 17] = nlb_settings(
+static NLB_LOCAL_POLICY_SETTINGS: &[Setting] = &nlb_settings(
     NLB_LOCAL_HEALTH_CHECK_CITATION,
     "\"Local\"",
     LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "2", healthy_threshold: "2" },
     "false",
 );
-static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
+static NLB_IP_SETTINGS: &[Setting] = &nlb_settings(
     AWS_LB_CONTROLLER_SERVICE_CITATION,
     "\"Cluster\"",
     LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
@@ -153,14 +153,14 @@ static NLB_IP_SETTINGS: [Setting; 17] = nlb_settings(
 static ALB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "alb",
     "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
-    &ALB_SETTINGS,
+    ALB_SETTINGS,
     &[AWS_LB_CONTROLLER_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
 ));
 static ALB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "alb-ip",
     "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
      type `ip`.",
-    &ALB_IP_SETTINGS,
+    ALB_IP_SETTINGS,
     &[AWS_LB_CONTROLLER_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
 ));
 const AWS_LB_CONTROLLER_INGRESS_CITATION: &str =
@@ -206,20 +206,20 @@ const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
         ),
     })
 }
-static ALB_SETTINGS: [Setting; 17] = alb_settings("false");
-static ALB_IP_SETTINGS: [Setting; 17] = alb_settings("true");
+static ALB_SETTINGS: &[Setting] = &alb_settings("false");
+static ALB_IP_SETTINGS: &[Setting] = &alb_settings("true");
 
 static GOOGLE_L4_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google",
     "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
-    &GOOGLE_L4_LB_SETTINGS,
+    GOOGLE_L4_LB_SETTINGS,
     &[GOOGLE_L4_HEALTH_CHECK_CITATION],
 ));
 static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-local",
     "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
      has more frequent health checks.",
-    &GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
+    GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
     &[GOOGLE_L4_HEALTH_CHECK_CITATION],
 ));
 const GOOGLE_L4_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three \
@@ -271,13 +271,13 @@ const fn google_l4_balancer_settings(
         readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
     })
 }
-static GOOGLE_L4_LB_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
-static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: [Setting; 17] = google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
+static GOOGLE_L4_LB_SETTINGS: &[Setting] = &google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
+static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: &[Setting] = &google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
 
 static GOOGLE_HTTP_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-http",
     "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
-    &GOOGLE_HTTP_LB_SETTINGS,
+    GOOGLE_HTTP_LB_SETTINGS,
     &[GOOGLE_INGRESS_HEALTH_CHECK_CITATION, GOOGLE_INGRESS_502_CITATION],
 ));
 const GOOGLE_INGRESS_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
@@ -286,7 +286,7 @@ const GOOGLE_INGRESS_502_CITATION: &str =
     "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
 const GOOGLE_INGRESS_NO_DRAINING_CITATION: &str =
     "kubernetes/ingress-gce: no connection draining unless a BackendConfig enables it";
-static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
+static GOOGLE_HTTP_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
     source: GOOGLE_INGRESS_HEALTH_CHECK_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
@@ -325,14 +325,14 @@ static GOOGLE_HTTP_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBala
 static AZURE_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "azure",
     "An Azure Standard Load Balancer, as configured by AKS.",
-    &AZURE_LB_SETTINGS,
+    AZURE_LB_SETTINGS,
     &[AZURE_HEALTH_PROBE_CITATION, AZURE_LB_KEEPS_OPEN_FLOWS_CITATION],
 ));
 const AZURE_HEALTH_PROBE_CITATION: &str =
     "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
 const AZURE_LB_KEEPS_OPEN_FLOWS_CITATION: &str =
     "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
-static AZURE_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
+static AZURE_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
     source: AZURE_HEALTH_PROBE_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
@@ -372,11 +372,11 @@ pub(super) static GENERIC_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefini
     "generic",
     "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
      endpoints, and neither causes failures nor hides those of the pods.",
-    &GENERIC_LB_SETTINGS,
+    GENERIC_LB_SETTINGS,
     &[GENERIC_LOAD_BALANCER_CITATION],
 ));
 const GENERIC_LOAD_BALANCER_CITATION: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
-static GENERIC_LB_SETTINGS: [Setting; 17] = load_balancer_settings(&LoadBalancerDefaults {
+static GENERIC_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
     source: GENERIC_LOAD_BALANCER_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {

@@ -1,10 +1,12 @@
 //! The settings that all presets for a Service's load balancer share, built from each preset's defaults.
 
+use crate::base::Span;
 use crate::config::constructors::{
     bool_setting, count_setting, dist_setting, duration_setting, interval_setting, setting,
 };
-use crate::config::{Setting, SettingKind};
-use crate::scenario::platform::balancer_records::{RetryDefaults, lb_retry_settings};
+use crate::config::{SettingKind, settings};
+use crate::engine::Dist;
+use crate::scenario::platform::balancer_records::{RetryDefaults, connect_timeout_setting, next_tries_setting};
 
 /// The defaults of one Service load balancer preset, as TOML values, and their sources.
 pub(super) struct LoadBalancerDefaults {
@@ -42,144 +44,112 @@ pub(super) struct LbTargetRemovalDefaults {
     pub(super) on_unhealthy: (&'static str, &'static str),
 }
 
-pub(super) const fn load_balancer_settings(defaults: &LoadBalancerDefaults) -> [Setting; 17] {
-    let [interval, timeout, unhealthy, healthy] = lb_health_check_settings(defaults.source, &defaults.health_checks);
-    let [propagation, deregistration, registration] = lb_propagation_delay_settings(&defaults.delays);
-    let [on_deregistered, draining, on_down] = lb_target_removal_settings(&defaults.target_removal);
-    let [next_tries, connect_timeout] = lb_retry_settings(&defaults.retry);
-    [
-        setting(
-            "external_traffic_policy",
-            SettingKind::Choice(&["Cluster", "Local"]),
-            defaults.traffic_policy,
-            "The Service's externalTrafficPolicy: with `Cluster` a node forwards traffic to any endpoint; with \
-             `Local`, only to pods on that node.",
-            "kubernetes pkg/apis/core/v1/defaults.go",
-        ),
-        interval,
-        timeout,
-        unhealthy,
-        healthy,
-        propagation,
-        deregistration,
-        registration,
-        bool_setting(
-            "to_pods",
-            defaults.targets_pods,
-            "Whether the load balancer's targets are pod IPs (true) or nodes (false).",
-            defaults.source,
-        ),
-        bool_setting(
-            "per_request",
-            defaults.balances_per_request,
-            "Whether the load balancer picks a target for each request (layer 7, over its own connections) or for \
-             each connection (layer 4).",
-            defaults.source,
-        ),
-        next_tries,
-        connect_timeout,
-        bool_setting(
-            "fail_open",
-            defaults.fail_open.0,
-            "Whether the load balancer sends new connections to all registered targets, instead of to none, when \
-             every target is unhealthy.",
-            defaults.fail_open.1,
-        ),
-        on_deregistered,
-        draining,
-        on_down,
-        bool_setting(
-            "readiness_gate",
-            defaults.readiness_gate.0,
-            "Whether a readiness gate keeps a new pod from being Ready until the load balancer reports it healthy. \
-             Requires `to_pods = true`.",
-            defaults.readiness_gate.1,
-        ),
-    ]
-}
-
-const fn lb_health_check_settings(source: &'static str, defaults: &LbHealthCheckDefaults) -> [Setting; 4] {
-    [
-        interval_setting(
-            "interval",
-            defaults.interval,
-            "Interval between the load balancer's health checks of each target.",
-            source,
-        ),
-        interval_setting(
-            "timeout",
-            defaults.timeout,
-            "Time after which an unanswered health check counts as failed.",
-            source,
-        ),
-        count_setting(
-            "unhealthy_threshold",
-            "failures",
-            0..=100,
-            defaults.unhealthy_threshold,
-            "Consecutive failed health checks before a target is marked unhealthy; 0 disables health checks.",
-            source,
-        ),
-        count_setting(
-            "healthy_threshold",
-            "successes",
-            1..=100,
-            defaults.healthy_threshold,
-            "Consecutive successful health checks before a target is marked healthy.",
-            source,
-        ),
-    ]
-}
-
-const fn lb_propagation_delay_settings(defaults: &LbPropagationDelays) -> [Setting; 3] {
-    [
-        dist_setting(
-            "propagation",
-            defaults.propagation,
-            "Delay between a change in a target's health status and its effect on new connections.",
-            defaults.source,
-        ),
-        dist_setting(
-            "deregistration",
-            defaults.deregistration,
-            "Time from the controller's request to deregister a target until that target gets no new connections.",
-            defaults.source,
-        ),
-        dist_setting(
-            "registration",
-            defaults.registration,
-            "Time from the controller's request to register a target until that target gets connections, including \
-             health checks.",
-            defaults.source,
-        ),
-    ]
-}
-
-const fn lb_target_removal_settings(defaults: &LbTargetRemovalDefaults) -> [Setting; 3] {
-    const KEEP_OR_CUT_CONNECTIONS_CHOICE: SettingKind = SettingKind::Choice(&["keep", "cut"]);
-    [
-        setting(
-            "on_deregistered",
-            KEEP_OR_CUT_CONNECTIONS_CHOICE,
-            defaults.on_deregistered.0,
-            "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes \
-             them; `cut` closes them after `draining`.",
-            defaults.on_deregistered.1,
-        ),
-        duration_setting(
-            "draining",
-            defaults.draining_timeout,
-            "Connection draining timeout: how long connections to a deregistered target stay open, with \
-             `on_deregistered = \"cut\"`.",
-            defaults.on_deregistered.1,
-        ),
-        setting(
-            "on_down",
-            KEEP_OR_CUT_CONNECTIONS_CHOICE,
-            defaults.on_unhealthy.0,
-            "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
-             unhealthy.",
-            defaults.on_unhealthy.1,
-        ),
-    ]
-}
+settings! { pub(super) const fn load_balancer_settings(defaults: &LoadBalancerDefaults) = [
+    EXTERNAL_TRAFFIC_POLICY: &str = setting(
+        "external_traffic_policy",
+        SettingKind::Choice(&["Cluster", "Local"]),
+        defaults.traffic_policy,
+        "The Service's externalTrafficPolicy: with `Cluster` a node forwards traffic to any endpoint; with `Local`, \
+         only to pods on that node.",
+        "kubernetes pkg/apis/core/v1/defaults.go",
+    ),
+    INTERVAL: Span = interval_setting(
+        "interval",
+        defaults.health_checks.interval,
+        "Interval between the load balancer's health checks of each target.",
+        defaults.source,
+    ),
+    TIMEOUT: Span = interval_setting(
+        "timeout",
+        defaults.health_checks.timeout,
+        "Time after which an unanswered health check counts as failed.",
+        defaults.source,
+    ),
+    UNHEALTHY_THRESHOLD: u32 = count_setting(
+        "unhealthy_threshold",
+        "failures",
+        0..=100,
+        defaults.health_checks.unhealthy_threshold,
+        "Consecutive failed health checks before a target is marked unhealthy; 0 disables health checks.",
+        defaults.source,
+    ),
+    HEALTHY_THRESHOLD: u32 = count_setting(
+        "healthy_threshold",
+        "successes",
+        1..=100,
+        defaults.health_checks.healthy_threshold,
+        "Consecutive successful health checks before a target is marked healthy.",
+        defaults.source,
+    ),
+    PROPAGATION: Dist = dist_setting(
+        "propagation",
+        defaults.delays.propagation,
+        "Delay between a change in a target's health status and its effect on new connections.",
+        defaults.delays.source,
+    ),
+    DEREGISTRATION: Dist = dist_setting(
+        "deregistration",
+        defaults.delays.deregistration,
+        "Time from the controller's request to deregister a target until that target gets no new connections.",
+        defaults.delays.source,
+    ),
+    REGISTRATION: Dist = dist_setting(
+        "registration",
+        defaults.delays.registration,
+        "Time from the controller's request to register a target until that target gets connections, including health \
+         checks.",
+        defaults.delays.source,
+    ),
+    TO_PODS: bool = bool_setting(
+        "to_pods",
+        defaults.targets_pods,
+        "Whether the load balancer's targets are pod IPs (true) or nodes (false).",
+        defaults.source,
+    ),
+    PER_REQUEST: bool = bool_setting(
+        "per_request",
+        defaults.balances_per_request,
+        "Whether the load balancer picks a target for each request (layer 7, over its own connections) or for each \
+         connection (layer 4).",
+        defaults.source,
+    ),
+    NEXT_TRIES: u32 = next_tries_setting("next_tries", &defaults.retry),
+    CONNECT_TIMEOUT: Span = connect_timeout_setting("connect_timeout", &defaults.retry),
+    FAIL_OPEN: bool = bool_setting(
+        "fail_open",
+        defaults.fail_open.0,
+        "Whether the load balancer sends new connections to all registered targets, instead of to none, when every \
+         target is unhealthy.",
+        defaults.fail_open.1,
+    ),
+    ON_DEREGISTERED: &str = setting(
+        "on_deregistered",
+        SettingKind::Choice(&["keep", "cut"]),
+        defaults.target_removal.on_deregistered.0,
+        "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes them; \
+         `cut` closes them after `draining`.",
+        defaults.target_removal.on_deregistered.1,
+    ),
+    DRAINING: Span = duration_setting(
+        "draining",
+        defaults.target_removal.draining_timeout,
+        "Connection draining timeout: how long connections to a deregistered target stay open, with `on_deregistered = \
+         \"cut\"`.",
+        defaults.target_removal.on_deregistered.1,
+    ),
+    ON_DOWN: &str = setting(
+        "on_down",
+        SettingKind::Choice(&["keep", "cut"]),
+        defaults.target_removal.on_unhealthy.0,
+        "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
+         unhealthy.",
+        defaults.target_removal.on_unhealthy.1,
+    ),
+    READINESS_GATE: bool = bool_setting(
+        "readiness_gate",
+        defaults.readiness_gate.0,
+        "Whether a readiness gate keeps a new pod from being Ready until the load balancer reports it healthy. \
+         Requires `to_pods = true`.",
+        defaults.readiness_gate.1,
+    ),
+]}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::network::UnparsedClientDnsKeys;
 use super::parsed::ParsedWorkload;
-use super::traffic_records::{CLIENT_GROUP_TABLE, REQUEST_RATE_CYCLE_TABLE};
+use super::traffic_records::{self as keys, CLIENT_GROUP_TABLE, REQUEST_RATE_CYCLE_TABLE};
 use crate::base::{Collect, Id, IdVec, Ratio};
 use crate::config::printed::printed_key;
 use crate::config::quantity::MAX_DURATION;
@@ -84,14 +84,14 @@ fn read_client_group(
     let steps = read_request_rate_steps(ctx, &reader.optional("steps"));
     let wave = reader.optional("wave");
     reader.finish();
-    if via.is_some() && fields.values.choice("connections") == "stream" {
+    if via.is_some() && fields.get(keys::CONNECTIONS) == "stream" {
         let message = "`connections = \"stream\"` cannot be combined with `via`: proxied streams are not simulated";
         ctx.problems.report(Diagnostic::error(code::VALUE, message, from.place()));
     }
     // A request whose client has given up is never counted as lost, so the default must not hide slow requests.
-    let (mut lines, mut timeout) = (fields.to_toml_lines(), fields.values.span("timeout"));
+    let (mut lines, mut timeout) = (fields.to_toml_lines(), fields.get(keys::TIMEOUT));
     let slow_request = scope.apps[scope.app.index()].spec.slow_request();
-    if fields.location_if_set("timeout").is_none() && slow_request >= timeout {
+    if fields.location_if_set(keys::TIMEOUT.key).is_none() && slow_request >= timeout {
         timeout = (slow_request.min(MAX_DURATION) * 2).min(MAX_DURATION);
         lines.retain(|line| !line.starts_with("timeout "));
         lines.push(format!("timeout = \"{timeout}\"  # default: twice the workload's slowest request"));
@@ -106,19 +106,19 @@ fn read_client_group(
         via,
         connections: effective_connection_mode(read_client_connection_mode(values), place, target_app),
         place,
-        rate: values.rate("rps"),
+        rate: values.get(keys::RPS),
         steps,
         wave,
-        arrivals: match values.choice("arrivals") {
+        arrivals: match values.get(keys::ARRIVALS) {
             "constant" => Arrivals::Constant,
             _ => Arrivals::Poisson,
         },
         timeout,
-        retries: values.count("retries") as u32,
-        retry_backoff: values.span("retry_backoff"),
-        retry_budget: fields.setting_values_if_enabled("retry_budget").map(|values| values.ratio("retry_budget")),
-        idempotent: values.flag("idempotent"),
-        settling: match values.choice("mode") {
+        retries: values.get(keys::RETRIES),
+        retry_backoff: values.get(keys::RETRY_BACKOFF),
+        retry_budget: fields.optional(keys::RETRY_BUDGET),
+        idempotent: values.get(keys::IDEMPOTENT),
+        settling: match values.get(keys::MODE) {
             "per-request" => RequestModel::PerRequest,
             _ => RequestModel::Interval,
         },
@@ -126,10 +126,10 @@ fn read_client_group(
 }
 
 fn read_client_connection_mode(values: &SettingValues) -> Connections {
-    match values.choice("connections") {
-        "keep-alive" | "kept-alive" if values.choice("pool") == "last-used" => Connections::LastUsed,
-        "keep-alive" | "kept-alive" => Connections::KeptAlive { pool: values.count("pool_size") as u32 },
-        "stream" => Connections::Stream { count: values.count("streams") as u32 },
+    match values.get(keys::CONNECTIONS) {
+        "keep-alive" | "kept-alive" if values.get(keys::POOL) == "last-used" => Connections::LastUsed,
+        "keep-alive" | "kept-alive" => Connections::KeptAlive { pool: values.get(keys::POOL_SIZE) },
+        "stream" => Connections::Stream { count: values.get(keys::STREAMS) },
         _ => Connections::New,
     }
 }
@@ -229,7 +229,7 @@ fn read_request_rate_cycle(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option
         return None;
     }
     let fields = TableValues::read_or_defaults(&REQUEST_RATE_CYCLE_TABLE, item);
-    let wave = Wave { period: fields.values.span("period"), amplitude: fields.values.ratio("amplitude") };
+    let wave = Wave { period: fields.get(keys::WAVE_PERIOD), amplitude: fields.get(keys::WAVE_AMPLITUDE) };
     ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
     (wave.amplitude > Ratio::ZERO).then_some(wave)
 }

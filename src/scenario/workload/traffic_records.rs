@@ -1,30 +1,31 @@
 //! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
+use crate::base::{Rate, Ratio, Span};
 use crate::config::constructors::{
     bool_setting, count_setting, define_table, duration_setting, interval_setting, setting,
 };
-use crate::config::{Setting, SettingKind};
-use crate::scenario::settings::section::{OptionalSetting, TomlTableDefinition};
+use crate::config::{SettingKind, settings};
+use crate::scenario::settings::section::{Optional, TomlTableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps`, `wave`, `dns_queries` and `address_cache`.
 pub(crate) static CLIENT_GROUP_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "traffic",
     "A group of identical clients that send requests to the workload.",
-    &CLIENT_GROUP_SETTINGS,
+    CLIENT_GROUP_SETTINGS,
     &[CLIENT_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&OPTIONAL_RETRY_BUDGET]);
+.with_optional_keys(&[&RETRY_BUDGET.setting]);
 const CLIENT_DEFAULTS_CITATION: &str = "rollproof's choice: clients default to the simplest behaviour";
-static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
-    setting(
+settings! { pub(super) static CLIENT_GROUP_SETTINGS = [
+    CONNECTIONS: &str = setting(
         "connections",
         SettingKind::Choice(&["new", "keep-alive", "kept-alive", "stream"]),
         "\"new\"",
-        "How clients connect. `new`: one connection per request; `keep-alive` or `kept-alive`: a pool of \
-         keep-alive connections; `stream`: long-lived streams.",
+        "How clients connect. `new`: one connection per request; `keep-alive` or `kept-alive`: a pool of keep-alive \
+         connections; `stream`: long-lived streams.",
         CLIENT_DEFAULTS_CITATION,
     ),
-    setting(
+    POOL: &str = setting(
         "pool",
         SettingKind::Choice(&["fixed", "last-used"]),
         "\"fixed\"",
@@ -33,7 +34,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
          net/http, Apache HttpAsyncClient).",
         CLIENT_DEFAULTS_CITATION,
     ),
-    count_setting(
+    POOL_SIZE: u32 = count_setting(
         "pool_size",
         "connections",
         1..=100_000,
@@ -41,7 +42,7 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "Number of keep-alive connections per client, with `connections = \"keep-alive\"` and `pool = \"fixed\"`.",
         "Go net/http: DefaultMaxIdleConnsPerHost",
     ),
-    count_setting(
+    STREAMS: u32 = count_setting(
         "streams",
         "streams",
         1..=1_000_000,
@@ -49,29 +50,29 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
         CLIENT_DEFAULTS_CITATION,
     ),
-    setting(
+    RPS: Rate = setting(
         "rps",
         SettingKind::Rate,
         "10",
         "Total requests per second that the client group sends at the start of the run.",
         CLIENT_DEFAULTS_CITATION,
     ),
-    setting(
+    ARRIVALS: &str = setting(
         "arrivals",
         SettingKind::Choice(&["constant", "poisson"]),
         "\"poisson\"",
         "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
         "rollproof's choice: requests arrive as a Poisson process, because that models many independent clients",
     ),
-    interval_setting(
+    TIMEOUT: Span = interval_setting(
         "timeout",
         "\"5s\"",
         "Client timeout for a request or a connection attempt. If requests can take longer than the default, it is \
          twice the slowest request.",
-        "rollproof's choice: the client timeout is 5 s, because Go's HTTP client has no default and callers \
-         typically set a few seconds",
+        "rollproof's choice: the client timeout is 5 s, because Go's HTTP client has no default and callers typically \
+         set a few seconds",
     ),
-    count_setting(
+    RETRIES: u32 = count_setting(
         "retries",
         "tries",
         0..=100,
@@ -79,30 +80,30 @@ static CLIENT_GROUP_SETTINGS: [Setting; 11] = [
         "Maximum number of times that a client retries a failed request.",
         CLIENT_DEFAULTS_CITATION,
     ),
-    duration_setting(
+    RETRY_BACKOFF: Span = duration_setting(
         "retry_backoff",
         "\"100ms\"",
         "How long a client waits before it retries a failed request.",
         "gRPC retry design: its example sets initialBackoff to 0.1s",
     ),
-    bool_setting(
+    IDEMPOTENT: bool = bool_setting(
         "idempotent",
         "true",
-        "Whether requests are idempotent, so that the client library can resend one when a reused connection turns \
-         out to be closed.",
+        "Whether requests are idempotent, so that the client library can resend one when a reused connection turns out \
+         to be closed.",
         "Go net/http Transport: GET and HEAD requests count as idempotent",
     ),
-    setting(
+    MODE: &str = setting(
         "mode",
         SettingKind::Choice(&["interval", "per-request"]),
         "\"interval\"",
-        "How requests are simulated: `interval` counts them in aggregate between cluster state changes; \
-         `per-request` simulates each one.",
+        "How requests are simulated: `interval` counts them in aggregate between cluster state changes; `per-request` \
+         simulates each one.",
         "rollproof's choice: requests are counted in aggregate, because that is faster than simulating each one and \
          gives the same distribution",
     ),
-];
-static OPTIONAL_RETRY_BUDGET: OptionalSetting = setting(
+]}
+pub(super) const RETRY_BUDGET: Optional<Ratio> = setting(
     "retry_budget",
     SettingKind::Ratio,
     "0.2",
@@ -115,21 +116,21 @@ static OPTIONAL_RETRY_BUDGET: OptionalSetting = setting(
 pub(crate) static REQUEST_RATE_CYCLE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "wave",
     "A periodic variation of the request rate, such as a daily traffic cycle.",
-    &REQUEST_RATE_CYCLE_SETTINGS,
+    REQUEST_RATE_CYCLE_SETTINGS,
     &[CLIENT_DEFAULTS_CITATION],
 ));
-static REQUEST_RATE_CYCLE_SETTINGS: [Setting; 2] = [
-    interval_setting(
+settings! { pub(super) static REQUEST_RATE_CYCLE_SETTINGS = [
+    WAVE_PERIOD: Span = interval_setting(
         "period",
         "\"24h\"",
         "Length of one full traffic cycle.",
         "rollproof's choice: the request rate varies in a daily cycle",
     ),
-    setting(
+    WAVE_AMPLITUDE: Ratio = setting(
         "amplitude",
         SettingKind::Ratio,
         "0.5",
         "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
         CLIENT_DEFAULTS_CITATION,
     ),
-];
+]}

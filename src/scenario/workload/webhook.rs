@@ -3,7 +3,7 @@
 use super::parsed::ParsedWorkload;
 use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
-use crate::config::{Diagnostic, Item, Reader, Setting, SettingKind, code};
+use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
@@ -13,12 +13,12 @@ use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 pub(crate) static WEBHOOK_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "webhook",
     "An admission webhook that is served by the pods of a workload.",
-    &WEBHOOK_SETTINGS,
+    WEBHOOK_SETTINGS,
     &[WEBHOOK_DEFAULTS_CITATION],
 ));
 const WEBHOOK_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
-static WEBHOOK_SETTINGS: [Setting; 3] = [
-    setting(
+settings! { static WEBHOOK_SETTINGS = [
+    TYPE: &str = setting(
         "type",
         SettingKind::Choice(&["validating", "mutating"]),
         "\"validating\"",
@@ -26,7 +26,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
          called in parallel.",
         "rollproof's choice: a webhook is validating by default, because that type is more common",
     ),
-    setting(
+    FAILURE_POLICY: &str = setting(
         "failure_policy",
         SettingKind::Choice(&["Fail", "Ignore"]),
         "\"Fail\"",
@@ -34,14 +34,14 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
          (failurePolicy).",
         WEBHOOK_DEFAULTS_CITATION,
     ),
-    setting(
+    TIMEOUT: Span = setting(
         "timeout",
         SettingKind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
         "How long the API server waits for the webhook to respond (timeoutSeconds).",
         WEBHOOK_DEFAULTS_CITATION,
     ),
-];
+]}
 
 const WEBHOOK_RULE_OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "*"];
 const WEBHOOK_RULE_RESOURCES: [&str; 16] = [
@@ -109,11 +109,11 @@ fn read_webhook(
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(WebhookSpec {
         name,
-        mutating: fields.values.choice("type") == "mutating",
+        mutating: fields.get(TYPE) == "mutating",
         app,
         rules,
-        fails: fields.values.choice("failure_policy") == "Fail",
-        timeout: fields.values.span("timeout"),
+        fails: fields.get(FAILURE_POLICY) == "Fail",
+        timeout: fields.get(TIMEOUT),
         exempt,
     })
 }

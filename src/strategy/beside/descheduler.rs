@@ -3,8 +3,8 @@
 use super::entry::BackgroundActorEntry;
 use super::scheduling_snapshot::{NodeFreeCapacity, SchedulingSnapshot};
 use crate::base::{Collect, DynSort, Name, Span, Time};
-use crate::config::constructors::setting;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::{count_setting, setting};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
@@ -24,66 +24,61 @@ static DESCHEDULER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               the next cycle. It therefore competes with drains for allowed disruptions, and can move pods onto nodes \
               that are about to be drained. It never evicts critical pods and does not count cordoned nodes as \
               destinations.",
-    settings: &DESCHEDULER_SETTINGS,
+    settings: DESCHEDULER_SETTINGS,
     sources: &[DESCHEDULER_README_CITATION, "kubernetes-sigs/descheduler pkg/framework/plugins"],
 };
 
 const DESCHEDULER_README_CITATION: &str = "kubernetes-sigs/descheduler README.md";
 const DESCHEDULER_MANIFEST_CITATION: &str = "kubernetes-sigs/descheduler kubernetes/deployment/deployment.yaml";
-const PERCENT_SETTING_KIND: SettingKind = SettingKind::Count { min: 0, max: 100 };
 
-static DESCHEDULER_SETTINGS: [Setting; 6] = [
-    setting(
+settings! { static DESCHEDULER_SETTINGS = [
+    INTERVAL: Span = setting(
         "interval",
         SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
         "Time between descheduling cycles (--descheduling-interval).",
         DESCHEDULER_MANIFEST_CITATION,
     ),
-    setting(
+    REMOVE_DUPLICATES: bool = setting(
         "remove_duplicates",
         SettingKind::Bool,
         "true",
         "Whether the RemoveDuplicates plugin is enabled.",
         DESCHEDULER_README_CITATION,
     ),
-    setting(
+    LOW_NODE_UTILIZATION: bool = setting(
         "low_node_utilization",
         SettingKind::Bool,
         "true",
         "Whether the LowNodeUtilization plugin is enabled.",
         DESCHEDULER_README_CITATION,
     ),
-    setting(
+    TOPOLOGY_SPREAD: bool = setting(
         "topology_spread",
         SettingKind::Bool,
         "true",
         "Whether the RemovePodsViolatingTopologySpreadConstraint plugin is enabled.",
         DESCHEDULER_README_CITATION,
     ),
-    Setting {
-        unit: "percent",
-        ..setting(
-            "underused_below",
-            PERCENT_SETTING_KIND,
-            "20",
-            "A node is underutilized if its CPU requests, memory requests and pod count are all below this percentage \
-             of its capacity (thresholds).",
-            DESCHEDULER_README_CITATION,
-        )
-    },
-    Setting {
-        unit: "percent",
-        ..setting(
-            "overused_above",
-            PERCENT_SETTING_KIND,
-            "50",
-            "A node is overutilized if its CPU requests, memory requests or pod count exceed this percentage of its \
-             capacity (targetThresholds).",
-            DESCHEDULER_README_CITATION,
-        )
-    },
-];
+    UNDERUSED_BELOW: u32 = count_setting(
+        "underused_below",
+        "percent",
+        0..=100,
+        "20",
+        "A node is underutilized if its CPU requests, memory requests and pod count are all below this percentage of \
+         its capacity (thresholds).",
+        DESCHEDULER_README_CITATION,
+    ),
+    OVERUSED_ABOVE: u32 = count_setting(
+        "overused_above",
+        "percent",
+        0..=100,
+        "50",
+        "A node is overutilized if its CPU requests, memory requests or pod count exceed this percentage of its \
+         capacity (targetThresholds).",
+        DESCHEDULER_README_CITATION,
+    ),
+]}
 
 #[derive(Clone, Debug)]
 struct Descheduler {
@@ -99,12 +94,12 @@ struct Descheduler {
 impl Descheduler {
     fn new(values: &SettingValues) -> Descheduler {
         Descheduler {
-            interval: values.span("interval"),
-            remove_duplicates: values.flag("remove_duplicates"),
-            low_node_utilization: values.flag("low_node_utilization"),
-            topology_spread: values.flag("topology_spread"),
-            underutilized_percent: values.count("underused_below") as u32,
-            overutilized_percent: values.count("overused_above") as u32,
+            interval: values.get(INTERVAL),
+            remove_duplicates: values.get(REMOVE_DUPLICATES),
+            low_node_utilization: values.get(LOW_NODE_UTILIZATION),
+            topology_spread: values.get(TOPOLOGY_SPREAD),
+            underutilized_percent: values.get(UNDERUSED_BELOW),
+            overutilized_percent: values.get(OVERUSED_ABOVE),
             command_ids: CommandIds::default(),
         }
     }

@@ -2,9 +2,9 @@
 
 use super::entry::BackgroundActorEntry;
 use super::node_repair::NodeRepairController;
-use crate::base::Span;
+use crate::base::{Ratio, Span};
 use crate::config::constructors::setting;
-use crate::config::{CatalogEntry, Setting, SettingKind};
+use crate::config::{CatalogEntry, SettingKind, settings};
 
 pub(super) static MACHINE_HEALTH_CHECK_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
     entry: &MACHINE_HEALTH_CHECK_CATALOG_ENTRY,
@@ -19,15 +19,15 @@ static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               unhealthy fraction of a node group exceeds `max_unhealthy`. Control-plane nodes are remediated one at a \
               time, and only while the remaining etcd members have quorum. If booting takes longer than \
               `node_startup_timeout`, every new Machine is deleted before it can join.",
-    settings: &MACHINE_HEALTH_CHECK_SETTINGS,
+    settings: MACHINE_HEALTH_CHECK_SETTINGS,
     sources: &[CLUSTER_API_BOOK_CITATION, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
 };
 
 const CLUSTER_API_BOOK_CITATION: &str = "The Cluster API Book, Configure a MachineHealthCheck";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
-static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
-    setting(
+settings! { pub(super) static MACHINE_HEALTH_CHECK_SETTINGS = [
+    UNHEALTHY_AFTER: Span = setting(
         "unhealthy_after",
         DURATION_SETTING_KIND,
         "\"300s\"",
@@ -35,32 +35,32 @@ static MACHINE_HEALTH_CHECK_SETTINGS: [Setting; 5] = [
          unhealthyConditions).",
         CLUSTER_API_BOOK_CITATION,
     ),
-    setting(
+    NODE_STARTUP_TIMEOUT: Span = setting(
         "node_startup_timeout",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
         CLUSTER_API_BOOK_CITATION,
     ),
-    setting(
+    MAX_UNHEALTHY: Ratio = setting(
         "max_unhealthy",
         SettingKind::Ratio,
         "1.0",
         "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
         CLUSTER_API_BOOK_CITATION,
     ),
-    setting(
+    NODE_DRAIN_TIMEOUT: Span = setting(
         "node_drain_timeout",
         DURATION_SETTING_KIND,
         "\"0s\"",
         "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
         CLUSTER_API_BOOK_CITATION,
     ),
-    setting(
+    MASTERS: bool = setting(
         "masters",
         SettingKind::Bool,
         "false",
         "Whether control-plane nodes are also remediated.",
         CLUSTER_API_BOOK_CITATION,
     ),
-];
+]}

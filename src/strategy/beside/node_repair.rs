@@ -2,12 +2,12 @@
 //! long.
 
 use super::entry::BackgroundActorEntry;
+use super::machine_health_check as health_check;
 use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::constructors::{count_setting, setting};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::drain::{Drain, DrainSettings};
-use crate::strategy::machinery::unless_zero;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{MasterId, NodeId, PoolId};
 use crate::world::messages::{Command, CommandResponse, ControlPlaneProcess, Instance, ReportedState, WatchedState};
@@ -40,7 +40,7 @@ static GKE_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          reporting. The drain respects PodDisruptionBudgets. After `drain_limit`, the instance is deleted even if \
          pods remain, and its node group launches a replacement. If an admission webhook blocks kubelet status \
          updates, auto-repair keeps recreating healthy nodes.",
-    settings: &GKE_AUTO_REPAIR_SETTINGS,
+    settings: GKE_AUTO_REPAIR_SETTINGS,
     sources: &[
         GKE_AUTO_REPAIR_CITATION,
         "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)",
@@ -53,7 +53,7 @@ static AKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          each repair action, AKS waits for the time set in `between` before it tries the next. The last action \
          replaces the instance. If the new instance does not become Ready either, the sequence is repeated, up to \
          three times in total, and the node is then left for manual repair.",
-    settings: &AKS_AUTO_REPAIR_SETTINGS,
+    settings: AKS_AUTO_REPAIR_SETTINGS,
     sources: &[AKS_AUTO_REPAIR_CITATION],
 };
 static EKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -61,7 +61,7 @@ static EKS_AUTO_REPAIR_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     about: "EKS node auto-repair: drains (for up to 15 minutes) and replaces a node that is NotReady for 30 minutes.",
     details: "EKS node auto-repair stops in a node group with more than five nodes while the fraction of unhealthy \
               nodes exceeds `max_unhealthy`.",
-    settings: &EKS_AUTO_REPAIR_SETTINGS,
+    settings: EKS_AUTO_REPAIR_SETTINGS,
     sources: &[EKS_AUTO_REPAIR_CITATION],
 };
 
@@ -93,55 +93,71 @@ const REPAIR_ACTION_DELAY_SETTING: Setting = setting(
     "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
 );
 
-const fn repair_concurrency_setting(default: &'static str, source: &'static str) -> Setting {
+const fn repair_concurrency_setting(key: &'static str, default: &'static str, source: &'static str) -> Setting {
     let about = "Maximum number of nodes repaired at the same time.";
-    count_setting("at_once", "nodes", 1..=100_000, default, about, source)
+    count_setting(key, "nodes", 1..=100_000, default, about, source)
 }
 
-const fn unhealthy_after_setting(default: &'static str, source: &'static str) -> Setting {
-    setting("unhealthy_after", DURATION_SETTING_KIND, default, UNHEALTHY_AFTER_SETTING_HELP, source)
+const fn unhealthy_after_setting(key: &'static str, default: &'static str, source: &'static str) -> Setting {
+    setting(key, DURATION_SETTING_KIND, default, UNHEALTHY_AFTER_SETTING_HELP, source)
 }
 
-const fn max_unhealthy_setting(default: &'static str, source: &'static str) -> Setting {
-    setting("max_unhealthy", SettingKind::Ratio, default, MAX_UNHEALTHY_NODES_HELP, source)
+const fn max_unhealthy_setting(key: &'static str, default: &'static str, source: &'static str) -> Setting {
+    setting(key, SettingKind::Ratio, default, MAX_UNHEALTHY_NODES_HELP, source)
 }
 
-static GKE_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    unhealthy_after_setting("\"10m\"", GKE_AUTO_REPAIR_CITATION),
-    setting("drain_limit", DURATION_SETTING_KIND, "\"1h\"", DRAIN_TIME_LIMIT_SETTING_HELP, GKE_AUTO_REPAIR_CITATION),
-    REPAIR_ACTION_DELAY_SETTING,
-    max_unhealthy_setting("1.0", "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented"),
-    repair_concurrency_setting(
-        "1",
-        "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
-         might repair the nodes in parallel\"",
+settings! { static GKE_AUTO_REPAIR_SETTINGS = [
+    UNHEALTHY_AFTER: Span = unhealthy_after_setting("unhealthy_after", "\"10m\"", GKE_AUTO_REPAIR_CITATION),
+    DRAIN_LIMIT: Span = setting(
+        "drain_limit",
+        DURATION_SETTING_KIND,
+        "\"1h\"",
+        DRAIN_TIME_LIMIT_SETTING_HELP,
+        GKE_AUTO_REPAIR_CITATION,
     ),
-];
-static AKS_AUTO_REPAIR_SETTINGS: [Setting; 4] = [
-    unhealthy_after_setting("\"10m\"", AKS_AUTO_REPAIR_CITATION),
+    BETWEEN: Span = REPAIR_ACTION_DELAY_SETTING,
+    MAX_UNHEALTHY: Ratio = max_unhealthy_setting(
+        "max_unhealthy",
+        "1.0",
+        "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
+    ),
+    AT_ONCE: u32 = repair_concurrency_setting(
+        "at_once",
+        "1",
+        "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE might \
+         repair the nodes in parallel\"",
+    ),
+]}
+static AKS_AUTO_REPAIR_SETTINGS: &[Setting] = &[
+    unhealthy_after_setting(UNHEALTHY_AFTER.key, "\"10m\"", AKS_AUTO_REPAIR_CITATION),
     setting(
-        "between",
+        BETWEEN.key,
         DURATION_SETTING_KIND,
         "\"10m\"",
         REPAIR_ACTION_DELAY_SETTING_HELP,
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
          first one",
     ),
-    max_unhealthy_setting("1.0", "AKS documents no fraction of unhealthy nodes at which auto-repair stops"),
-    repair_concurrency_setting("100", "AKS documents no limit on the number of concurrent node repairs"),
+    max_unhealthy_setting(
+        MAX_UNHEALTHY.key,
+        "1.0",
+        "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
+    ),
+    repair_concurrency_setting(AT_ONCE.key, "100", "AKS documents no limit on the number of concurrent node repairs"),
 ];
-static EKS_AUTO_REPAIR_SETTINGS: [Setting; 5] = [
-    unhealthy_after_setting("\"30m\"", EKS_AUTO_REPAIR_CITATION),
+static EKS_AUTO_REPAIR_SETTINGS: &[Setting] = &[
+    unhealthy_after_setting(UNHEALTHY_AFTER.key, "\"30m\"", EKS_AUTO_REPAIR_CITATION),
     setting(
-        "drain_limit",
+        DRAIN_LIMIT.key,
         DURATION_SETTING_KIND,
         "\"15m\"",
         DRAIN_TIME_LIMIT_SETTING_HELP,
         "EKS user guide, managed node groups drain for 15 minutes",
     ),
     REPAIR_ACTION_DELAY_SETTING,
-    max_unhealthy_setting("0.2", EKS_AUTO_REPAIR_CITATION),
+    max_unhealthy_setting(MAX_UNHEALTHY.key, "0.2", EKS_AUTO_REPAIR_CITATION),
     repair_concurrency_setting(
+        AT_ONCE.key,
         "1",
         "rollproof's estimate of the number of concurrent node repairs: one node at a time",
     ),
@@ -193,16 +209,16 @@ pub(super) struct NodeRepairController {
 
 impl NodeRepairController {
     fn new(values: &SettingValues, actions: &'static [RepairAction]) -> NodeRepairController {
-        let limit = actions.contains(&RepairAction::Drain).then(|| values.span("drain_limit"));
+        let limit = actions.contains(&RepairAction::Drain).then(|| values.get(DRAIN_LIMIT));
         NodeRepairController {
             actions,
-            unhealthy_after: values.span("unhealthy_after"),
+            unhealthy_after: values.get(UNHEALTHY_AFTER),
             node_startup_timeout: None,
             drain: DrainSettings { timeout: limit, ..DrainSettings::new() },
-            delay_between_actions: values.span("between"),
-            max_unhealthy: values.ratio("max_unhealthy"),
+            delay_between_actions: values.get(BETWEEN),
+            max_unhealthy: values.get(MAX_UNHEALTHY),
             small_group_max_nodes: SMALL_NODE_GROUP_MAX_NODES,
-            max_concurrent_repairs: values.count("at_once") as usize,
+            max_concurrent_repairs: values.get(AT_ONCE) as usize,
             repairs_control_plane: false,
             command_ids: CommandIds::default(),
             repairs: Vec::new(),
@@ -215,17 +231,17 @@ impl NodeRepairController {
     /// Creates a Cluster API MachineHealthCheck, which also repairs instances that never register and, optionally,
     /// control-plane nodes.
     pub(super) fn capi_machine_health_check(values: &SettingValues) -> NodeRepairController {
-        let timeout = unless_zero(values, "node_drain_timeout");
+        let timeout = values.nonzero(health_check::NODE_DRAIN_TIMEOUT);
         NodeRepairController {
             actions: &[RepairAction::Drain, RepairAction::Replace],
-            unhealthy_after: values.span("unhealthy_after"),
-            node_startup_timeout: Some(values.span("node_startup_timeout")),
+            unhealthy_after: values.get(health_check::UNHEALTHY_AFTER),
+            node_startup_timeout: Some(values.get(health_check::NODE_STARTUP_TIMEOUT)),
             drain: DrainSettings { timeout, ..DrainSettings::new() },
-            delay_between_actions: values.span("node_startup_timeout"),
-            max_unhealthy: values.ratio("max_unhealthy"),
+            delay_between_actions: values.get(health_check::NODE_STARTUP_TIMEOUT),
+            max_unhealthy: values.get(health_check::MAX_UNHEALTHY),
             small_group_max_nodes: 0,
             max_concurrent_repairs: usize::MAX,
-            repairs_control_plane: values.flag("masters"),
+            repairs_control_plane: values.get(health_check::MASTERS),
             command_ids: CommandIds::default(),
             repairs: Vec::new(),
             max_repair_rounds: usize::MAX,

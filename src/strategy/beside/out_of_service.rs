@@ -3,7 +3,7 @@
 use super::entry::BackgroundActorEntry;
 use crate::base::{Span, Time};
 use crate::config::constructors::setting;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::messages::{Command, CommandResponse, ReportedState, WatchedState};
@@ -24,7 +24,7 @@ static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          taint, those pods remain until the node recovers or its Node object is deleted. In a real cluster, an \
          operator or a controller such as Self Node Remediation applies the taint. The taint is removed when the \
          node is Ready again.",
-    settings: &OUT_OF_SERVICE_TAINT_SETTINGS,
+    settings: OUT_OF_SERVICE_TAINT_SETTINGS,
     sources: &[NON_GRACEFUL_SHUTDOWN_CITATION, "KEP-2268"],
 };
 
@@ -33,13 +33,15 @@ const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZE
 /// Polling interval for node health. Estimate.
 const NODE_HEALTH_POLL_INTERVAL: Span = Span::secs(10);
 
-static OUT_OF_SERVICE_TAINT_SETTINGS: [Setting; 1] = [setting(
-    "unhealthy_after",
-    DURATION_SETTING_KIND,
-    "\"300s\"",
-    "How long a node must be NotReady before it gets the out-of-service taint.",
-    "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",
-)];
+settings! { static OUT_OF_SERVICE_TAINT_SETTINGS = [
+    UNHEALTHY_AFTER: Span = setting(
+        "unhealthy_after",
+        DURATION_SETTING_KIND,
+        "\"300s\"",
+        "How long a node must be NotReady before it gets the out-of-service taint.",
+        "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",
+    ),
+]}
 
 #[derive(Clone, Debug)]
 struct OutOfServiceTainter {
@@ -49,7 +51,7 @@ struct OutOfServiceTainter {
 
 impl OutOfServiceTainter {
     fn new(values: &SettingValues) -> OutOfServiceTainter {
-        OutOfServiceTainter { unhealthy_after: values.span("unhealthy_after"), command_ids: CommandIds::default() }
+        OutOfServiceTainter { unhealthy_after: values.get(UNHEALTHY_AFTER), command_ids: CommandIds::default() }
     }
 
     /// Returns when the node is due to be tainted, or `None` if it is Ready or already tainted.

@@ -4,7 +4,7 @@
 use super::entry::BackgroundActorEntry;
 use crate::base::{Collect, Name, Span, Time};
 use crate::config::constructors::setting;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::drain::{Drain, DrainSettings};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -38,7 +38,7 @@ static EC2_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "ec2-spot",
     about: "EC2 Spot interruptions: the node is drained during a two-minute notice, then terminated.",
     details: SPOT_INTERRUPTION_DESCRIPTION,
-    settings: &EC2_SPOT_SETTINGS,
+    settings: EC2_SPOT_SETTINGS,
     sources: &[
         "Amazon EC2 user guide, Spot Instance interruption notices",
         "aws/aws-node-termination-handler README; EKS managed node groups and Karpenter do the same",
@@ -48,67 +48,66 @@ static GCE_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "gce-spot",
     about: "Compute Engine Spot VM preemption: 30 s notice, of which pods get 15 s to shut down.",
     details: SPOT_INTERRUPTION_DESCRIPTION,
-    settings: &GCE_SPOT_SETTINGS,
+    settings: GCE_SPOT_SETTINGS,
     sources: &["GKE documentation, Spot VMs: graceful node shutdown, 15 s for non-critical pods"],
 };
 static AZURE_SPOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "azure-spot",
     about: "Azure Spot VM eviction: 30 s notice, during which AKS does not drain the node by itself.",
     details: SPOT_INTERRUPTION_DESCRIPTION,
-    settings: &AZURE_SPOT_SETTINGS,
+    settings: AZURE_SPOT_SETTINGS,
     sources: &["Azure documentation, Scheduled Events: Preempt, 30 s", "Azure/AKS issue 3528"],
 };
 
-static EC2_SPOT_SETTINGS: [Setting; 4] =
-    spot_interruption_settings("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices", "true");
-static GCE_SPOT_SETTINGS: [Setting; 4] = spot_interruption_settings(
+static EC2_SPOT_SETTINGS: &[Setting] =
+    &spot_interruption_settings("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices", "true");
+static GCE_SPOT_SETTINGS: &[Setting] = &spot_interruption_settings(
     "\"15s\"",
     "GKE documentation, Spot VMs: 30 s, minus 15 s reserved for critical pods",
     "true",
 );
-static AZURE_SPOT_SETTINGS: [Setting; 4] =
-    spot_interruption_settings("\"30s\"", "Azure documentation, Scheduled Events: Preempt", "false");
+static AZURE_SPOT_SETTINGS: &[Setting] =
+    &spot_interruption_settings("\"30s\"", "Azure documentation, Scheduled Events: Preempt", "false");
 
-const fn spot_interruption_settings(
+const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
+const SPOT_INTERRUPTION_TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during \
+    an upgrade, because real ones are unpredictable";
+
+settings! { const fn spot_interruption_settings(
     notice_default: &'static str,
     notice_source: &'static str,
     handled_default: &'static str,
-) -> [Setting; 4] {
-    const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-    const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const SPOT_INTERRUPTION_TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during \
-        an upgrade, because real ones are unpredictable";
-    [
-        setting(
-            "first",
-            DURATION_SETTING_KIND,
-            "\"5m\"",
-            "Time from the start of the run to the first spot interruption notice.",
-            SPOT_INTERRUPTION_TIMING_CITATION,
-        ),
-        setting(
-            "every",
-            INTERVAL_SETTING_KIND,
-            "\"30m\"",
-            "Time between spot interruption notices.",
-            SPOT_INTERRUPTION_TIMING_CITATION,
-        ),
-        setting(
-            "notice",
-            DURATION_SETTING_KIND,
-            notice_default,
-            "Time from the interruption notice until the instance is terminated.",
-            notice_source,
-        ),
-        setting(
-            "handled",
-            SettingKind::Bool,
-            handled_default,
-            "Whether a termination handler drains the node during the notice period.",
-            notice_source,
-        ),
-    ]
-}
+) = [
+    FIRST: Span = setting(
+        "first",
+        DURATION_SETTING_KIND,
+        "\"5m\"",
+        "Time from the start of the run to the first spot interruption notice.",
+        SPOT_INTERRUPTION_TIMING_CITATION,
+    ),
+    EVERY: Span = setting(
+        "every",
+        INTERVAL_SETTING_KIND,
+        "\"30m\"",
+        "Time between spot interruption notices.",
+        SPOT_INTERRUPTION_TIMING_CITATION,
+    ),
+    NOTICE: Span = setting(
+        "notice",
+        DURATION_SETTING_KIND,
+        notice_default,
+        "Time from the interruption notice until the instance is terminated.",
+        notice_source,
+    ),
+    HANDLED: bool = setting(
+        "handled",
+        SettingKind::Bool,
+        handled_default,
+        "Whether a termination handler drains the node during the notice period.",
+        notice_source,
+    ),
+]}
 
 #[derive(Clone, Debug)]
 struct InterruptedNode {
@@ -132,10 +131,10 @@ struct SpotInterruptionSimulator {
 impl SpotInterruptionSimulator {
     fn new(values: &SettingValues) -> SpotInterruptionSimulator {
         SpotInterruptionSimulator {
-            next_notice_at: Time::ZERO + values.span("first"),
-            interval: values.span("every"),
-            notice_period: values.span("notice"),
-            has_termination_handler: values.flag("handled"),
+            next_notice_at: Time::ZERO + values.get(FIRST),
+            interval: values.get(EVERY),
+            notice_period: values.get(NOTICE),
+            has_termination_handler: values.get(HANDLED),
             notice_count: 0,
             interrupted_nodes: Vec::new(),
             command_ids: CommandIds::default(),

@@ -3,7 +3,7 @@
 //! Whether a single value is in range is not checked here: each `Setting` declares its own limits.
 
 use crate::base::{IntOrPercent, Span};
-use crate::config::{Diagnostic, InputLocation, SettingValues, Severity, code};
+use crate::config::{Diagnostic, Handle, InputLocation, SettingValues, Severity, code};
 
 /// The shortest maintenance window that GKE considers and AKS recommends. Sources: GKE documentation, "Configure
 /// maintenance windows and exclusions"; AKS documentation, planned-maintenance.
@@ -33,30 +33,40 @@ impl ToolSettingProblem {
     }
 }
 
-pub(crate) fn check_nonzero(values: &SettingValues, key: &'static str) -> Option<ToolSettingProblem> {
+pub(crate) fn check_nonzero(values: &SettingValues, amount: Handle<IntOrPercent>) -> Option<ToolSettingProblem> {
+    let key = amount.key;
     let message = || format!("`{key}` cannot be 0 with strategy `{}`", values.entry().name);
-    is_zero(values.int_or_percent(key))
-        .then(|| ToolSettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
+    is_zero(values.get(amount)).then(|| ToolSettingProblem::error(key, message(), "set it to at least 1 or \"1%\""))
 }
 
 /// Reports a problem if the surge and the number of unavailable nodes are both zero, so that no node could be upgraded.
-pub(crate) fn check_progress(values: &SettingValues, tool: &str) -> Option<ToolSettingProblem> {
-    let is_stuck = is_zero(values.int_or_percent("max_surge")) && is_zero(values.int_or_percent("max_unavailable"));
-    let message = format!("{tool} does not allow both `max_surge` and `max_unavailable` to be 0");
-    is_stuck.then(|| ToolSettingProblem::error("max_surge", message, "set one of them to at least 1"))
+pub(crate) fn check_progress(
+    values: &SettingValues,
+    surge: Handle<IntOrPercent>,
+    unavailable: Handle<IntOrPercent>,
+    tool: &str,
+) -> Option<ToolSettingProblem> {
+    let is_stuck = is_zero(values.get(surge)) && is_zero(values.get(unavailable));
+    let message = format!("{tool} does not allow both `{}` and `{}` to be 0", surge.key, unavailable.key);
+    is_stuck.then(|| ToolSettingProblem::error(surge.key, message, "set one of them to at least 1"))
 }
 
 /// Like [`check_progress`], for a tool that is simulated with one unavailable node in that case.
-pub(crate) fn warn_progress(values: &SettingValues, tool: &str) -> Option<ToolSettingProblem> {
-    let error = check_progress(values, tool)?;
-    let message = format!("{}; `max_unavailable` is simulated as 1", error.message);
+pub(crate) fn warn_progress(
+    values: &SettingValues,
+    surge: Handle<IntOrPercent>,
+    unavailable: Handle<IntOrPercent>,
+    tool: &str,
+) -> Option<ToolSettingProblem> {
+    let error = check_progress(values, surge, unavailable, tool)?;
+    let message = format!("{}; `{}` is simulated as 1", error.message, unavailable.key);
     Some(ToolSettingProblem { severity: Severity::Warning, message, ..error })
 }
 
 /// Warns about a maintenance window that is too short. This is not an error, because the simulation still shows how
 /// many hours the upgrade needs.
-pub(crate) fn check_window(values: &SettingValues, key: &'static str) -> Option<ToolSettingProblem> {
-    let lasts = values.span(key);
+pub(crate) fn check_window(values: &SettingValues, length: Handle<Span>) -> Option<ToolSettingProblem> {
+    let (key, lasts) = (length.key, values.get(length));
     let message = format!(
         "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW_DURATION}, but `{key}` is \
          {lasts}"

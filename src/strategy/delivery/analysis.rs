@@ -4,9 +4,9 @@
 //! failed (binomial). It uses the current rates, which is accurate if the traffic weights were constant during the
 //! window. Requests that never reached a pod are not counted.
 
-use crate::base::{Name, Span, Time};
+use crate::base::{Name, Ratio, Span, Time};
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{Setting, SettingKind, SettingValues};
+use crate::config::{Handle, Setting, SettingKind, SettingValues};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{AppId, SetId};
 use crate::world::purpose::Purpose;
@@ -70,10 +70,18 @@ pub const MAX_P99: Setting = Setting {
     source: "argo-rollouts: only explicitly configured metrics are checked",
 };
 
+const QUERY_WINDOW: Handle<Span> = Handle::of(&WINDOW);
+const ERROR_THRESHOLD: Handle<Ratio> = Handle::of(&MAX_ERRORS);
+const P99_THRESHOLD: Handle<Span> = Handle::of(&MAX_P99);
+
 impl AnalysisThresholds {
     /// Reads a rollout analysis's thresholds from the `max_errors`, `max_p99` and `window` settings.
     pub fn of(values: &SettingValues) -> Self {
-        Self { errors: values.ratio("max_errors").as_f64(), p99: values.span("max_p99"), window: values.span("window") }
+        Self {
+            errors: values.get(ERROR_THRESHOLD).as_f64(),
+            p99: values.get(P99_THRESHOLD),
+            window: values.get(QUERY_WINDOW),
+        }
     }
 
     /// Measures the error rate and latency of ReplicaSet `set`, and compares them with these thresholds. The rollout's
@@ -124,7 +132,7 @@ pub struct AnalysisConfig {
 /// Fails if `interval` is positive but below one second. Source: argo-rollouts `utils/analysis/helpers.go`,
 /// `ValidateMetric`: more than one measurement needs an interval.
 pub fn series_check(values: &SettingValues) -> Result<(), String> {
-    let interval = values.span("interval");
+    let interval = values.get(super::argo_settings::INTERVAL);
     if !interval.is_zero() && interval < MIN_ROLLOUT_ANALYSIS_INTERVAL {
         return Err("`interval` must be at least 1s, or 0s for a single measurement".to_owned());
     }

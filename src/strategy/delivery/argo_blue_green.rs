@@ -7,7 +7,7 @@ use super::analysis::{
     AnalysisConfig, AnalysisStatus, MAX_ERRORS, MAX_P99, RolloutAnalysisTarget, RunningAnalysis, WINDOW, series_check,
 };
 use super::argo_settings::{
-    ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
+    self as keys, ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE_ABORT_SETTING, PROGRESS_DEADLINE_SETTING, read_metric_analysis_config,
 };
@@ -16,7 +16,7 @@ use super::hand::SerialWrites;
 use super::{DeliveryEntry, RolloutRequest};
 use crate::base::{Name, Span, Time};
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
@@ -44,7 +44,7 @@ static ARGO_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               failed post-promotion analysis switches the selector back. The inactive ReplicaSet is scaled down after \
               its delay. Pre-promotion analysis is not simulated, because the preview receives no client traffic to \
               measure.",
-    settings: &ARGO_BLUE_GREEN_SETTINGS,
+    settings: ARGO_BLUE_GREEN_SETTINGS,
     sources: &[ARGO_BLUE_GREEN_CITATION, "argo-rollouts rollout/bluegreen.go"],
 };
 
@@ -75,10 +75,10 @@ pub(super) const POST_PROMOTION_ANALYSIS_SETTING: Setting = Setting {
     source: ARGO_BLUE_GREEN_CITATION,
 };
 
-static ARGO_BLUE_GREEN_SETTINGS: [Setting; 14] = [
-    AUTO_PROMOTION_SETTING,
-    AUTO_PROMOTION_DELAY_SETTING,
-    POST_PROMOTION_ANALYSIS_SETTING,
+settings! { static ARGO_BLUE_GREEN_SETTINGS = [
+    AUTO_PROMOTION: bool = AUTO_PROMOTION_SETTING,
+    AUTO_PROMOTION_AFTER: Span = AUTO_PROMOTION_DELAY_SETTING,
+    POST_ANALYSIS: bool = POST_PROMOTION_ANALYSIS_SETTING,
     ANALYSIS_INTERVAL_SETTING,
     ANALYSIS_MEASUREMENTS_SETTING,
     ANALYSIS_FAILURE_LIMIT_SETTING,
@@ -90,7 +90,7 @@ static ARGO_BLUE_GREEN_SETTINGS: [Setting; 14] = [
     ABORT_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE_SETTING,
     PROGRESS_DEADLINE_ABORT_SETTING,
-];
+]}
 
 #[derive(Clone, Debug)]
 struct BlueGreenSettings {
@@ -140,14 +140,14 @@ pub(super) struct BlueGreenController {
 impl BlueGreenController {
     pub(super) fn new(request: &RolloutRequest, values: &SettingValues) -> BlueGreenController {
         let settings = BlueGreenSettings {
-            auto_promotion: values.flag("auto_promotion"),
-            auto_promotion_delay: values.span("auto_promotion_after"),
-            post_promotion_analysis: values.flag("post_analysis"),
+            auto_promotion: values.get(AUTO_PROMOTION),
+            auto_promotion_delay: values.get(AUTO_PROMOTION_AFTER),
+            post_promotion_analysis: values.get(POST_ANALYSIS),
             analysis: read_metric_analysis_config(values),
-            scale_down_delay: values.span("scale_down_delay"),
-            abort_scale_down_delay: values.span("abort_scale_down_delay"),
-            progress_deadline: values.span("progress_deadline"),
-            aborts_at_deadline: values.flag("progress_deadline_abort"),
+            scale_down_delay: values.get(keys::SCALE_DOWN_DELAY),
+            abort_scale_down_delay: values.get(keys::ABORT_SCALE_DOWN_DELAY),
+            progress_deadline: values.get(keys::PROGRESS_DEADLINE),
+            aborts_at_deadline: values.get(keys::PROGRESS_DEADLINE_ABORT),
         };
         BlueGreenController {
             request: request.clone(),

@@ -1,7 +1,7 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
 use super::analysis::{AnalysisConfig, AnalysisStatus, RolloutAnalysisTarget, RunningAnalysis, series_check};
-use super::argo_settings::{ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
+use super::argo_settings::{self as keys, ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
 use super::counts::{ReplicaSetCounts, RolloutScalingLimits, TargetReplicas, count, split};
 use super::hand::SerialWrites;
 use super::steps::{CanaryStep, steps};
@@ -23,8 +23,8 @@ pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
 };
 
 fn validate_canary_settings(values: &SettingValues) -> Result<(), String> {
-    steps(values.text("steps"))?;
-    if values.flag("background") && values.span("interval").is_zero() {
+    steps(&values.get(keys::STEPS))?;
+    if values.get(keys::BACKGROUND) && values.get(keys::INTERVAL).is_zero() {
         let why = "`background` requires a non-zero `interval`; otherwise the analysis would take only one measurement";
         return Err(why.to_owned());
     }
@@ -102,18 +102,18 @@ enum ReconcileResult {
 impl CanaryController {
     fn new(request: &RolloutRequest, values: &SettingValues) -> CanaryController {
         let settings = CanarySettings {
-            steps: steps(values.text("steps")).unwrap_or_default(),
-            has_traffic_router: values.choice("router") == "mesh",
-            max_surge: values.int_or_percent("max_surge"),
-            max_unavailable: values.int_or_percent("max_unavailable"),
-            dynamic_stable_scale: values.flag("dynamic_stable_scale"),
-            has_background_analysis: values.flag("background"),
+            steps: steps(&values.get(keys::STEPS)).unwrap_or_default(),
+            has_traffic_router: values.get(keys::ROUTER) == "mesh",
+            max_surge: values.get(keys::MAX_SURGE),
+            max_unavailable: values.get(keys::MAX_UNAVAILABLE),
+            dynamic_stable_scale: values.get(keys::DYNAMIC_STABLE_SCALE),
+            has_background_analysis: values.get(keys::BACKGROUND),
             analysis: read_metric_analysis_config(values),
-            scale_down_delay: values.span("scale_down_delay"),
-            abort_delay: values.span("abort_scale_down_delay"),
-            progress_deadline: values.span("progress_deadline"),
-            aborts_at_deadline: values.flag("progress_deadline_abort"),
-            min_ready: values.span("min_ready"),
+            scale_down_delay: values.get(keys::SCALE_DOWN_DELAY),
+            abort_delay: values.get(keys::ABORT_SCALE_DOWN_DELAY),
+            progress_deadline: values.get(keys::PROGRESS_DEADLINE),
+            aborts_at_deadline: values.get(keys::PROGRESS_DEADLINE_ABORT),
+            min_ready: values.get(keys::MIN_READY),
         };
         CanaryController {
             request: request.clone(),

@@ -1,8 +1,9 @@
 //! Description and settings of `argo-canary`. The blue-green strategies share the analysis and deadline settings.
 
 use super::analysis::{AnalysisConfig, AnalysisThresholds, MAX_ERRORS, MAX_P99, WINDOW};
-use crate::config::constructors::{bool_setting, duration_setting};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::constructors::{bool_setting, duration_setting, setting};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 
 const ARGO_ROLLOUT_SPEC_CITATION: &str = "argo-rollouts docs/features/specification.md";
 /// Citation for the maxSurge and maxUnavailable defaults. Argo's specification gives 1 for both, but its code uses 25%.
@@ -22,7 +23,7 @@ pub(super) static ARGO_CANARY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               one). The rollout then stays Degraded until it is retried manually. Exceeding the progress deadline \
               only marks the rollout Degraded, unless `progress_deadline_abort` is set. Not simulated: experiments, \
               header routing, mirroring and inconclusive metrics.",
-    settings: &ARGO_CANARY_SETTINGS,
+    settings: ARGO_CANARY_SETTINGS,
     sources: &[
         "argo-rollouts docs/features/canary.md, analysis.md, scaledown-aborted-rs.md",
         "argo-rollouts utils/replicaset/canary.go",
@@ -85,81 +86,77 @@ pub(super) const PROGRESS_DEADLINE_ABORT_SETTING: Setting = bool_setting(
     ARGO_ROLLOUT_SPEC_CITATION,
 );
 
-static ARGO_CANARY_SETTINGS: [Setting; 18] = [
-    Setting {
-        key: "steps",
-        about: "Comma-separated canary steps: `weight N` (percent of traffic), `pause 1m`, `pause` (until promoted \
-                manually), `analysis`, `scale N` (canary replicas).",
-        kind: SettingKind::Text,
-        default: "\"weight 20, analysis, weight 40, pause 10s, weight 60, pause 10s, weight 80, pause 10s\"",
-        unit: "",
-        source: "argo-rollouts docs/getting-started.md, with an analysis in place of its first pause",
-    },
-    Setting {
-        key: "router",
-        about: "How traffic is split: `none` approximates weights with pod counts; `mesh` uses a traffic router for \
-                all clients.",
-        kind: SettingKind::Choice(&["none", "mesh"]),
-        default: "\"none\"",
-        unit: "",
-        source: "argo-rollouts docs/features/traffic-management/index.md",
-    },
-    Setting {
-        key: "max_surge",
-        about: "Maximum number of pods above the desired replica count (maxSurge). Percentages round up. Ignored with \
-                a traffic router.",
-        kind: SettingKind::IntOrPercent,
-        default: "\"25%\"",
-        unit: "",
-        source: ARGO_DEFAULTS_CITATION,
-    },
-    Setting {
-        key: "max_unavailable",
-        about: "Maximum number of unavailable pods during the rollout (maxUnavailable). Percentages round down. \
-                Ignored with a traffic router.",
-        kind: SettingKind::IntOrPercent,
-        default: "\"25%\"",
-        unit: "",
-        source: ARGO_DEFAULTS_CITATION,
-    },
-    bool_setting(
+settings! { pub(super) static ARGO_CANARY_SETTINGS = [
+    STEPS: String = setting(
+        "steps",
+        SettingKind::Text,
+        "\"weight 20, analysis, weight 40, pause 10s, weight 60, pause 10s, weight 80, pause 10s\"",
+        "Comma-separated canary steps: `weight N` (percent of traffic), `pause 1m`, `pause` (until promoted manually), \
+         `analysis`, `scale N` (canary replicas).",
+        "argo-rollouts docs/getting-started.md, with an analysis in place of its first pause",
+    ),
+    ROUTER: &str = setting(
+        "router",
+        SettingKind::Choice(&["none", "mesh"]),
+        "\"none\"",
+        "How traffic is split: `none` approximates weights with pod counts; `mesh` uses a traffic router for all \
+         clients.",
+        "argo-rollouts docs/features/traffic-management/index.md",
+    ),
+    MAX_SURGE: IntOrPercent = setting(
+        "max_surge",
+        SettingKind::IntOrPercent,
+        "\"25%\"",
+        "Maximum number of pods above the desired replica count (maxSurge). Percentages round up. Ignored with a \
+         traffic router.",
+        ARGO_DEFAULTS_CITATION,
+    ),
+    MAX_UNAVAILABLE: IntOrPercent = setting(
+        "max_unavailable",
+        SettingKind::IntOrPercent,
+        "\"25%\"",
+        "Maximum number of unavailable pods during the rollout (maxUnavailable). Percentages round down. Ignored with \
+         a traffic router.",
+        ARGO_DEFAULTS_CITATION,
+    ),
+    DYNAMIC_STABLE_SCALE: bool = bool_setting(
         "dynamic_stable_scale",
         "false",
         "Whether the stable ReplicaSet scales down as its traffic weight falls (dynamicStableScale); requires a \
          traffic router. After an abort, traffic returns as stable pods become available.",
         ARGO_ROLLOUT_SPEC_CITATION,
     ),
-    bool_setting(
+    BACKGROUND: bool = bool_setting(
         "background",
         "false",
         "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",
         ARGO_ANALYSIS_CITATION,
     ),
-    ANALYSIS_INTERVAL_SETTING,
-    ANALYSIS_MEASUREMENTS_SETTING,
-    ANALYSIS_FAILURE_LIMIT_SETTING,
-    ANALYSIS_ERROR_LIMIT_SETTING,
+    INTERVAL: Span = ANALYSIS_INTERVAL_SETTING,
+    COUNT: u32 = ANALYSIS_MEASUREMENTS_SETTING,
+    FAILURE_LIMIT: u32 = ANALYSIS_FAILURE_LIMIT_SETTING,
+    ERROR_LIMIT: u32 = ANALYSIS_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    ARGO_SCALE_DOWN_DELAY_SETTING,
-    ABORT_SCALE_DOWN_DELAY_SETTING,
-    PROGRESS_DEADLINE_SETTING,
-    PROGRESS_DEADLINE_ABORT_SETTING,
-    duration_setting(
+    SCALE_DOWN_DELAY: Span = ARGO_SCALE_DOWN_DELAY_SETTING,
+    ABORT_SCALE_DOWN_DELAY: Span = ABORT_SCALE_DOWN_DELAY_SETTING,
+    PROGRESS_DEADLINE: Span = PROGRESS_DEADLINE_SETTING,
+    PROGRESS_DEADLINE_ABORT: bool = PROGRESS_DEADLINE_ABORT_SETTING,
+    MIN_READY: Span = duration_setting(
         "min_ready",
         "\"0s\"",
         "How long a new pod must be Ready before it counts as available (minReadySeconds).",
         ARGO_ROLLOUT_SPEC_CITATION,
     ),
-];
+]}
 
 pub(super) fn read_metric_analysis_config(values: &SettingValues) -> AnalysisConfig {
     AnalysisConfig {
         bounds: AnalysisThresholds::of(values),
-        count: values.count("count") as u32,
-        interval: values.span("interval"),
-        failure_limit: values.count("failure_limit") as u32,
-        error_limit: values.count("error_limit") as u32,
+        count: values.get(COUNT),
+        interval: values.get(INTERVAL),
+        failure_limit: values.get(FAILURE_LIMIT),
+        error_limit: values.get(ERROR_LIMIT),
     }
 }

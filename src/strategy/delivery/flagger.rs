@@ -7,8 +7,9 @@ use super::counts::count;
 use super::hand::SerialWrites;
 use super::{DeliveryEntry, RolloutRequest};
 use crate::base::{Name, Span, Time};
+use crate::config::constructors::{count_setting, setting};
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::actor::{Actor, Orders, Poll, Wakeups};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::SetId;
@@ -19,7 +20,7 @@ use crate::world::store::DeliveryChange;
 /// The `flagger` rollout tool.
 pub static FLAGGER: DeliveryEntry = DeliveryEntry {
     entry: &FLAGGER_CATALOG_ENTRY,
-    check: |values| match values.span("interval") < Span::secs(10) {
+    check: |values| match values.get(INTERVAL) < Span::secs(10) {
         true => Err("`interval` must be at least 10s (flagger pkg/apis/flagger/v1beta1: AnalysisInterval)".to_owned()),
         false => Ok(()),
     },
@@ -42,7 +43,7 @@ static FLAGGER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               then gets the new pod template through a rolling update, all traffic returns to it, and the canary is \
               scaled down. Promotion takes at least interval x max_weight / step_weight; a rollback takes interval x \
               threshold. Not simulated: iterations, mirroring, webhooks and session affinity.",
-    settings: &FLAGGER_SETTINGS,
+    settings: FLAGGER_SETTINGS,
     sources: &["flagger pkg/controller/scheduler.go", FLAGGER_USAGE_CITATION, FLAGGER_METRICS_CITATION],
 };
 
@@ -56,53 +57,51 @@ const fn positive_integer_setting(
     Setting { key, about, kind: SettingKind::Count { min: 1, max }, default, unit, source: FLAGGER_USAGE_CITATION }
 }
 
-static FLAGGER_SETTINGS: [Setting; 9] = [
-    Setting {
-        key: "interval",
-        about: "Time between canary checks (analysis.interval).",
-        kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
-        default: "\"60s\"",
-        unit: "",
-        source: FLAGGER_USAGE_CITATION,
-    },
-    positive_integer_setting(
+settings! { static FLAGGER_SETTINGS = [
+    INTERVAL: Span = setting(
+        "interval",
+        SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
+        "\"60s\"",
+        "Time between canary checks (analysis.interval).",
+        FLAGGER_USAGE_CITATION,
+    ),
+    THRESHOLD: u32 = positive_integer_setting(
         "threshold",
         "checks",
         100_000,
         "1",
         "Number of failed checks that triggers a rollback (analysis.threshold).",
     ),
-    positive_integer_setting(
+    STEP_WEIGHT: u32 = positive_integer_setting(
         "step_weight",
         "percent",
         100,
         "10",
         "Traffic weight added to the canary after each successful check (analysis.stepWeight).",
     ),
-    positive_integer_setting(
+    MAX_WEIGHT: u32 = positive_integer_setting(
         "max_weight",
         "percent",
         100,
         "50",
         "Canary traffic weight at which the new version is promoted (analysis.maxWeight).",
     ),
-    Setting {
-        key: "step_weight_promotion",
-        about: "Traffic weight moved back to the primary at each interval during promotion \
-                (analysis.stepWeightPromotion); 100 moves all traffic at once.",
-        kind: SettingKind::Count { min: 1, max: 100 },
-        default: "100",
-        unit: "percent",
-        source: FLAGGER_USAGE_CITATION,
-    },
-    Setting {
-        key: "progress_deadline",
-        about: "The canary is rolled back if its pods are not Ready for this long (progressDeadlineSeconds).",
-        kind: SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
-        default: "\"10m\"",
-        unit: "",
-        source: FLAGGER_USAGE_CITATION,
-    },
+    STEP_WEIGHT_PROMOTION: u32 = count_setting(
+        "step_weight_promotion",
+        "percent",
+        1..=100,
+        "100",
+        "Traffic weight moved back to the primary at each interval during promotion (analysis.stepWeightPromotion); \
+         100 moves all traffic at once.",
+        FLAGGER_USAGE_CITATION,
+    ),
+    PROGRESS_DEADLINE: Span = setting(
+        "progress_deadline",
+        SettingKind::Duration { min: Span::secs(1), max: MAX_DURATION },
+        "\"10m\"",
+        "The canary is rolled back if its pods are not Ready for this long (progressDeadlineSeconds).",
+        FLAGGER_USAGE_CITATION,
+    ),
     WINDOW,
     Setting {
         default: "0.01",
@@ -114,7 +113,7 @@ static FLAGGER_SETTINGS: [Setting; 9] = [
         source: "flagger docs/gitbook/usage/metrics.md: request-duration max 500",
         ..MAX_P99
     },
-];
+]}
 
 #[derive(Clone, Debug)]
 struct FlaggerSettings {
@@ -161,12 +160,12 @@ struct Flagger {
 impl Flagger {
     fn new(request: &RolloutRequest, values: &SettingValues) -> Flagger {
         let settings = FlaggerSettings {
-            interval: values.span("interval"),
-            failed_check_threshold: values.count("threshold") as u32,
-            step_weight: values.count("step_weight") as u32,
-            max_weight: values.count("max_weight") as u32,
-            step_weight_promotion: values.count("step_weight_promotion") as u32,
-            progress_deadline: values.span("progress_deadline"),
+            interval: values.get(INTERVAL),
+            failed_check_threshold: values.get(THRESHOLD),
+            step_weight: values.get(STEP_WEIGHT),
+            max_weight: values.get(MAX_WEIGHT),
+            step_weight_promotion: values.get(STEP_WEIGHT_PROMOTION),
+            progress_deadline: values.get(PROGRESS_DEADLINE),
             metric_thresholds: AnalysisThresholds::of(values),
         };
         Flagger {

@@ -30,11 +30,11 @@ static SERVICE_SWITCH_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          runbook: the new version is observed before the switch, its error rate is monitored afterwards, and the old \
          Deployment is kept for an hour for rollback. The endpoints change atomically, but each proxy applies the \
          change with its own delay. Open connections stay on the old pods until those terminate.",
-    settings: &SERVICE_SELECTOR_BLUE_GREEN_SETTINGS,
+    settings: SERVICE_SELECTOR_BLUE_GREEN_SETTINGS,
     sources: &["kubernetes docs/concepts/workloads/management.md, canary deployments and label selectors"],
 };
 
-static SERVICE_SELECTOR_BLUE_GREEN_SETTINGS: [Setting; 14] = [
+static SERVICE_SELECTOR_BLUE_GREEN_SETTINGS: &[Setting] = &[
     AUTO_PROMOTION_SETTING,
     Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..AUTO_PROMOTION_DELAY_SETTING },
     Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..POST_PROMOTION_ANALYSIS_SETTING },

@@ -2,11 +2,11 @@
 
 use super::condition::Condition;
 use super::plan::*;
-use super::settings::{SPAN, setting, unless_zero};
+use super::settings::{SPAN, setting};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Setting, SettingKind, SettingValues};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
-use crate::strategy::shell::kubectl_drain_settings;
+use crate::strategy::shell::{DRAIN_TIMEOUT, kubectl_drain_settings};
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -25,7 +25,7 @@ pub const WATCH_POLL: Span = Span::secs(1);
 pub const SCRIPT_POLL: Span = Span::secs(10);
 
 pub(in crate::strategy) const KUBECTL_DRAIN_TIMEOUT_SETTING: Setting = setting(
-    "drain_timeout",
+    DRAIN_TIMEOUT.key,
     SPAN,
     "\"0s\"",
     "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
@@ -113,7 +113,7 @@ pub fn drain_within(timeout: Span) -> Step {
 
 /// Returns a `kubectl drain` step that uses the `drain_timeout` setting and the flags configured in `values`.
 pub(in crate::strategy) fn kubectl_drain_step(values: &SettingValues) -> Step {
-    let timeout = unless_zero(values, "drain_timeout");
+    let timeout = values.nonzero(DRAIN_TIMEOUT);
     let how = DrainSettings { timeout, ..kubectl_drain_settings(values).unwrap_or_default() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Fail })
 }

@@ -2,7 +2,7 @@
 
 use crate::base::Span;
 pub use crate::config::constructors::setting;
-use crate::config::{Setting, SettingKind, SettingValues};
+use crate::config::{Handle, Setting, SettingKind, SettingValues};
 use crate::strategy::actor::Window;
 pub use crate::strategy::checks::setting_checks::is_zero;
 
@@ -40,6 +40,18 @@ pub const fn window_lasts(key: &'static str, source: &'static str) -> Setting {
 pub fn daily_window(values: &SettingValues, opens: &str, lasts: &str, finishes: bool) -> Option<Window> {
     let lasts = unless_zero(values, lasts)?;
     Some(Window { opens: values.span(opens), lasts, every: Span::mins(24 * 60), finishes })
+}
+
+impl Window {
+    /// [`daily_window`] for built-in strategies.
+    pub(crate) fn daily(
+        values: &SettingValues,
+        opens: Handle<Span>,
+        lasts: Handle<Span>,
+        finishes: bool,
+    ) -> Option<Self> {
+        daily_window(values, opens.key, lasts.key, finishes)
+    }
 }
 
 /// Reads the duration setting `key`, returning `None` if it is zero.

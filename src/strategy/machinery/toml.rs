@@ -3,16 +3,53 @@
 use super::condition::Condition;
 use super::parts::{CLIENT_GO_RATE, FORCED_DELETION_WAIT, SCRIPT_POLL, WATCH_POLL, untimed_drain};
 use super::plan::*;
-use super::settings::unless_zero;
+use super::settings::{PERIOD, SPAN, setting};
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::{Diagnostic, Item, Reader, SettingValues, code};
+use crate::config::{Diagnostic, Item, Reader, SettingKind, SettingValues, code, settings};
 use crate::strategy::drain::{DrainAttempts, DrainSettings, PdbBypass, SkipWait};
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
 const MAX_INTEGER_VALUE_IN_CUSTOM_PLAN: u32 = 1_000_000;
 /// Retry interval of a custom upgrade plan whose `on_error` setting is "retry".
 const CUSTOM_PLAN_ON_ERROR_RETRY_DELAY: Span = Span::secs(10);
+
+settings! { pub(in crate::strategy) static CUSTOM_PLAN_SETTINGS = [
+    START,
+    WINDOW_START: Span = setting(
+        "window_start",
+        SPAN,
+        "\"0s\"",
+        "Time from the start of the simulation until the maintenance window first opens.",
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+    ),
+    WINDOW_DURATION: Span = setting(
+        "window_duration",
+        SPAN,
+        "\"0s\"",
+        "Length of the maintenance window. 0s allows upgrades at any time.",
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+    ),
+    WINDOW_EVERY: Span = setting(
+        "window_every",
+        PERIOD,
+        "\"24h\"",
+        "Interval between the starts of consecutive maintenance windows.",
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+    ),
+    WINDOW_FINISHES: bool = setting(
+        "window_finishes",
+        SettingKind::Bool,
+        "false",
+        "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
+         remaining nodes wait for the next window.",
+        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+    ),
+]}
+
+const DEFAULT_MAINTENANCE_WINDOW_CITATION: &str = "rollproof's choice: this maintenance window default is only a \
+                    placeholder, so set the value that your cluster uses";
 
 /// Builds a custom upgrade plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the
 /// names of the scenario's node pools.
@@ -26,13 +63,13 @@ pub fn plan(values: &SettingValues, stages: &Item<'_>, pools: &[&str]) -> Plan {
         .enumerate()
         .map(|(index, reader)| parse_upgrade_stage(index, reader, pools))
         .collect_vec();
-    let window = unless_zero(values, "window_duration").map(|lasts| Window {
-        opens: values.span("window_start"),
+    let window = values.nonzero(WINDOW_DURATION).map(|lasts| Window {
+        opens: values.get(WINDOW_START),
         lasts,
-        every: values.span("window_every"),
-        finishes: values.flag("window_finishes"),
+        every: values.get(WINDOW_EVERY),
+        finishes: values.get(WINDOW_FINISHES),
     });
-    Plan { start: values.span("start"), api_rate: CLIENT_GO_RATE, stages, window }
+    Plan { start: values.get(START_DELAY), api_rate: CLIENT_GO_RATE, stages, window }
 }
 
 fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {

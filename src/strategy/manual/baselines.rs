@@ -2,14 +2,14 @@
 //! PodDisruptionBudgets.
 
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, drain_within, node_ready, replaced_masters, replacement_steps};
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, kubectl_drain_settings};
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
 pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
@@ -19,7 +19,7 @@ pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PL
 pub(crate) static NO_DRAIN: Descriptor = Descriptor {
     platform: Platform::Any,
     replaces_nodes: false,
-    roles: &[(Role::Workers, "at_once")],
+    roles: &[(Role::Workers, AT_ONCE.key)],
     ..Descriptor::new(&IN_PLACE_NO_DRAIN)
 };
 
@@ -37,7 +37,7 @@ pub static MASTERS_PARALLEL: StrategyEntry =
     });
 
 pub(crate) static PARALLEL: Descriptor =
-    Descriptor { roles: &[(Role::ControlPlane, "masters_at_once")], ..Descriptor::new(&MASTERS_PARALLEL) };
+    Descriptor { roles: &[(Role::ControlPlane, MASTERS_AT_ONCE.key)], ..Descriptor::new(&MASTERS_PARALLEL) };
 
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
 pub static DELETE_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
@@ -46,7 +46,7 @@ pub static DELETE_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&DRAIN_BY_D
 
 pub(crate) static DELETING: Descriptor = Descriptor {
     platform: Platform::Any,
-    roles: &[(Role::PostDrainDelay, "post_drain_delay"), (Role::EmptyDir, "delete_emptydir_data")],
+    roles: &[(Role::PostDrainDelay, POST_DRAIN_DELAY.key), (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key)],
     ..Descriptor::new(&DELETE_DRAIN)
 };
 
@@ -71,20 +71,20 @@ static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               missed heartbeats for the node monitor grace period.\n\nWith `how = \"kubelet\"`, new packages are \
               installed and the kubelet restarts, as do the static pods on a control-plane node. Other pods keep \
               running.",
-    settings: &IN_PLACE_NO_DRAIN_SETTINGS,
+    settings: IN_PLACE_NO_DRAIN_SETTINGS,
     sources: &[SKEW_POLICY_CITATION],
 };
 
-static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
+settings! { static IN_PLACE_NO_DRAIN_SETTINGS = [
     START,
-    setting(
+    HOW: &str = setting(
         "how",
         SettingKind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
         UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
-    count(
+    AT_ONCE: u32 = count(
         "at_once",
         (1, 5000),
         "1",
@@ -92,7 +92,7 @@ static IN_PLACE_NO_DRAIN_SETTINGS: [Setting; 3] = [
         "Number of worker nodes upgraded at a time.",
         UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
-];
+]}
 
 static ALL_NODES_AT_ONCE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "big-bang",
@@ -100,20 +100,20 @@ static ALL_NODES_AT_ONCE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
          together, without cordoning, draining or validating the cluster first. etcd has no quorum until the \
          replacement control-plane nodes are up; its data survives on its volumes.",
-    settings: &ALL_NODES_AT_ONCE_SETTINGS,
+    settings: ALL_NODES_AT_ONCE_SETTINGS,
     sources: &["kops issue 7315: control-plane nodes replaced a second apart, without drains or validation"],
 };
 
-static ALL_NODES_AT_ONCE_SETTINGS: [Setting; 2] = [
+settings! { static ALL_NODES_AT_ONCE_SETTINGS = [
     START,
-    setting(
+    INCLUDE_CONTROL_PLANE: bool = setting(
         "include_control_plane",
         SettingKind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
         UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
-];
+]}
 
 static PARALLEL_CONTROL_PLANE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "masters-parallel",
@@ -121,13 +121,13 @@ static PARALLEL_CONTROL_PLANE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
               drained and terminated, and its replacement must become Ready. Replacing two of three control-plane \
               nodes at a time always breaks etcd quorum.",
-    settings: &PARALLEL_CONTROL_PLANE_SETTINGS,
+    settings: PARALLEL_CONTROL_PLANE_SETTINGS,
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\""],
 };
 
-static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
+settings! { static PARALLEL_CONTROL_PLANE_SETTINGS = [
     START,
-    count(
+    MASTERS_AT_ONCE: u32 = count(
         "masters_at_once",
         (1, 9),
         "2",
@@ -135,7 +135,7 @@ static PARALLEL_CONTROL_PLANE_SETTINGS: [Setting; 2] = [
         "Number of control-plane nodes replaced at a time.",
         UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
-];
+]}
 
 static DRAIN_BY_DELETION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "delete-drain",
@@ -143,26 +143,26 @@ static DRAIN_BY_DELETION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
             PodDisruptionBudgets.",
     details: "The delete-drain strategy runs `kubectl drain --disable-eviction` on one node at a time, control-plane \
          nodes first. The node is then terminated, and its replacement must become Ready.",
-    settings: &DRAIN_BY_DELETION_SETTINGS,
+    settings: DRAIN_BY_DELETION_SETTINGS,
     sources: &["kubectl pkg/cmd/drain/drain.go, --disable-eviction"],
 };
 
-static DRAIN_BY_DELETION_SETTINGS: [Setting; 4] = [
+settings! { static DRAIN_BY_DELETION_SETTINGS = [
     START,
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA_SETTING,
-    setting(
+    DELETE_EMPTYDIR_DATA: bool = DELETE_EMPTYDIR_DATA_SETTING,
+    POST_DRAIN_DELAY: Span = setting(
         "post_drain_delay",
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
         UNSAFE_EXAMPLE_DEFAULTS_CITATION,
     ),
-];
+]}
 
 fn in_place_no_drain_plan(values: &SettingValues) -> Plan {
     let ready = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL);
-    let (masters, workers) = match values.choice("how") {
+    let (masters, workers) = match values.get(HOW) {
         "kubelet" => {
             let swap = StaticPodSwap { one_process: false, ..parts::single_binary_swap() };
             let kubelet = Step::Transition(Transition::Kubelet);
@@ -173,10 +173,10 @@ fn in_place_no_drain_plan(values: &SettingValues) -> Plan {
             (steps.clone(), steps)
         }
     };
-    let at_once = Amount::count(u32::try_from(values.count("at_once")).unwrap_or(u32::MAX));
+    let at_once = Amount::count(values.get(AT_ONCE));
     let masters = Stage { template: false, ..Stage::of("masters", Groups::Masters, masters) };
     let workers = Stage { template: false, ..Stage::of("workers", Groups::Workers, workers) };
-    Plan::of(values.span("start"), vec![masters, workers.at_once(at_once)])
+    Plan::of(values.get(START_DELAY), vec![masters, workers.at_once(at_once)])
 }
 
 fn all_nodes_at_once_plan(values: &SettingValues) -> Plan {
@@ -184,21 +184,21 @@ fn all_nodes_at_once_plan(values: &SettingValues) -> Plan {
     let steps = vec![Step::Transition(Transition::Terminate), Step::Gate(node_ready(SCRIPT_POLL))];
     let workers = Stage::of("workers", Groups::Workers, steps.clone()).at_once(everything);
     let masters = Stage::of("masters", Groups::Masters, steps).at_once(everything);
-    let stages = if values.flag("include_control_plane") { vec![masters, workers] } else { vec![workers] };
-    Plan::of(values.span("start"), stages)
+    let stages = if values.get(INCLUDE_CONTROL_PLANE) { vec![masters, workers] } else { vec![workers] };
+    Plan::of(values.get(START_DELAY), stages)
 }
 
 fn parallel_control_plane_plan(values: &SettingValues) -> Plan {
-    let at_once = Amount::count(u32::try_from(values.count("masters_at_once")).unwrap_or(u32::MAX));
+    let at_once = Amount::count(values.get(MASTERS_AT_ONCE));
     let workers = replacement_steps(drain_within(Span::mins(15)), Span::secs(5));
     let workers = Stage::of("workers", Groups::Workers, workers);
-    Plan::of(values.span("start"), vec![replaced_masters(at_once), workers])
+    Plan::of(values.get(START_DELAY), vec![replaced_masters(at_once), workers])
 }
 
 fn drain_by_pod_deletion_plan(values: &SettingValues) -> Plan {
     let how = DrainSettings { past_budgets: true, ..kubectl_drain_settings(values).unwrap_or_default() };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
-    let replace = replacement_steps(drain, values.span("post_drain_delay"));
+    let replace = replacement_steps(drain, values.get(POST_DRAIN_DELAY));
     let masters = Stage::of("masters", Groups::Masters, replace.clone());
-    Plan::of(values.span("start"), vec![masters, Stage::of("workers", Groups::Workers, replace)])
+    Plan::of(values.get(START_DELAY), vec![masters, Stage::of("workers", Groups::Workers, replace)])
 }

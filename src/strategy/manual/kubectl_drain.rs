@@ -1,7 +1,8 @@
 //! Runs `kubectl drain` on selected nodes without upgrading anything.
 
 use crate::base::{Collect, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups};
 use crate::strategy::descriptor::{Descriptor, Platform, Role};
@@ -9,10 +10,10 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    EXTRA_EVICTION_RETRY_DELAY_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
+    COMMAND_TIME, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
+    DRAIN_TIMEOUT, EXTRA_EVICTION_RETRY_DELAY_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
 };
-use crate::strategy::start::{START, waits_for_start};
+use crate::strategy::start::{START, START_DELAY, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
 use crate::world::messages::{CommandResponse, ReportedState, StepPhase, UpgradeUnit};
@@ -29,9 +30,9 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Any,
     replaces_nodes: false,
     roles: &[
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::EmptyDir, "delete_emptydir_data"),
-        (Role::IgnoreDaemonSets, "ignore_daemonsets"),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
+        (Role::IgnoreDaemonSets, IGNORE_DAEMONSETS.key),
     ],
     ..Descriptor::new(&KUBECTL_DRAIN)
 };
@@ -47,43 +48,42 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               kubectl checks every second whether the pods have been deleted, and exits when all are. If a node \
               cannot be drained, kubectl goes on to the next and fails at the end; in a cluster older than 1.23 it \
               stops at once. The nodes stay cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
-    settings: &[
-        START,
-        SHELL_COMMAND_STARTUP_TIME_SETTING,
-        DRAIN_METHOD_SETTING,
-        EXTRA_EVICTION_RETRY_DELAY_SETTING,
-        Setting {
-            key: "nodes",
-            about: "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker \
-                    with the most pods when the command starts; ties are broken by name.",
-            kind: SettingKind::Text,
-            default: "\"busiest\"",
-            unit: "",
-            source: "rollproof's choice: the node with the most pods is drained by default, because draining an empty \
-                 node would test nothing",
-        },
-        Setting {
-            key: "drain_timeout",
-            about: "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-            kind: SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) },
-            default: "\"0s\"",
-            unit: "",
-            source: "kubectl pkg/cmd/drain/drain.go, --timeout",
-        },
-        Setting {
-            key: "ignore_daemonsets",
-            about: "Whether the drain ignores DaemonSet pods (--ignore-daemonsets). If false, a node with DaemonSet \
-                    pods is cordoned but not drained.",
-            kind: SettingKind::Bool,
-            default: "false",
-            unit: "",
-            source: "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
-        },
-        DRAIN_FORCE_SETTING,
-        DELETE_EMPTYDIR_DATA_SETTING,
-    ],
+    settings: KUBECTL_DRAIN_SETTINGS,
     sources: &["kubectl pkg/cmd/drain/drain.go", "kubectl pkg/drain/drain.go"],
 };
+
+settings! { static KUBECTL_DRAIN_SETTINGS = [
+    START,
+    SHELL_COMMAND_STARTUP_TIME_SETTING,
+    DRAIN_METHOD_SETTING,
+    EXTRA_EVICTION_RETRY_DELAY_SETTING,
+    NODES: String = setting(
+        "nodes",
+        SettingKind::Text,
+        "\"busiest\"",
+        "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker with the most \
+         pods when the command starts; ties are broken by name.",
+        "rollproof's choice: the node with the most pods is drained by default, because draining an empty node would \
+         test nothing",
+    ),
+    setting(
+        DRAIN_TIMEOUT.key,
+        SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) },
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        "kubectl pkg/cmd/drain/drain.go, --timeout",
+    ),
+    IGNORE_DAEMONSETS: bool = setting(
+        "ignore_daemonsets",
+        SettingKind::Bool,
+        "false",
+        "Whether the drain ignores DaemonSet pods (--ignore-daemonsets). If false, a node with DaemonSet pods is \
+         cordoned but not drained.",
+        "kubectl pkg/cmd/drain/drain.go, --ignore-daemonsets",
+    ),
+    DRAIN_FORCE_SETTING,
+    DELETE_EMPTYDIR_DATA: bool = DELETE_EMPTYDIR_DATA_SETTING,
+]}
 
 #[derive(Clone, Debug)]
 struct KubectlDrainActor {
@@ -126,11 +126,12 @@ impl Actor for KubectlDrainActor {
 
 impl KubectlDrainActor {
     fn from_settings(values: &SettingValues) -> KubectlDrainActor {
-        let labels = values.text("nodes").split(',').map(str::trim).filter(|label| !label.is_empty());
-        let ignore_daemonsets = values.flag("ignore_daemonsets");
+        let nodes = values.get(NODES);
+        let labels = nodes.split(',').map(str::trim).filter(|label| !label.is_empty());
+        let ignore_daemonsets = values.get(IGNORE_DAEMONSETS);
         KubectlDrainActor {
-            start_delay: values.span("start"),
-            command_startup_delay: values.dist("command_time"),
+            start_delay: values.get(START_DELAY),
+            command_startup_delay: values.get(COMMAND_TIME),
             nodes: labels.map(str::to_owned).collect_vec(),
             drain_settings: DrainSettings { ignore_daemonsets, ..manual_drain_settings(values) },
             command_ids: CommandIds::default(),

@@ -1,15 +1,16 @@
 //! The `plan` strategy: a user-defined upgrade plan, built from the same steps as the built-in strategies.
 
-use crate::config::{CatalogEntry, Setting, SettingKind};
+use crate::config::CatalogEntry;
 use crate::strategy::descriptor::{Descriptor, Platform};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
-use crate::strategy::machinery::{PERIOD, Plan, PlanExecutor, SPAN, setting};
-use crate::strategy::start::START;
+use crate::strategy::machinery::toml::CUSTOM_PLAN_SETTINGS;
+use crate::strategy::machinery::{Plan, PlanExecutor};
+use crate::strategy::start::START_DELAY;
 
 /// The `plan` strategy, whose stages are defined in the scenario's `[[strategy.stage]]` tables.
 pub static PLAN: StrategyEntry = StrategyEntry {
     entry: &CUSTOM_PLAN_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(Plan::of(values.span("start"), Vec::new()))),
+    build: |values| Box::new(PlanExecutor::new(Plan::of(values.get(START_DELAY), Vec::new()))),
     target: TargetVersionUse::Welcome,
     hides_etcd: false,
 };
@@ -119,42 +120,6 @@ static CUSTOM_PLAN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               apply only to workers.\n\n\
               Not supported: changing instance sizes, and steps that act on individual pods. See \
               scenarios/own-plan.toml for an example.",
-    settings: &CUSTOM_PLAN_SETTINGS,
+    settings: CUSTOM_PLAN_SETTINGS,
     sources: &["custom upgrade plans are rollproof's own; their steps are defined in src/strategy/machinery/plan.rs"],
 };
-
-static CUSTOM_PLAN_SETTINGS: [Setting; 5] = [
-    START,
-    setting(
-        "window_start",
-        SPAN,
-        "\"0s\"",
-        "Time from the start of the simulation until the maintenance window first opens.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
-    ),
-    setting(
-        "window_duration",
-        SPAN,
-        "\"0s\"",
-        "Length of the maintenance window. 0s allows upgrades at any time.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
-    ),
-    setting(
-        "window_every",
-        PERIOD,
-        "\"24h\"",
-        "Interval between the starts of consecutive maintenance windows.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
-    ),
-    setting(
-        "window_finishes",
-        SettingKind::Bool,
-        "false",
-        "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
-         remaining nodes wait for the next window.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
-    ),
-];
-
-const DEFAULT_MAINTENANCE_WINDOW_CITATION: &str = "rollproof's choice: this maintenance window default is only a \
-                    placeholder, so set the value that your cluster uses";

@@ -1,7 +1,7 @@
 //! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
 
-use crate::base::IntOrPercent;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::check_nonzero;
 use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -11,7 +11,7 @@ use crate::strategy::machinery::parts::{
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
@@ -25,9 +25,9 @@ pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
     platform: Platform::Any,
     renames_pools: true,
     roles: &[
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::PostDrainDelay, "soak"),
-        (Role::EmptyDir, "delete_emptydir_data"),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::PostDrainDelay, SOAK.key),
+        (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
     ],
     rollback: Some(&rollback::SECOND_POOL),
     ..Descriptor::new(&BLUE_GREEN_MANUAL)
@@ -44,12 +44,12 @@ pub static CANARY_POOL: StrategyEntry = StrategyEntry {
 pub(crate) static CANARY: Descriptor = Descriptor {
     platform: Platform::Any,
     roles: &[
-        (Role::Workers, "max_surge"),
-        (Role::Surge, "max_surge"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::EmptyDir, "delete_emptydir_data"),
+        (Role::Workers, MAX_SURGE.key),
+        (Role::Surge, MAX_SURGE.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
     ],
-    check: |values, _| vec![check_nonzero(values, "canary")],
+    check: |values, _| vec![check_nonzero(values, CANARY_SIZE)],
     rollback: Some(&rollback::SECOND_POOL),
     ..Descriptor::new(&CANARY_POOL)
 };
@@ -67,7 +67,7 @@ static MANUAL_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               operator who rolls back during the soak; `cancel_after` does the same during the drains. rollproof \
               simulates green nodes as new members of the same node pool, whose name labels have its \
               `replacement_name`.",
-    settings: &MANUAL_BLUE_GREEN_SETTINGS,
+    settings: MANUAL_BLUE_GREEN_SETTINGS,
     sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
 };
 
@@ -79,26 +79,26 @@ static CANARY_POOL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          pool, canary nodes are created and the same number of old nodes is cordoned and drained. Every workload \
          must be Ready before and after the soak; otherwise the pool rolls back to its old nodes and the upgrade \
          fails. The remaining nodes are replaced `max_surge` at a time, each after its replacement is Ready.",
-    settings: &CANARY_POOL_SETTINGS,
+    settings: CANARY_POOL_SETTINGS,
     sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
 };
 
 const MANUAL_POOL_MIGRATION_DEFAULTS_CITATION: &str =
     "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
 
-static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
+settings! { static MANUAL_BLUE_GREEN_SETTINGS = [
     START,
-    parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
+    DRAIN_TIMEOUT: Span = parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA_SETTING,
-    setting(
+    DELETE_EMPTYDIR_DATA: bool = DELETE_EMPTYDIR_DATA_SETTING,
+    SOAK: Span = setting(
         "soak",
         SPAN,
         "\"1h\"",
         "Time for which the drained old (blue) nodes are kept before they are deleted.",
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
-    setting(
+    APPS_TIMEOUT: Span = setting(
         "apps_timeout",
         SPAN,
         "\"10m\"",
@@ -106,14 +106,14 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
          exceeded.",
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
-    setting(
+    ROLLBACK_AFTER: Span = setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
-    setting(
+    CANCEL_AFTER: Span = setting(
         "cancel_after",
         SPAN,
         "\"0s\"",
@@ -121,11 +121,11 @@ static MANUAL_BLUE_GREEN_SETTINGS: [Setting; 8] = [
          rollback.",
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
-];
+]}
 
-static CANARY_POOL_SETTINGS: [Setting; 8] = [
+settings! { static CANARY_POOL_SETTINGS = [
     START,
-    setting(
+    CANARY_SIZE: IntOrPercent = setting(
         "canary",
         SettingKind::IntOrPercent,
         "1",
@@ -133,21 +133,21 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
-        "soak",
+        SOAK.key,
         SPAN,
         "\"30m\"",
         "Time for which the canary nodes run before the upgrade continues.",
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
-        "apps_timeout",
+        APPS_TIMEOUT.key,
         SPAN,
         "\"10m\"",
         "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
          back if this is exceeded.",
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
@@ -155,7 +155,7 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
         MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
     ),
     setting(
-        "drain_timeout",
+        DRAIN_TIMEOUT.key,
         SPAN,
         "\"15m\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
@@ -163,41 +163,41 @@ static CANARY_POOL_SETTINGS: [Setting; 8] = [
     ),
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,
-];
+]}
 
 /// Rolls back after a failed drain or health check, and stops on any other error.
 const ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK: OnError =
     OnError { gate: ErrorAction::RollBack, drain: ErrorAction::RollBack, ..OnError::all(ErrorAction::StopRun) };
 
 fn workloads_ready_check(values: &SettingValues) -> FinalStep {
-    FinalStep::Gate(Gate::of(vec![Condition::Apps], SCRIPT_POLL).within(values.span("apps_timeout")))
+    FinalStep::Gate(Gate::of(vec![Condition::Apps], SCRIPT_POLL).within(values.get(APPS_TIMEOUT)))
 }
 
 fn manual_blue_green_plan(values: &SettingValues) -> Plan {
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_POLL).provisions();
     let drain = kubectl_drain_step(values);
-    let soak = FinalStep::Soak { span: values.span("soak"), rollback_after: unless_zero(values, "rollback_after") };
+    let soak = FinalStep::Soak { span: values.get(SOAK), rollback_after: values.nonzero(ROLLBACK_AFTER) };
     let pools = Stage {
         finish: vec![workloads_ready_check(values), soak, FinalStep::RetireOld],
-        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::untimed_drain() },
+        rollback: Rollback { after: values.nonzero(CANCEL_AFTER), drain: parts::untimed_drain() },
         on_error: ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK,
         ..blue_green("pools", IntOrPercent::Percent(100), ready, vec![drain])
     };
-    Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), pools])
+    Plan::of(values.get(START_DELAY), vec![replaced_masters(Amount::count(1)), pools])
 }
 
 fn canary_pool_upgrade_plan(values: &SettingValues) -> Plan {
-    let first = values.int_or_percent("canary");
+    let first = values.get(CANARY_SIZE);
     let ready = Gate::of(vec![Condition::ExtrasReady], SCRIPT_POLL).provisions();
     let drain = kubectl_drain_step(values);
-    let soak = FinalStep::Soak { span: values.span("soak"), rollback_after: None };
+    let soak = FinalStep::Soak { span: values.get(SOAK), rollback_after: None };
     let canary = Stage {
         select: NodeSelection::First(Amount::up(first)),
         finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), FinalStep::RetireOld],
         on_error: ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK,
         ..blue_green("canary", first, ready, vec![drain.clone()])
     };
-    let surge = values.int_or_percent("max_surge");
+    let surge = values.get(MAX_SURGE);
     let steps = vec![
         surge_first(surge, node_ready(SCRIPT_POLL).provisions()),
         Step::Cordon,
@@ -206,5 +206,5 @@ fn canary_pool_upgrade_plan(values: &SettingValues) -> Plan {
         Step::Gate(node_ready(SCRIPT_POLL)),
     ];
     let rest = Stage::of("rest", Groups::Workers, steps).at_once(Amount::up(surge));
-    Plan::of(values.span("start"), vec![replaced_masters(Amount::count(1)), canary, rest])
+    Plan::of(values.get(START_DELAY), vec![replaced_masters(Amount::count(1)), canary, rest])
 }

@@ -1,7 +1,7 @@
 //! Azure Kubernetes Service node pool upgrades: rolling (with buffer nodes) and blue-green.
 
 use crate::base::{Collect, IntOrPercent, Span, Version};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::{ToolSettingProblem, check_nonzero, check_progress};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
@@ -9,7 +9,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_within, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `aks-rolling` strategy: AKS's default node pool upgrade.
@@ -24,23 +24,23 @@ pub(crate) static ROLLING: Descriptor = Descriptor {
     platform: Platform::Aks,
     related: Some(&AKS_BLUE_GREEN),
     roles: &[
-        (Role::Workers, "max_unavailable"),
-        (Role::Workers, "max_surge"),
-        (Role::Surge, "max_surge"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::SkipsEviction, "force_upgrade"),
-        (Role::PostDrainDelay, "node_soak_duration"),
+        (Role::Workers, MAX_UNAVAILABLE.key),
+        (Role::Workers, MAX_SURGE.key),
+        (Role::Surge, MAX_SURGE.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::SkipsEviction, FORCE_UPGRADE.key),
+        (Role::PostDrainDelay, NODE_SOAK_DURATION.key),
     ],
     check: |values, _| check_rolling(values),
     pool_keys: &[
-        "max_surge",
-        "max_unavailable",
-        "drain_timeout",
-        "node_soak_duration",
-        "undrainable_node_behavior",
-        "max_blocked_nodes",
-        "node_timeout",
-        "spot",
+        MAX_SURGE.key,
+        MAX_UNAVAILABLE.key,
+        DRAIN_TIMEOUT.key,
+        NODE_SOAK_DURATION.key,
+        UNDRAINABLE_NODE_BEHAVIOR.key,
+        MAX_BLOCKED_NODES.key,
+        NODE_TIMEOUT.key,
+        SPOT.key,
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_rolling_upgrade_plan(values)))),
     rollback: Some(&rollback::AKS_ROLLING),
@@ -58,13 +58,13 @@ pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
 pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
     platform: Platform::Aks,
     roles: &[
-        (Role::Workers, "drain_batch_size"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::PostDrainDelay, "final_soak_duration"),
+        (Role::Workers, DRAIN_BATCH_SIZE.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::PostDrainDelay, FINAL_SOAK_DURATION.key),
     ],
     // AKS rejects a drain batch size of 0. Source: AKS documentation, blue-green-node-pool-upgrade.
-    check: |values, _| vec![check_nonzero(values, "drain_batch_size")],
-    pool_keys: &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
+    check: |values, _| vec![check_nonzero(values, DRAIN_BATCH_SIZE)],
+    pool_keys: &[DRAIN_BATCH_SIZE.key, DRAIN_TIMEOUT.key, BATCH_SOAK_DURATION.key, FINAL_SOAK_DURATION.key],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_blue_green_plan(values)))),
     rollback: Some(&rollback::AKS_BLUE_GREEN),
     ..Descriptor::new(&AKS_BLUE_GREEN)
@@ -83,7 +83,7 @@ static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          deleted.\n\nIf a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon \
          leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
          deletes during the upgrade are skipped.",
-    settings: &AKS_ROLLING_SETTINGS,
+    settings: AKS_ROLLING_SETTINGS,
     sources: AKS_ROLLING_UPGRADE_CITATIONS,
 };
 
@@ -99,7 +99,7 @@ static AKS_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               operator who aborts and rolls back during the final soak; `cancel_after` does the same during the \
               drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
               rollproof simulates green nodes as new members of the same node pool.",
-    settings: &AKS_BLUE_GREEN_SETTINGS,
+    settings: AKS_BLUE_GREEN_SETTINGS,
     sources: &[AKS_BLUE_GREEN_CITATION, AKS_PDB_PRECHECK_CITATION],
 };
 
@@ -120,11 +120,11 @@ const AKS_BLUE_GREEN_CITATION: &str = "AKS documentation, blue-green-node-pool-u
 const RETRY_API_ERRORS_ONLY: OnError =
     OnError { api: ErrorAction::Retry(Span::secs(10)), ..OnError::all(ErrorAction::StopRun) };
 
-static AKS_ROLLING_SETTINGS: [Setting; 10] = AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS;
-/// Settings of an AKS rolling upgrade, shared with `aks-auto-upgrade`.
-pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 10] = [
+static AKS_ROLLING_SETTINGS: &[Setting] = &rolling_settings();
+// Settings of an AKS rolling upgrade, shared with `aks-auto-upgrade`.
+settings! { pub(crate) const fn rolling_settings() = [
     START,
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
@@ -132,7 +132,7 @@ pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 1
          together with `max_unavailable`. Newer AKS API versions show \"10%\".",
         AKS_ROLLING_UPGRADE_CITATION,
     ),
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "0",
@@ -140,29 +140,29 @@ pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 1
          up.",
         AKS_ROLLING_UPGRADE_CITATION,
     ),
-    setting(
+    DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SettingKind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
         "\"30m\"",
         "Maximum time to drain one node (--drain-timeout).",
         AKS_ROLLING_UPGRADE_CITATION,
     ),
-    setting(
+    NODE_SOAK_DURATION: Span = setting(
         "node_soak_duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(30) },
         "\"0s\"",
         "Time to wait after draining a node before reimaging it (--node-soak-duration).",
         AKS_ROLLING_UPGRADE_CITATION,
     ),
-    setting(
+    UNDRAINABLE_NODE_BEHAVIOR: &str = setting(
         "undrainable_node_behavior",
         SettingKind::Choice(&["Schedule", "Cordon"]),
         "\"Schedule\"",
-        "Action when a node cannot be drained (--undrainable-node-behavior): Schedule stops the upgrade; Cordon \
-         leaves the node cordoned and continues.",
+        "Action when a node cannot be drained (--undrainable-node-behavior): Schedule stops the upgrade; Cordon leaves \
+         the node cordoned and continues.",
         "AKS documentation, upgrade-options",
     ),
-    setting(
+    MAX_BLOCKED_NODES: IntOrPercent = setting(
         "max_blocked_nodes",
         SettingKind::IntOrPercent,
         "0",
@@ -170,21 +170,21 @@ pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 1
          (--max-blocked-nodes). 0 uses the value of `max_surge`.",
         "AKS documentation, upgrade-options",
     ),
-    setting(
+    FORCE_UPGRADE: bool = setting(
         "force_upgrade",
         SettingKind::Bool,
         "false",
         "Whether force upgrade is enabled, so that drains bypass PodDisruptionBudgets.",
         "AKS documentation, upgrade-options",
     ),
-    setting(
+    NODE_TIMEOUT: Span = setting(
         "node_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time for a buffer node to become Ready before the upgrade fails. 0s waits indefinitely.",
         "rollproof's choice: there is no time limit for a new node to become Ready, because AKS documents none",
     ),
-    setting(
+    SPOT: bool = setting(
         "spot",
         SettingKind::Bool,
         "false",
@@ -192,11 +192,11 @@ pub(in crate::strategy) const AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS: [Setting; 1
          a drain.",
         "AKS documentation, spot-node-pool",
     ),
-];
+]}
 
-static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
+settings! { static AKS_BLUE_GREEN_SETTINGS = [
     START,
-    setting(
+    DRAIN_BATCH_SIZE: IntOrPercent = setting(
         "drain_batch_size",
         SettingKind::IntOrPercent,
         "\"10%\"",
@@ -204,27 +204,27 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
         AKS_BLUE_GREEN_CITATION,
     ),
     setting(
-        "drain_timeout",
+        DRAIN_TIMEOUT.key,
         SettingKind::Duration { min: Span::mins(1), max: Span::mins(1440) },
         "\"30m\"",
         "Maximum time to drain one node before the upgrade fails.",
         AKS_BLUE_GREEN_CITATION,
     ),
-    setting(
+    BATCH_SOAK_DURATION: Span = setting(
         "batch_soak_duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(1440) },
         "\"15m\"",
         "Time to wait after draining each batch of nodes (--batch-soak-duration).",
         AKS_BLUE_GREEN_CITATION,
     ),
-    setting(
+    FINAL_SOAK_DURATION: Span = setting(
         "final_soak_duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
         "\"1h\"",
         "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
         AKS_BLUE_GREEN_CITATION,
     ),
-    setting(
+    ROLLBACK_AFTER: Span = setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
@@ -232,7 +232,7 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
          rollback.",
         "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
-    setting(
+    CANCEL_AFTER: Span = setting(
         "cancel_after",
         SPAN,
         "\"0s\"",
@@ -240,30 +240,30 @@ static AKS_BLUE_GREEN_SETTINGS: [Setting; 7] = [
          disables the rollback.",
         "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
-];
+]}
 
 /// Builds the plan for an AKS rolling upgrade. Its last stage upgrades the node pools.
 pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &SettingValues) -> Plan {
-    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let is_spot = values.flag("spot");
+    let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));
+    let is_spot = values.get(SPOT);
     let buffers = !is_zero(surge) && !is_spot;
     let most = if is_zero(surge) { Amount::up(unavailable) } else { Amount::up(surge) };
     let ready = node_ready(WATCH_POLL);
-    let timeout = Some(values.span("drain_timeout"));
-    let how = DrainSettings { timeout, past_budgets: values.flag("force_upgrade"), ..DrainSettings::new() };
+    let timeout = Some(values.get(DRAIN_TIMEOUT));
+    let how = DrainSettings { timeout, past_budgets: values.get(FORCE_UPGRADE), ..DrainSettings::new() };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
     let mut steps = vec![
         Step::Cordon,
         drain.clone(),
-        Step::Wait(StepPhase::Soak, values.span("node_soak_duration")),
+        Step::Wait(StepPhase::Soak, values.get(NODE_SOAK_DURATION)),
         Step::Transition(Transition::Reimage),
         Step::Gate(ready),
         Step::Uncordon,
     ];
     steps.retain(|step| !is_spot || *step != drain);
-    let until = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.span("node_timeout")).provisions();
-    let blocked = values.int_or_percent("max_blocked_nodes");
-    let blocked = match values.choice("undrainable_node_behavior") {
+    let until = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.get(NODE_TIMEOUT)).provisions();
+    let blocked = values.get(MAX_BLOCKED_NODES);
+    let blocked = match values.get(UNDRAINABLE_NODE_BEHAVIOR) {
         "Cordon" if is_zero(blocked) => ErrorAction::Quarantine(most),
         "Cordon" => ErrorAction::Quarantine(Amount::up(blocked)),
         _ => ErrorAction::StopRun,
@@ -278,8 +278,8 @@ pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &SettingValues) -> P
         on_error: OnError { drain: blocked, ..RETRY_API_ERRORS_ONLY },
         ..Stage::of("node pools", Groups::Workers, steps)
     };
-    let checks_pdbs = !values.flag("force_upgrade");
-    Plan::of(values.span("start"), aks_upgrade_stages(checks_pdbs, pools.at_once(most)))
+    let checks_pdbs = !values.get(FORCE_UPGRADE);
+    Plan::of(values.get(START_DELAY), aks_upgrade_stages(checks_pdbs, pools.at_once(most)))
 }
 
 /// Returns the stages of an AKS upgrade: the PodDisruptionBudget check (if `checks_pdbs`), the control plane, then
@@ -297,17 +297,17 @@ fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
 }
 
 fn aks_blue_green_plan(values: &SettingValues) -> Plan {
-    let rollback_after = unless_zero(values, "rollback_after");
-    let soak = FinalStep::Soak { span: values.span("final_soak_duration"), rollback_after };
+    let rollback_after = values.nonzero(ROLLBACK_AFTER);
+    let soak = FinalStep::Soak { span: values.get(FINAL_SOAK_DURATION), rollback_after };
     let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).provisions();
-    let drain = vec![drain_within(values.span("drain_timeout"))];
+    let drain = vec![drain_within(values.get(DRAIN_TIMEOUT))];
     let pools = Stage {
         pace: Concurrency::Batches {
-            size: Amount::up(values.int_or_percent("drain_batch_size")),
-            soak: values.span("batch_soak_duration"),
+            size: Amount::up(values.get(DRAIN_BATCH_SIZE)),
+            soak: values.get(BATCH_SOAK_DURATION),
         },
         finish: vec![soak, FinalStep::RetireOld],
-        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: parts::untimed_drain() },
+        rollback: Rollback { after: values.nonzero(CANCEL_AFTER), drain: parts::untimed_drain() },
         on_error: RETRY_API_ERRORS_ONLY,
         scarce: OnSurgeShortage::Fails,
         marks_first: true,
@@ -315,22 +315,22 @@ fn aks_blue_green_plan(values: &SettingValues) -> Plan {
         skips_gone: true,
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, drain)
     };
-    Plan::of(values.span("start"), aks_upgrade_stages(true, pools))
+    Plan::of(values.get(START_DELAY), aks_upgrade_stages(true, pools))
 }
 
 /// Finds AKS rolling upgrade settings that are invalid or have no effect. Source: AKS documentation,
 /// upgrade-aks-node-pools-rolling and upgrade-options.
 pub(super) fn check_rolling(values: &SettingValues) -> Vec<Option<ToolSettingProblem>> {
-    let is_set = |key: &str| !is_zero(values.int_or_percent(key));
-    let fallback = (is_set("max_surge") && is_set("max_unavailable")).then(|| {
+    let is_set = |amount| !is_zero(values.get(amount));
+    let fallback = (is_set(MAX_SURGE) && is_set(MAX_UNAVAILABLE)).then(|| {
         let message = "`max_unavailable` has no effect: AKS's fallback from surge nodes to it is not simulated";
         let help = "set `max_surge = 0` to upgrade without surge nodes";
-        ToolSettingProblem::warning("max_unavailable", message.to_owned(), help)
+        ToolSettingProblem::warning(MAX_UNAVAILABLE.key, message.to_owned(), help)
     });
-    let blocked = (is_set("max_blocked_nodes") && values.choice("undrainable_node_behavior") != "Cordon").then(|| {
+    let blocked = (is_set(MAX_BLOCKED_NODES) && values.get(UNDRAINABLE_NODE_BEHAVIOR) != "Cordon").then(|| {
         let message = "`max_blocked_nodes` has no effect: the first undrainable node stops the upgrade";
         let help = "set `undrainable_node_behavior = \"Cordon\"`";
-        ToolSettingProblem::warning("max_blocked_nodes", message.to_owned(), help)
+        ToolSettingProblem::warning(MAX_BLOCKED_NODES.key, message.to_owned(), help)
     });
-    vec![check_progress(values, "AKS"), fallback, blocked]
+    vec![check_progress(values, MAX_SURGE, MAX_UNAVAILABLE, "AKS"), fallback, blocked]
 }

@@ -1,8 +1,9 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS, ROLLING, aks_rolling_upgrade_plan, check_rolling};
+use super::aks::{ROLLING, aks_rolling_upgrade_plan, check_rolling, rolling_settings};
 use crate::base::{Collect, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
+use crate::strategy::actor::Window;
 use crate::strategy::checks::setting_checks::check_window;
 use crate::strategy::descriptor::{Descriptor, PoolTool};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -19,7 +20,7 @@ pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     strategy: &AKS_AUTO_UPGRADE,
     related: None,
-    check: |values, _| [check_rolling(values), vec![check_window(values, "window_lasts")]].concat(),
+    check: |values, _| [check_rolling(values), vec![check_window(values, WINDOW_LASTS)]].concat(),
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_auto_upgrade_plan(values)))),
     mixes: false,
     ..ROLLING
@@ -33,7 +34,7 @@ static AKS_AUTO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               and then each node pool in turn. They differ only in the version they select, which rollproof takes \
               from the scenario. The node-image channel reimages only the nodes. If the maintenance window closes \
               while a node pool is being upgraded, that pool is finished.",
-    settings: &AKS_AUTO_UPGRADE_SETTINGS,
+    settings: AKS_AUTO_UPGRADE_SETTINGS,
     sources: &[
         AKS_UPGRADE_CHANNELS_CITATION,
         AKS_PLANNED_MAINTENANCE_CITATION,
@@ -45,58 +46,49 @@ const AKS_UPGRADE_CHANNELS_CITATION: &str = "AKS documentation, auto-upgrade-clu
 const AKS_PLANNED_MAINTENANCE_CITATION: &str =
     "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
-static AKS_AUTO_UPGRADE_SETTINGS: [Setting; 13] = aks_auto_upgrade_settings();
+static AKS_AUTO_UPGRADE_SETTINGS: &[Setting] = &{
+    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node, spot] = rolling_settings();
+    let [channel, opens, lasts] = channel_settings();
+    [start, channel, opens, lasts, surge, unavailable, drain, soak, undrainable, blocked, force, node, spot]
+};
 
-const fn aks_auto_upgrade_settings() -> [Setting; 13] {
-    let [start, surge, unavailable, drain, soak, undrainable, blocked, force, node, spot] =
-        AKS_ROLLING_AND_AUTO_UPGRADE_SETTINGS;
-    const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-    [
-        start,
-        setting(
-            "channel",
-            SettingKind::Choice(&["patch", "stable", "rapid", "node-image"]),
-            "\"stable\"",
-            "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
-             the node images.",
-            AKS_UPGRADE_CHANNELS_CITATION,
-        ),
-        setting(
-            "window_opens",
-            TIME_OF_DAY_SETTING_KIND,
-            "\"0s\"",
-            "Time of day at which the maintenance window opens. The simulation starts at midnight.",
-            AKS_PLANNED_MAINTENANCE_CITATION,
-        ),
-        setting(
-            "window_lasts",
-            TIME_OF_DAY_SETTING_KIND,
-            "\"4h\"",
-            "Length of the daily maintenance window. 0s allows upgrades at any time.",
-            AKS_PLANNED_MAINTENANCE_CITATION,
-        ),
-        surge,
-        unavailable,
-        drain,
-        soak,
-        undrainable,
-        blocked,
-        force,
-        node,
-        spot,
-    ]
-}
+const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
+
+settings! { const fn channel_settings() = [
+    CHANNEL: &str = setting(
+        "channel",
+        SettingKind::Choice(&["patch", "stable", "rapid", "node-image"]),
+        "\"stable\"",
+        "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only the node \
+         images.",
+        AKS_UPGRADE_CHANNELS_CITATION,
+    ),
+    WINDOW_OPENS: Span = setting(
+        "window_opens",
+        TIME_OF_DAY_SETTING_KIND,
+        "\"0s\"",
+        "Time of day at which the maintenance window opens. The simulation starts at midnight.",
+        AKS_PLANNED_MAINTENANCE_CITATION,
+    ),
+    WINDOW_LASTS: Span = setting(
+        "window_lasts",
+        TIME_OF_DAY_SETTING_KIND,
+        "\"4h\"",
+        "Length of the daily maintenance window. 0s allows upgrades at any time.",
+        AKS_PLANNED_MAINTENANCE_CITATION,
+    ),
+]}
 
 fn aks_auto_upgrade_plan(values: &SettingValues) -> Plan {
     let mut plan = aks_rolling_upgrade_plan(values);
     let one_by_one = |stage: Stage| Stage { together: false, ..stage };
-    plan.stages = match values.choice("channel") {
+    plan.stages = match values.get(CHANNEL) {
         "node-image" => {
             let pools = plan.stages.pop().into_iter();
             pools.map(|pools| Stage { select: NodeSelection::All, ..one_by_one(pools) }).collect_vec()
         }
         _ => plan.stages.into_iter().map(one_by_one).collect_vec(),
     };
-    plan.window = daily_window(values, "window_opens", "window_lasts", true);
+    plan.window = Window::daily(values, WINDOW_OPENS, WINDOW_LASTS, true);
     plan
 }

@@ -4,14 +4,14 @@ use super::eks_managed::{EKS_MANAGED, EKS_NODE_UPDATE_START_DELAY, NEW_API_SERVE
 use super::karpenter_drift::{
     KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, NODE_REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
 };
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::reverting_control_plane;
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `eks-auto` strategy.
 pub static EKS_AUTO: StrategyEntry = StrategyEntry {
@@ -25,8 +25,8 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     is_karpenter: true,
     platform: Platform::EksAuto,
     related: Some(&EKS_MANAGED),
-    roles: &[(Role::Workers, "budget"), (Role::DrainTimeout, "termination_grace_period")],
-    pool_keys: &["budget", "termination_grace_period", "command_timeout"],
+    roles: &[(Role::Workers, BUDGET.key), (Role::DrainTimeout, TERMINATION_GRACE_PERIOD.key)],
+    pool_keys: &[BUDGET.key, TERMINATION_GRACE_PERIOD.key, COMMAND_TIMEOUT.key],
     pool_tool: Some(PoolTool::Plan(eks_auto_mode_upgrade_tool)),
     rollback: Some(&rollback::EKS_AUTO),
     ..Descriptor::new(&EKS_AUTO)
@@ -42,7 +42,7 @@ static EKS_AUTO_MODE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          terminationGracePeriod, so a node is replaced even if a PodDisruptionBudget blocks eviction of one of its \
          pods. That pod is deleted early enough for its own termination grace period to end with the node's. The \
          maximum node lifetime of 21 days has no effect during an upgrade.",
-    settings: &EKS_AUTO_MODE_SETTINGS,
+    settings: EKS_AUTO_MODE_SETTINGS,
     sources: &[
         "EKS user guide, \"Update existing cluster to new Kubernetes version\", considerations for Auto Mode",
         EKS_NODE_POOL_CITATION,
@@ -52,10 +52,10 @@ static EKS_AUTO_MODE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 const EKS_NODE_POOL_CITATION: &str = "EKS user guide, \"Create a node pool for EKS Auto Mode\"";
 
-static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
+settings! { static EKS_AUTO_MODE_SETTINGS = [
     START,
-    NODE_DISRUPTION_BUDGET_SETTING,
-    setting(
+    BUDGET: IntOrPercent = NODE_DISRUPTION_BUDGET_SETTING,
+    TERMINATION_GRACE_PERIOD: Span = setting(
         "termination_grace_period",
         SPAN,
         "\"24h\"",
@@ -63,18 +63,18 @@ static EKS_AUTO_MODE_SETTINGS: [Setting; 5] = [
          terminationGracePeriod). 0s means unset; Auto Mode's built-in NodePools always set it.",
         EKS_NODE_POOL_CITATION,
     ),
-    NODE_REPLACEMENT_TIMEOUT_SETTING,
-    NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
-];
+    COMMAND_TIMEOUT: Span = NODE_REPLACEMENT_TIMEOUT_SETTING,
+    CONTROL_PLANE_TIMEOUT: Span = NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+]}
 
 fn eks_auto_mode_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     let drift = KarpenterDriftSettings {
-        concurrency: Concurrency::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
-        termination_grace_period: unless_zero(values, "termination_grace_period"),
-        replacement_timeout: values.span("command_timeout"),
+        concurrency: Concurrency::Budget { most: Amount::up(values.get(BUDGET)), during: None },
+        termination_grace_period: values.nonzero(TERMINATION_GRACE_PERIOD),
+        replacement_timeout: values.get(COMMAND_TIMEOUT),
     };
-    let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
+    let masters = reverting_control_plane(values.get(CONTROL_PLANE_TIMEOUT).max(Span::secs(1)));
     let pools = Stage { delay: EKS_NODE_UPDATE_START_DELAY, ..drift_replacement_stage(&drift) };
-    PlanExecutor::new(Plan::of(values.span("start"), vec![masters, pools]))
+    PlanExecutor::new(Plan::of(values.get(START_DELAY), vec![masters, pools]))
         .honoring_annotations(drift.honored_annotations())
 }

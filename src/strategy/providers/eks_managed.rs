@@ -1,7 +1,7 @@
 //! Amazon EKS managed node group updates, which either add nodes first or terminate nodes first.
 
 use crate::base::{IntOrPercent, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::{ToolSettingProblem, check_nonzero};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
@@ -9,7 +9,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, reverting_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
@@ -23,17 +23,17 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Eks,
     related: Some(&EKS_MANAGED_MINIMAL),
-    roles: &[(Role::Workers, "max_unavailable")],
+    roles: &[(Role::Workers, MAX_UNAVAILABLE.key)],
     check: |values, nodes| vec![check_unavailable(values, nodes)],
     pool_keys: &[
-        "max_unavailable",
-        "force",
-        "eviction_limit",
-        "post_drain_wait",
-        "exclude_from_load_balancers",
-        "scale_in_delay",
-        "node_timeout",
-        "parallel_pools",
+        MAX_UNAVAILABLE.key,
+        FORCE.key,
+        EVICTION_LIMIT.key,
+        POST_DRAIN_WAIT.key,
+        EXCLUDE_FROM_LOAD_BALANCERS.key,
+        SCALE_IN_DELAY.key,
+        NODE_TIMEOUT.key,
+        PARALLEL_POOLS.key,
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(eks_managed_upgrade_plan(values, true)))),
     rollback: Some(&rollback::EKS),
@@ -56,7 +56,7 @@ pub(crate) static MINIMAL: Descriptor = Descriptor {
 };
 
 /// The most nodes that EKS updates at once. Source: EKS API reference, NodegroupUpdateConfig.
-const MAX_UNAVAILABLE: u32 = 100;
+const MAX_NODES_AT_ONCE: u32 = 100;
 /// Delay between the end of the control-plane update and the start of the node update, which must be requested
 /// separately. Estimate.
 pub(in crate::strategy) const EKS_NODE_UPDATE_START_DELAY: Span = Span::mins(1);
@@ -84,7 +84,7 @@ static EKS_MANAGED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               these nodes is excluded from load balancers, drained for at most 15 minutes, and terminated a minute \
               later even if PodDisruptionBudgets still block evictions. Zone rebalancing may also remove a node, \
               after draining it. Nodes are not rolled back after a failed update.",
-    settings: &EKS_MANAGED_SETTINGS,
+    settings: EKS_MANAGED_SETTINGS,
     sources: EKS_MANAGED_UPDATE_CITATIONS,
 };
 
@@ -96,7 +96,7 @@ static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               not grow. EKS cordons, drains and terminates `max_unavailable` nodes at a time, and the group launches \
               their replacements. rollproof does not wait for a replacement to become Ready before draining the next \
               node, because the EKS API reference does not guarantee that EKS does.",
-    settings: &EKS_MANAGED_SETTINGS,
+    settings: EKS_MANAGED_SETTINGS,
     sources: EKS_MANAGED_UPDATE_CITATIONS,
 };
 
@@ -126,9 +126,9 @@ pub(in crate::strategy) const NEW_API_SERVER_HEALTH_TIMEOUT_SETTING: Setting = s
      cluster\", describes the health check but gives no timeout",
 );
 
-static EKS_MANAGED_SETTINGS: [Setting; 10] = [
+settings! { pub(in crate::strategy) static EKS_MANAGED_SETTINGS = [
     START,
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "1",
@@ -136,30 +136,30 @@ static EKS_MANAGED_SETTINGS: [Setting; 10] = [
          from 1 to 100.",
         EKS_API_REFERENCE_CITATION,
     ),
-    setting(
+    FORCE: bool = setting(
         "force",
         SettingKind::Bool,
         "false",
-        "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
-         update (--force).",
+        "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the update \
+         (--force).",
         EKS_USER_GUIDE_CITATION,
     ),
-    NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
-    setting(
+    CONTROL_PLANE_TIMEOUT: Span = NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+    EVICTION_LIMIT: Span = setting(
         "eviction_limit",
         SPAN,
         "\"15m\"",
         "Maximum time to evict all pods from one node. Not configurable in EKS.",
         EKS_USER_GUIDE_CITATION,
     ),
-    setting(
+    POST_DRAIN_WAIT: Span = setting(
         "post_drain_wait",
         SPAN,
         "\"60s\"",
         "Time to wait after a drain for load balancers to deregister the node. Not configurable in EKS.",
         EKS_USER_GUIDE_CITATION,
     ),
-    setting(
+    EXCLUDE_FROM_LOAD_BALANCERS: &str = setting(
         "exclude_from_load_balancers",
         SettingKind::Choice(&["after-drain", "with-cordon"]),
         "\"after-drain\"",
@@ -167,7 +167,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 10] = [
          when it is cordoned, as the user guide says. Not configurable in EKS.",
         EKS_OBSERVED_UPDATE_ORDER_CITATION,
     ),
-    setting(
+    SCALE_IN_DELAY: Span = setting(
         "scale_in_delay",
         SPAN,
         "\"2m\"",
@@ -175,7 +175,7 @@ static EKS_MANAGED_SETTINGS: [Setting; 10] = [
         "rollproof's estimate of how slowly EKS shrinks a node group: aws/containers-roadmap issue 1560 reports 25 to \
          30 minutes for a group of two nodes, and issue 1619 a slow scale-in, one node at a time",
     ),
-    setting(
+    NODE_TIMEOUT: Span = setting(
         "node_timeout",
         SPAN,
         "\"15m\"",
@@ -183,17 +183,17 @@ static EKS_MANAGED_SETTINGS: [Setting; 10] = [
         "rollproof's estimate of how long EKS waits for new nodes: the EKS user guide describes NodeCreationFailure \
          but gives no timeout",
     ),
-    parts::PARALLEL_POOLS_SETTING,
-];
+    PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
+]}
 
 fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> Plan {
-    let most = Amount::up(values.int_or_percent("max_unavailable"));
-    let limit = values.span("eviction_limit");
+    let most = Amount::up(values.get(MAX_UNAVAILABLE));
+    let limit = values.get(EVICTION_LIMIT);
     let how = DrainSettings { timeout: Some(limit), ..DrainSettings::new() };
-    let on_deadline = if values.flag("force") { OnDeadline::Force(FORCED_DELETION_WAIT) } else { OnDeadline::Fail };
+    let on_deadline = if values.get(FORCE) { OnDeadline::Force(FORCED_DELETION_WAIT) } else { OnDeadline::Fail };
     let drain = Step::Drain(Drain { how, on_deadline });
-    let settle = Step::Wait(StepPhase::Detaching, values.span("post_drain_wait"));
-    let excludes_early = values.choice("exclude_from_load_balancers") == "with-cordon";
+    let settle = Step::Wait(StepPhase::Detaching, values.get(POST_DRAIN_WAIT));
+    let excludes_early = values.get(EXCLUDE_FROM_LOAD_BALANCERS) == "with-cordon";
     let mut steps = match (adds_surge_nodes, excludes_early) {
         (true, true) => vec![drain],
         (true, false) => vec![drain, Step::Exclude],
@@ -203,20 +203,20 @@ fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> P
     steps.extend([settle.clone(), Step::Transition(Transition::Terminate)]);
     let group = Stage {
         delay: EKS_NODE_UPDATE_START_DELAY,
-        together: values.flag("parallel_pools"),
+        together: values.get(PARALLEL_POOLS),
         order: Order::Random,
         skips_gone: true,
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let mut group = group.at_once(most);
-    let ready_check = |condition| Gate::of(vec![condition], WATCH_POLL).within(values.span("node_timeout"));
+    let ready_check = |condition| Gate::of(vec![condition], WATCH_POLL).within(values.get(NODE_TIMEOUT));
     group.finish = vec![FinalStep::Gate(ready_check(Condition::GroupReady))];
     if adds_surge_nodes {
         let until = ready_check(Condition::ExtrasInEachZone).provisions();
         group.surge = Some(Surge { by: SurgeBy::PerZone { each: 2, least: most }, until });
         group.premark = if excludes_early { Premark::CordonAndExclude } else { Premark::Cordon };
         let scale_in = vec![
-            Step::Wait(StepPhase::Premarked, values.span("scale_in_delay")),
+            Step::Wait(StepPhase::Premarked, values.get(SCALE_IN_DELAY)),
             Step::Exclude,
             Step::Cordon,
             Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn }),
@@ -226,22 +226,21 @@ fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> P
         group.finish.push(FinalStep::ShrinkGroup(scale_in));
     }
     group.on_error.api = ErrorAction::Retry(Span::secs(10));
-    Plan::of(values.span("start"), vec![reverting_control_plane(values.span("control_plane_timeout")), group])
+    Plan::of(values.get(START_DELAY), vec![reverting_control_plane(values.get(CONTROL_PLANE_TIMEOUT)), group])
 }
 
 fn check_unavailable(values: &SettingValues, pool_size: u32) -> Option<ToolSettingProblem> {
-    let key = "max_unavailable";
-    let amount = values.int_or_percent(key);
+    let (key, amount) = (MAX_UNAVAILABLE.key, values.get(MAX_UNAVAILABLE));
     let count = amount.of_rounding_up(pool_size);
     match amount {
-        IntOrPercent::Int(_) if count > MAX_UNAVAILABLE => {
-            let message = format!("EKS does not allow `{key}` above {MAX_UNAVAILABLE}");
+        IntOrPercent::Int(_) if count > MAX_NODES_AT_ONCE => {
+            let message = format!("EKS does not allow `{key}` above {MAX_NODES_AT_ONCE}");
             Some(ToolSettingProblem::error(key, message, "set it to at most 100"))
         }
-        IntOrPercent::Percent(_) if count > MAX_UNAVAILABLE => {
-            let message = format!("`{key}` is simulated as {count} nodes, but EKS updates at most {MAX_UNAVAILABLE}");
+        IntOrPercent::Percent(_) if count > MAX_NODES_AT_ONCE => {
+            let message = format!("`{key}` is simulated as {count} nodes, but EKS updates at most {MAX_NODES_AT_ONCE}");
             Some(ToolSettingProblem::warning(key, message, "set it to 100 for this node pool"))
         }
-        IntOrPercent::Int(_) | IntOrPercent::Percent(_) => check_nonzero(values, key),
+        IntOrPercent::Int(_) | IntOrPercent::Percent(_) => check_nonzero(values, MAX_UNAVAILABLE),
     }
 }

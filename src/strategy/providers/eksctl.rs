@@ -2,14 +2,14 @@
 
 use super::eks_managed::{EKS_MANAGED, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
 use crate::base::{IntOrPercent, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, blue_green, reverting_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `eksctl` strategy.
 pub static EKSCTL: StrategyEntry = StrategyEntry {
@@ -24,11 +24,11 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     renames_pools: true,
     related: Some(&EKS_MANAGED),
     roles: &[
-        (Role::Workers, "parallel"),
-        (Role::DrainDeadline, "drain_timeout"),
-        (Role::SkipsEviction, "disable_eviction"),
+        (Role::Workers, PARALLEL.key),
+        (Role::DrainDeadline, DRAIN_TIMEOUT.key),
+        (Role::SkipsEviction, DISABLE_EVICTION.key),
     ],
-    pool_keys: &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
+    pool_keys: &[PARALLEL.key, DRAIN_TIMEOUT.key, MAX_GRACE_PERIOD.key, DISABLE_EVICTION.key],
     pool_tool: Some(PoolTool::Plan(eksctl_upgrade_tool)),
     rollback: Some(&rollback::EKS),
     ..Descriptor::new(&EKSCTL)
@@ -44,7 +44,7 @@ static EKSCTL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               The new nodes belong to the same node pool, but their name labels have its `replacement_name`, and zone \
               rebalancing does not weigh the two groups against each other. For managed node groups, which EKS \
               upgrades itself, see eks-managed.",
-    settings: &EKSCTL_SETTINGS,
+    settings: EKSCTL_SETTINGS,
     sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", EKSCTL_DRAIN_CITATION, EKSCTL_FLAGS_CITATION],
 };
 
@@ -54,32 +54,39 @@ const EKSCTL_FLAGS_CITATION: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.g
 /// --pod-eviction-wait-period.
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 
-static EKSCTL_SETTINGS: [Setting; 6] = [
+settings! { static EKSCTL_SETTINGS = [
     START,
-    NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
-    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", EKSCTL_FLAGS_CITATION),
-    setting(
+    CONTROL_PLANE_TIMEOUT: Span = NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+    PARALLEL: u32 = count(
+        "parallel",
+        (1, 25),
+        "1",
+        "nodes",
+        "Number of nodes drained at a time (--parallel).",
+        EKSCTL_FLAGS_CITATION,
+    ),
+    DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SPAN,
         "\"25m\"",
         "Maximum time to drain a whole node group before the command fails (--timeout).",
         EKSCTL_DRAIN_CITATION,
     ),
-    setting(
+    MAX_GRACE_PERIOD: Span = setting(
         "max_grace_period",
         SPAN,
         "\"10m\"",
         "Upper limit on the termination grace period of drained pods (--max-grace-period).",
         EKSCTL_FLAGS_CITATION,
     ),
-    setting(
+    DISABLE_EVICTION: bool = setting(
         "disable_eviction",
         SettingKind::Bool,
         "false",
         "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
         EKSCTL_FLAGS_CITATION,
     ),
-];
+]}
 
 fn eksctl_upgrade_tool(values: &SettingValues) -> PlanExecutor {
     PlanExecutor::new(eksctl_upgrade_plan(values)).with_node_group_drain_timeout()
@@ -88,9 +95,9 @@ fn eksctl_upgrade_tool(values: &SettingValues) -> PlanExecutor {
 fn eksctl_upgrade_plan(values: &SettingValues) -> Plan {
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
-        timeout: Some(values.span("drain_timeout")),
-        grace_max: Some(values.span("max_grace_period")),
-        past_budgets: values.flag("disable_eviction"),
+        timeout: Some(values.get(DRAIN_TIMEOUT)),
+        grace_max: Some(values.get(MAX_GRACE_PERIOD)),
+        past_budgets: values.get(DISABLE_EVICTION),
         ..DrainSettings::new()
     };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::Fail });
@@ -101,7 +108,7 @@ fn eksctl_upgrade_plan(values: &SettingValues) -> Plan {
         finish: vec![FinalStep::RetireOld],
         ..blue_green("node groups", IntOrPercent::Percent(100), ready, vec![drain])
     };
-    let parallel = Amount::count(u32::try_from(values.count("parallel")).unwrap_or(u32::MAX));
-    let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
-    Plan::of(values.span("start"), vec![masters, groups.at_once(parallel)])
+    let parallel = Amount::count(values.get(PARALLEL));
+    let masters = reverting_control_plane(values.get(CONTROL_PLANE_TIMEOUT).max(Span::secs(1)));
+    Plan::of(values.get(START_DELAY), vec![masters, groups.at_once(parallel)])
 }

@@ -1,7 +1,7 @@
 //! Gardener: machine-controller-manager's rolling update of worker pools.
 
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::check_progress;
 use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::{DrainSettings, PdbBypass};
@@ -10,7 +10,7 @@ use crate::strategy::machinery::parts::{
     WATCH_POLL, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
 };
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `gardener-mcm` strategy.
 pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
@@ -22,20 +22,20 @@ pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     roles: &[
-        (Role::Workers, "max_unavailable"),
-        (Role::Workers, "max_surge"),
-        (Role::Surge, "max_surge"),
-        (Role::DrainDeadline, "machine_drain_timeout"),
-        (Role::DrainRetries(EVICTION_RETRY_INTERVAL), "max_evict_retries"),
+        (Role::Workers, MAX_UNAVAILABLE.key),
+        (Role::Workers, MAX_SURGE.key),
+        (Role::Surge, MAX_SURGE.key),
+        (Role::DrainDeadline, MACHINE_DRAIN_TIMEOUT.key),
+        (Role::DrainRetries(EVICTION_RETRY_INTERVAL), MAX_EVICT_RETRIES.key),
     ],
     // Source: gardener/gardener pkg/api/core/validation/shoot.go.
-    check: |values, _| vec![check_progress(values, "Gardener")],
+    check: |values, _| vec![check_progress(values, MAX_SURGE, MAX_UNAVAILABLE, "Gardener")],
     pool_keys: &[
-        "max_surge",
-        "max_unavailable",
-        "machine_creation_timeout",
-        "machine_drain_timeout",
-        "max_evict_retries",
+        MAX_SURGE.key,
+        MAX_UNAVAILABLE.key,
+        MACHINE_CREATION_TIMEOUT.key,
+        MACHINE_DRAIN_TIMEOUT.key,
+        MAX_EVICT_RETRIES.key,
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gardener_upgrade_plan(values)))),
     ..Descriptor::new(&GARDENER_MCM)
@@ -66,7 +66,7 @@ static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
          wait for their preStop hooks, and up to Kubernetes 1.21 the hooks do not run.\n\nNot simulated: Gardener \
          evicts pods with volumes one at a time; rollproof evicts them like any other pod.",
-    settings: &GARDENER_MCM_SETTINGS,
+    settings: GARDENER_MCM_SETTINGS,
     sources: &[
         "gardener/machine-controller-manager pkg/util/provider/drain/drain.go",
         "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
@@ -81,37 +81,37 @@ const GARDENER_MCM_CLI_OPTIONS_CITATION: &str =
     "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
 const GARDENER_WORKER_API_CITATION: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
-static GARDENER_MCM_SETTINGS: [Setting; 6] = [
+settings! { static GARDENER_MCM_SETTINGS = [
     START,
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
         GARDENER_WORKER_API_CITATION,
     ),
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "0",
         "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
         GARDENER_WORKER_API_CITATION,
     ),
-    setting(
+    MACHINE_CREATION_TIMEOUT: Span = setting(
         "machine_creation_timeout",
         SPAN,
         "\"20m\"",
         "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
         GARDENER_MCM_CLI_OPTIONS_CITATION,
     ),
-    setting(
+    MACHINE_DRAIN_TIMEOUT: Span = setting(
         "machine_drain_timeout",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
         GARDENER_MCM_CLI_OPTIONS_CITATION,
     ),
-    count(
+    MAX_EVICT_RETRIES: u64 = count(
         "max_evict_retries",
         (1, 100_000),
         "360",
@@ -120,15 +120,15 @@ static GARDENER_MCM_SETTINGS: [Setting; 6] = [
          (maxEvictRetries).",
         GARDENER_MCM_CLI_OPTIONS_CITATION,
     ),
-];
+]}
 
 fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
-    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let ready = node_ready(WATCH_POLL).within(values.span("machine_creation_timeout")).provisions();
+    let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));
+    let ready = node_ready(WATCH_POLL).within(values.get(MACHINE_CREATION_TIMEOUT)).provisions();
     let how = DrainSettings {
         retry: EVICTION_RETRY_INTERVAL,
-        timeout: Some(values.span("machine_drain_timeout")),
-        bypass: Some(PdbBypass::After(EVICTION_RETRY_INTERVAL * values.count("max_evict_retries"))),
+        timeout: Some(values.get(MACHINE_DRAIN_TIMEOUT)),
+        bypass: Some(PdbBypass::After(EVICTION_RETRY_INTERVAL * values.get(MAX_EVICT_RETRIES))),
         // machine-controller-manager's `deletePod` sets gracePeriodSeconds = 0.
         forced_grace: Some(Span::ZERO),
         ..DrainSettings::new()
@@ -157,5 +157,5 @@ fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
         on_error: OnError::retries(MCM_RECONCILE_RETRY_DELAY),
         ..Stage::of("kubelets", Groups::WorkersAsOne, agents)
     };
-    Plan::of(values.span("start"), vec![managed_control_plane(), patches, pools])
+    Plan::of(values.get(START_DELAY), vec![managed_control_plane(), patches, pools])
 }

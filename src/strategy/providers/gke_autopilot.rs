@@ -5,7 +5,8 @@ use super::gke_surge::{
     GKE_SURGE, gke_error_policy,
 };
 use crate::base::{IntOrPercent, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
+use crate::strategy::actor::Window;
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::checks::setting_checks::check_window;
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool};
@@ -15,7 +16,7 @@ use crate::strategy::machinery::parts::{
     FORCED_DELETION_WAIT, WATCH_POLL, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
 };
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `gke-autopilot` strategy.
 pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
@@ -28,8 +29,8 @@ pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Gke,
     related: Some(&GKE_SURGE),
-    check: |values, _| vec![check_window(values, "maintenance_window_duration")],
-    pool_keys: &["nodes_at_once", "spot", "drain_limit"],
+    check: |values, _| vec![check_window(values, MAINTENANCE_WINDOW_DURATION)],
+    pool_keys: &[NODES_AT_ONCE.key, SPOT.key, DRAIN_LIMIT.key],
     pool_tool: Some(PoolTool::Plan(gke_autopilot_upgrade_tool)),
     ..Descriptor::new(&GKE_AUTOPILOT)
 };
@@ -44,7 +45,7 @@ static GKE_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               drained and deleted.\n\nA pod's termination grace period is capped at ten minutes, or 25 seconds on \
               Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
               many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
-    settings: &GKE_AUTOPILOT_SETTINGS,
+    settings: GKE_AUTOPILOT_SETTINGS,
     sources: &[AUTOPILOT_UPGRADES_CITATION, GKE_LB_EXCLUSION_LABEL_CITATION, GCE_DRAINING_CITATION],
 };
 
@@ -54,9 +55,9 @@ const AUTOPILOT_MAX_GRACE_PERIOD: Span = Span::mins(10);
 /// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
 const MAX_SPOT_POD_GRACE_PERIOD: Span = Span::secs(25);
 
-static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
+settings! { static GKE_AUTOPILOT_SETTINGS = [
     START,
-    count(
+    NODES_AT_ONCE: u32 = count(
         "nodes_at_once",
         (1, 20),
         "20",
@@ -64,24 +65,24 @@ static GKE_AUTOPILOT_SETTINGS: [Setting; 6] = [
         "Maximum number of nodes in a node group that GKE upgrades at a time.",
         AUTOPILOT_UPGRADES_CITATION,
     ),
-    setting(
+    SPOT: bool = setting(
         "spot",
         SettingKind::Bool,
         "false",
         "Whether the nodes are Spot VMs, which caps each pod's termination grace period at 25 s.",
         AUTOPILOT_UPGRADES_CITATION,
     ),
-    GKE_DRAIN_TIMEOUT_SETTING,
-    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
-    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
-];
+    DRAIN_LIMIT: Span = GKE_DRAIN_TIMEOUT_SETTING,
+    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
+]}
 
 fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {
-    let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
+    let at_once = IntOrPercent::Int(values.get(NODES_AT_ONCE));
     let ready = node_ready(WATCH_POLL).provisions();
     let how = DrainSettings {
-        timeout: Some(values.span("drain_limit")),
-        grace_max: Some(if values.flag("spot") { MAX_SPOT_POD_GRACE_PERIOD } else { AUTOPILOT_MAX_GRACE_PERIOD }),
+        timeout: Some(values.get(DRAIN_LIMIT)),
+        grace_max: Some(if values.get(SPOT) { MAX_SPOT_POD_GRACE_PERIOD } else { AUTOPILOT_MAX_GRACE_PERIOD }),
         ..DrainSettings::new()
     };
     let steps = vec![
@@ -100,7 +101,7 @@ fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {
         on_error: gke_error_policy(),
         ..Stage::of("node groups", Groups::Workers, steps)
     };
-    let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
-    let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
+    let window = Window::daily(values, MAINTENANCE_WINDOW_START, MAINTENANCE_WINDOW_DURATION, false);
+    let plan = Plan { window, ..Plan::of(values.get(START_DELAY), vec![managed_control_plane(), workers]) };
     PlanExecutor::new(plan).honoring_annotations(DoNotDisruptAnnotationPolicy::GkeAutopilot).awaiting_balancers()
 }

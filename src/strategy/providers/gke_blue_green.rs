@@ -3,8 +3,9 @@
 use super::gke_surge::{
     GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION, gke_error_policy,
 };
-use crate::base::IntOrPercent;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
+use crate::strategy::actor::Window;
 use crate::strategy::checks::setting_checks::check_window;
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
@@ -12,7 +13,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, drain_then_force, managed_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `gke-blue-green` strategy.
 pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
@@ -25,19 +26,19 @@ pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Gke,
     roles: &[
-        (Role::Workers, "batch"),
-        (Role::Evicts, "batch"),
-        (Role::Evicts, "respect_pdb"),
-        (Role::PostDrainDelay, "node_pool_soak_duration"),
+        (Role::Workers, BATCH.key),
+        (Role::Evicts, BATCH.key),
+        (Role::Evicts, RESPECT_PDB.key),
+        (Role::PostDrainDelay, NODE_POOL_SOAK_DURATION.key),
     ],
-    check: |values, _| vec![check_window(values, "maintenance_window_duration")],
+    check: |values, _| vec![check_window(values, MAINTENANCE_WINDOW_DURATION)],
     pool_keys: &[
-        "batch",
-        "batch_soak_duration",
-        "node_pool_soak_duration",
-        "drain_limit",
-        "node_timeout",
-        "parallel_pools",
+        BATCH.key,
+        BATCH_SOAK_DURATION.key,
+        NODE_POOL_SOAK_DURATION.key,
+        DRAIN_LIMIT.key,
+        NODE_TIMEOUT.key,
+        PARALLEL_POOLS.key,
     ],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gke_blue_green_plan(values)))),
     rollback: Some(&rollback::GKE_BLUE_GREEN),
@@ -57,7 +58,7 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
          ignoring PDBs unless `respect_pdb` is set. rollproof simulates green nodes as new members of the same node \
          pool.",
-    settings: &GKE_BLUE_GREEN_SETTINGS,
+    settings: GKE_BLUE_GREEN_SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
         "GKE REST reference, BlueGreenSettings",
@@ -67,39 +68,39 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 const GKE_BLUE_GREEN_API_CITATION: &str = "GKE REST reference, BlueGreenSettings";
 
-static GKE_BLUE_GREEN_SETTINGS: [Setting; 12] = [
+settings! { static GKE_BLUE_GREEN_SETTINGS = [
     START,
-    setting(
+    BATCH: IntOrPercent = setting(
         "batch",
         SettingKind::IntOrPercent,
         "1",
         "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
         GKE_BLUE_GREEN_API_CITATION,
     ),
-    setting(
+    BATCH_SOAK_DURATION: Span = setting(
         "batch_soak_duration",
         SPAN,
         "\"0s\"",
         "Time to wait after draining each batch of nodes (batchSoakDuration).",
         GKE_BLUE_GREEN_API_CITATION,
     ),
-    setting(
+    NODE_POOL_SOAK_DURATION: Span = setting(
         "node_pool_soak_duration",
         SPAN,
         "\"1h\"",
-        "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows \
-         up to 7 days.",
+        "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows up \
+         to 7 days.",
         GKE_BLUE_GREEN_API_CITATION,
     ),
-    GKE_DRAIN_TIMEOUT_SETTING,
-    setting(
+    DRAIN_LIMIT: Span = GKE_DRAIN_TIMEOUT_SETTING,
+    NODE_TIMEOUT: Span = setting(
         "node_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time for the new (green) nodes to become Ready before the upgrade fails. 0s waits indefinitely.",
         "rollproof's choice: there is no time limit for new nodes to become Ready, because GKE documents none",
     ),
-    setting(
+    ROLLBACK_AFTER: Span = setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
@@ -107,7 +108,7 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 12] = [
          rollback.",
         "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
-    setting(
+    CANCEL_AFTER: Span = setting(
         "cancel_after",
         SPAN,
         "\"0s\"",
@@ -115,24 +116,24 @@ static GKE_BLUE_GREEN_SETTINGS: [Setting; 12] = [
          disables the rollback.",
         "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
-    setting(
+    RESPECT_PDB: bool = setting(
         "respect_pdb",
         SettingKind::Bool,
         "false",
         "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
     ),
-    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
-    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
-    parts::PARALLEL_POOLS_SETTING,
-];
+    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
+    PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
+]}
 
 fn gke_blue_green_plan(values: &SettingValues) -> Plan {
-    let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.span("node_timeout")).provisions();
-    let soak = values.span("node_pool_soak_duration");
-    let finish = FinalStep::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };
-    let batch = values.int_or_percent("batch");
-    let drain = drain_then_force(values.span("drain_limit"));
+    let ready = Gate::of(vec![Condition::ExtrasReady], WATCH_POLL).within(values.get(NODE_TIMEOUT)).provisions();
+    let soak = values.get(NODE_POOL_SOAK_DURATION);
+    let finish = FinalStep::Soak { span: soak, rollback_after: values.nonzero(ROLLBACK_AFTER) };
+    let batch = values.get(BATCH);
+    let drain = drain_then_force(values.get(DRAIN_LIMIT));
     // With a batch size of 0, GKE does not drain: the old (blue) nodes keep their pods until they are deleted.
     let (size, steps) = if is_zero(batch) {
         (Amount::count(u32::MAX), Vec::new())
@@ -140,19 +141,19 @@ fn gke_blue_green_plan(values: &SettingValues) -> Plan {
         (Amount::up(batch), vec![Step::Exclude, drain.clone()])
     };
     let back = match drain {
-        Step::Drain(drain) if values.flag("respect_pdb") => drain,
+        Step::Drain(drain) if values.get(RESPECT_PDB) => drain,
         _ => Drain { how: DrainSettings { past_budgets: true, ..DrainSettings::new() }, ..parts::untimed_drain() },
     };
     let pools = Stage {
         skips_gone: true,
-        pace: Concurrency::Batches { size, soak: values.span("batch_soak_duration") },
-        rollback: Rollback { after: unless_zero(values, "cancel_after"), drain: back },
-        together: values.flag("parallel_pools"),
+        pace: Concurrency::Batches { size, soak: values.get(BATCH_SOAK_DURATION) },
+        rollback: Rollback { after: values.nonzero(CANCEL_AFTER), drain: back },
+        together: values.get(PARALLEL_POOLS),
         order: Order::Random,
         finish: vec![finish, FinalStep::RetireOld],
         on_error: gke_error_policy(),
         ..blue_green("node pools", IntOrPercent::Percent(100), ready, steps)
     };
-    let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", true);
-    Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), pools]) }
+    let window = Window::daily(values, MAINTENANCE_WINDOW_START, MAINTENANCE_WINDOW_DURATION, true);
+    Plan { window, ..Plan::of(values.get(START_DELAY), vec![managed_control_plane(), pools]) }
 }

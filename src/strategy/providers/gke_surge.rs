@@ -1,8 +1,9 @@
 //! Google Kubernetes Engine: surge upgrades of node pools.
 
 use super::gke_blue_green::GKE_BLUE_GREEN;
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
+use crate::strategy::actor::Window;
 use crate::strategy::checks::setting_checks::{ToolSettingProblem, check_progress, check_window};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -11,7 +12,7 @@ use crate::strategy::machinery::parts::{
 };
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `gke-surge` strategy.
 pub static GKE_SURGE: StrategyEntry = StrategyEntry {
@@ -24,13 +25,13 @@ pub static GKE_SURGE: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Gke,
     related: Some(&GKE_BLUE_GREEN),
-    roles: &[(Role::Workers, "max_unavailable"), (Role::Workers, "max_surge"), (Role::Surge, "max_surge")],
+    roles: &[(Role::Workers, MAX_UNAVAILABLE.key), (Role::Workers, MAX_SURGE.key), (Role::Surge, MAX_SURGE.key)],
     // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
     check: |values, nodes| {
-        let window = check_window(values, "maintenance_window_duration");
-        vec![check_progress(values, "GKE"), check_concurrency(values, nodes), window]
+        let window = check_window(values, MAINTENANCE_WINDOW_DURATION);
+        vec![check_progress(values, MAX_SURGE, MAX_UNAVAILABLE, "GKE"), check_concurrency(values, nodes), window]
     },
-    pool_keys: &["max_surge", "max_unavailable", "drain_limit", "node_timeout", "spot", "parallel_pools"],
+    pool_keys: &[MAX_SURGE.key, MAX_UNAVAILABLE.key, DRAIN_LIMIT.key, NODE_TIMEOUT.key, SPOT.key, PARALLEL_POOLS.key],
     pool_tool: Some(PoolTool::Plan(executor)),
     rollback: Some(&rollback::GKE_SURGE),
     ..Descriptor::new(&GKE_SURGE)
@@ -48,7 +49,7 @@ static GKE_SURGE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          pods are deleted regardless of PodDisruptionBudgets. The node is removed once load balancers have drained \
          its connections.\n\nWhen the maintenance window \
          closes, nodes in progress are finished and the rest wait for the next window. Nothing is rolled back.",
-    settings: &GKE_SURGE_SETTINGS,
+    settings: GKE_SURGE_SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\"",
         "GKE documentation, \"Standard cluster upgrades\"",
@@ -88,16 +89,16 @@ pub(in crate::strategy) const GKE_DRAIN_TIMEOUT_SETTING: Setting = setting(
     "GKE documentation, \"Node upgrade strategies\"",
 );
 
-static GKE_SURGE_SETTINGS: [Setting; 9] = [
+settings! { static GKE_SURGE_SETTINGS = [
     START,
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool during the upgrade (maxSurge).",
         GKE_UPGRADE_SETTINGS_CITATION,
     ),
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "0",
@@ -105,25 +106,25 @@ static GKE_SURGE_SETTINGS: [Setting; 9] = [
          (maxUnavailable).",
         GKE_UPGRADE_SETTINGS_CITATION,
     ),
-    GKE_DRAIN_TIMEOUT_SETTING,
-    window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
-    window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
-    setting(
+    DRAIN_LIMIT: Span = GKE_DRAIN_TIMEOUT_SETTING,
+    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
+    NODE_TIMEOUT: Span = setting(
         "node_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time for a new node to become Ready before the upgrade fails. 0s waits indefinitely.",
         "rollproof's choice: there is no time limit for a new node to become Ready, because GKE documents none",
     ),
-    setting(
+    SPOT: bool = setting(
         "spot",
         SettingKind::Bool,
         "false",
         "Whether the nodes are Spot VMs. GKE then drains an old node without waiting for its surge node to be Ready.",
         "GKE documentation, \"Node upgrade strategies\"",
     ),
-    parts::PARALLEL_POOLS_SETTING,
-];
+    PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
+]}
 
 /// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
 pub(in crate::strategy) fn gke_error_policy() -> OnError {
@@ -132,23 +133,22 @@ pub(in crate::strategy) fn gke_error_policy() -> OnError {
 }
 
 fn check_concurrency(values: &SettingValues, pool_size: u32) -> Option<ToolSettingProblem> {
-    let [surge, unavailable] =
-        ["max_surge", "max_unavailable"].map(|key| values.int_or_percent(key).of_rounding_up(pool_size));
+    let [surge, unavailable] = [MAX_SURGE, MAX_UNAVAILABLE].map(|amount| values.get(amount).of_rounding_up(pool_size));
     let count = surge.saturating_add(unavailable).min(pool_size);
     let message = format!("{count} nodes are simulated at once, but GKE upgrades at most {MAX_NODES_AT_ONCE}");
     (count > MAX_NODES_AT_ONCE)
-        .then(|| ToolSettingProblem::warning("max_surge", message, "lower `max_surge` or `max_unavailable`"))
+        .then(|| ToolSettingProblem::warning(MAX_SURGE.key, message, "lower `max_surge` or `max_unavailable`"))
 }
 
 fn executor(values: &SettingValues) -> PlanExecutor {
-    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let ready = node_ready(WATCH_POLL).within(values.span("node_timeout")).provisions();
-    let before_drain = if values.flag("spot") { Gate::of(Vec::new(), WATCH_POLL) } else { ready.clone() };
+    let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));
+    let ready = node_ready(WATCH_POLL).within(values.get(NODE_TIMEOUT)).provisions();
+    let before_drain = if values.get(SPOT) { Gate::of(Vec::new(), WATCH_POLL) } else { ready.clone() };
     let steps = vec![
         surge_first(surge, before_drain),
         Step::Cordon,
         Step::Exclude,
-        drain_then_force(values.span("drain_limit")),
+        drain_then_force(values.get(DRAIN_LIMIT)),
         Step::Deregister,
         Step::Transition(Transition::Replace),
         Step::Gate(ready),
@@ -157,13 +157,13 @@ fn executor(values: &SettingValues) -> PlanExecutor {
     let at_once = [surge, unavailable].map(|amount| amount.of_rounding_up(MAX_NODES_AT_ONCE));
     let workers = Stage {
         skips_gone: true,
-        together: values.flag("parallel_pools"),
+        together: values.get(PARALLEL_POOLS),
         order: if matches!(at_once, [0, 1] | [1, 0]) { Order::Random } else { Order::Zones },
         pace: surge_plus_unavailable(surge, unavailable),
         on_error: gke_error_policy(),
         ..Stage::of("node pools", Groups::Workers, steps)
     };
-    let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
-    let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
+    let window = Window::daily(values, MAINTENANCE_WINDOW_START, MAINTENANCE_WINDOW_DURATION, false);
+    let plan = Plan { window, ..Plan::of(values.get(START_DELAY), vec![managed_control_plane(), workers]) };
     PlanExecutor::new(plan).awaiting_balancers()
 }

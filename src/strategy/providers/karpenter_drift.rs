@@ -1,8 +1,9 @@
 //! Karpenter: nodes that have drifted from their NodePool are replaced within its disruption budget.
 
 use super::eks_managed::EKS_MANAGED;
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
+use crate::strategy::actor::Window;
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::checks::setting_checks::ToolSettingProblem;
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
@@ -11,7 +12,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `karpenter-drift` strategy.
 pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
@@ -25,9 +26,16 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     is_karpenter: true,
     platform: Platform::Any,
     related: Some(&EKS_MANAGED),
-    roles: &[(Role::Workers, "budget"), (Role::DrainTimeout, "termination_grace_period")],
+    roles: &[(Role::Workers, BUDGET.key), (Role::DrainTimeout, TERMINATION_GRACE_PERIOD.key)],
     check: |values, _| vec![check_schedule(values)],
-    pool_keys: &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
+    pool_keys: &[
+        BUDGET.key,
+        SCHEDULED_BUDGET.key,
+        SCHEDULE.key,
+        DURATION.key,
+        TERMINATION_GRACE_PERIOD.key,
+        COMMAND_TIMEOUT.key,
+    ],
     pool_tool: Some(PoolTool::Plan(karpenter_drift_tool)),
     rollback: Some(&rollback::KARPENTER),
     ..Descriptor::new(&KARPENTER_DRIFT)
@@ -59,7 +67,7 @@ static KARPENTER_DRIFT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          karpenter.sh/do-not-disrupt is never replaced. A pod with that annotation has the effect of a blocking \
          PDB. A pod that tolerates karpenter.sh/disrupted is never evicted, and stops with its node.\n\nrollproof \
          launches one replacement per node, whereas Karpenter computes the capacity that the pods need.",
-    settings: &KARPENTER_DRIFT_SETTINGS,
+    settings: KARPENTER_DRIFT_SETTINGS,
     sources: &[
         "karpenter pkg/controllers/disruption/{controller,drift,queue}.go",
         "karpenter pkg/controllers/disruption/types.go: NewCandidate; helpers.go: BuildDisruptionBudgetMapping",
@@ -97,34 +105,34 @@ pub(super) const TERMINATION_GRACE_PERIOD_SETTING: Setting = setting(
     "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
 );
 
-static KARPENTER_DRIFT_SETTINGS: [Setting; 7] = [
+settings! { static KARPENTER_DRIFT_SETTINGS = [
     START,
-    NODE_DISRUPTION_BUDGET_SETTING,
-    setting(
+    BUDGET: IntOrPercent = NODE_DISRUPTION_BUDGET_SETTING,
+    SCHEDULED_BUDGET: IntOrPercent = setting(
         "scheduled_budget",
         SettingKind::IntOrPercent,
         "0",
         "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
         NODE_DISRUPTION_BUDGET_CITATION,
     ),
-    setting(
+    SCHEDULE: Span = setting(
         "schedule",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
         NODE_DISRUPTION_BUDGET_CITATION,
     ),
-    setting(
+    DURATION: Span = setting(
         "duration",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
-        "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
-         disables the scheduled budget.",
+        "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s disables \
+         the scheduled budget.",
         NODE_DISRUPTION_BUDGET_CITATION,
     ),
-    TERMINATION_GRACE_PERIOD_SETTING,
-    NODE_REPLACEMENT_TIMEOUT_SETTING,
-];
+    TERMINATION_GRACE_PERIOD: Span = TERMINATION_GRACE_PERIOD_SETTING,
+    COMMAND_TIMEOUT: Span = NODE_REPLACEMENT_TIMEOUT_SETTING,
+]}
 
 pub(in crate::strategy) struct KarpenterDriftSettings {
     /// How many nodes of a NodePool may be disrupted at a time.
@@ -188,21 +196,21 @@ pub(in crate::strategy) fn drift_replacement_stage(drift: &KarpenterDriftSetting
 }
 
 fn karpenter_drift_tool(values: &SettingValues) -> PlanExecutor {
-    let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
-    let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
+    let scheduled = Amount::up(values.get(SCHEDULED_BUDGET));
+    let during = Window::daily(values, SCHEDULE, DURATION, false).map(|window| (window, scheduled));
     let drift = KarpenterDriftSettings {
-        concurrency: Concurrency::Budget { most: Amount::up(values.int_or_percent("budget")), during },
-        termination_grace_period: unless_zero(values, "termination_grace_period"),
-        replacement_timeout: values.span("command_timeout"),
+        concurrency: Concurrency::Budget { most: Amount::up(values.get(BUDGET)), during },
+        termination_grace_period: values.nonzero(TERMINATION_GRACE_PERIOD),
+        replacement_timeout: values.get(COMMAND_TIMEOUT),
     };
     let stages = vec![managed_control_plane(), drift_replacement_stage(&drift)];
-    PlanExecutor::new(Plan::of(values.span("start"), stages)).honoring_annotations(drift.honored_annotations())
+    PlanExecutor::new(Plan::of(values.get(START_DELAY), stages)).honoring_annotations(drift.honored_annotations())
 }
 
 fn check_schedule(values: &SettingValues) -> Option<ToolSettingProblem> {
-    let by_time = (!values.span("schedule").is_zero()).then_some("schedule");
-    let by_amount = (!is_zero(values.int_or_percent("scheduled_budget"))).then_some("scheduled_budget");
-    let key = by_time.or(by_amount).filter(|_| values.span("duration").is_zero())?;
+    let by_time = (!values.get(SCHEDULE).is_zero()).then_some(SCHEDULE.key);
+    let by_amount = (!is_zero(values.get(SCHEDULED_BUDGET))).then_some(SCHEDULED_BUDGET.key);
+    let key = by_time.or(by_amount).filter(|_| values.get(DURATION).is_zero())?;
     let help = "set `duration` to how long the scheduled budget is active each day";
     Some(ToolSettingProblem::warning(key, format!("`{key}` has no effect without a `duration`"), help))
 }

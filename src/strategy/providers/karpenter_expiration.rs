@@ -1,14 +1,15 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
 use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, TERMINATION_GRACE_PERIOD_SETTING, karpenter_drain_step};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::checks::setting_checks::check_nonzero;
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, managed_control_plane, node_ready};
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 /// The `karpenter-expiration` strategy.
 pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
@@ -21,9 +22,9 @@ pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     is_karpenter: true,
     platform: Platform::Any,
-    roles: &[(Role::DrainTimeout, "termination_grace_period")],
-    check: |values, _| vec![check_nonzero(values, "of_one_age")],
-    pool_keys: &["of_one_age", "termination_grace_period"],
+    roles: &[(Role::DrainTimeout, TERMINATION_GRACE_PERIOD.key)],
+    check: |values, _| vec![check_nonzero(values, OF_ONE_AGE)],
+    pool_keys: &[OF_ONE_AGE.key, TERMINATION_GRACE_PERIOD.key],
     pool_tool: Some(PoolTool::Plan(karpenter_expiration_tool)),
     ..Descriptor::new(&KARPENTER_EXPIRATION)
 };
@@ -38,23 +39,23 @@ static KARPENTER_EXPIRATION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               wait for a replacement node; it launches one for the pods that cannot be scheduled. Without \
               terminationGracePeriod, a PDB that blocks an eviction keeps the node indefinitely.\n\nrollproof \
               launches one replacement per node.",
-    settings: &KARPENTER_EXPIRATION_SETTINGS,
+    settings: KARPENTER_EXPIRATION_SETTINGS,
     sources: &[NODE_EXPIRATION_CITATION, "karpenter pkg/controllers/node/termination"],
 };
 
 const NODE_EXPIRATION_CITATION: &str = "karpenter pkg/controllers/nodeclaim/expiration/controller.go";
 
-static KARPENTER_EXPIRATION_SETTINGS: [Setting; 3] = [
+settings! { static KARPENTER_EXPIRATION_SETTINGS = [
     START,
-    setting(
+    OF_ONE_AGE: IntOrPercent = setting(
         "of_one_age",
         SettingKind::IntOrPercent,
         "\"100%\"",
         "Number of nodes in a NodePool that were launched together and therefore expire together.",
         "karpenter pkg/controllers/nodeclaim/expiration/controller.go: expiration depends only on the creation time",
     ),
-    TERMINATION_GRACE_PERIOD_SETTING,
-];
+    TERMINATION_GRACE_PERIOD: Span = TERMINATION_GRACE_PERIOD_SETTING,
+]}
 
 fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
     let launched = Gate::of(Vec::new(), WATCH_POLL);
@@ -63,7 +64,7 @@ fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
         Step::Surge { most: Amount::count(u32::MAX), until: launched },
         Step::Exclude,
         Step::Deregister,
-        karpenter_drain_step(unless_zero(values, "termination_grace_period")),
+        karpenter_drain_step(values.nonzero(TERMINATION_GRACE_PERIOD)),
         Step::Transition(Transition::Replace),
         Step::Gate(node_ready(WATCH_POLL)),
     ];
@@ -73,7 +74,7 @@ fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
         on_error: OnError::retries(NODE_DRIFT_POLL_INTERVAL),
         ..Stage::of("node pools", Groups::Workers, steps)
     };
-    let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
-    PlanExecutor::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools]))
+    let pools = pools.at_once(Amount::up(values.get(OF_ONE_AGE)));
+    PlanExecutor::new(Plan::of(values.get(START_DELAY), vec![managed_control_plane(), pools]))
         .honoring_annotations(DoNotDisruptAnnotationPolicy::KarpenterExpiration)
 }

@@ -1,14 +1,14 @@
 //! Cluster API upgrades: the KubeadmControlPlane first, then the MachineDeployments.
 
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::warn_progress;
 use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::{DrainSettings, SkipWait};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, surge_first, surge_plus_unavailable};
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::webhook_error as refused;
@@ -23,15 +23,15 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     roles: &[
-        (Role::Workers, "max_unavailable"),
-        (Role::Workers, "max_surge"),
-        (Role::Surge, "max_surge"),
-        (Role::DrainTimeout, "node_drain_timeout"),
+        (Role::Workers, MAX_UNAVAILABLE.key),
+        (Role::Workers, MAX_SURGE.key),
+        (Role::Surge, MAX_SURGE.key),
+        (Role::DrainTimeout, NODE_DRAIN_TIMEOUT.key),
     ],
     // Cluster API forbids maxSurge 0 with maxUnavailable 0, but its own defaults can produce that pair, so only warn
     // about it. Source: cluster-api api/v1beta1/machinedeployment_types.go.
-    check: |values, _| vec![warn_progress(values, "Cluster API")],
-    pool_keys: &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
+    check: |values, _| vec![warn_progress(values, MAX_SURGE, MAX_UNAVAILABLE, "Cluster API")],
+    pool_keys: &[MAX_SURGE.key, MAX_UNAVAILABLE.key, MIN_READY_SECONDS.key, NODE_DRAIN_TIMEOUT.key],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(cluster_api_upgrade_plan(values)))),
     ..Descriptor::new(&CLUSTER_API)
 };
@@ -70,7 +70,7 @@ static CLUSTER_API_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          timeout unless `node_drain_timeout` is set; when it expires, the Machine is deleted with its remaining \
          pods. A blocked upgrade waits; it is never aborted or rolled back.\n\nNot simulated: remediation by a \
          MachineHealthCheck.",
-    settings: &CLUSTER_API_SETTINGS,
+    settings: CLUSTER_API_SETTINGS,
     sources: &[
         "cluster-api core/reconcilers/machinedeployment, machine, machineset",
         "cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane",
@@ -81,9 +81,9 @@ const MACHINE_DEPLOYMENT_ROLLOUT_CITATION: &str =
     "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
 const CAPI_MACHINE_CONTROLLER_CITATION: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
 
-static CLUSTER_API_SETTINGS: [Setting; 6] = [
+settings! { static CLUSTER_API_SETTINGS = [
     START,
-    count(
+    CONTROL_PLANE_MAX_SURGE: u64 = count(
         "control_plane_max_surge",
         (0, 1),
         "1",
@@ -92,14 +92,14 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
          requires at least three control-plane nodes.",
         "cluster-api controlplane/kubeadm api, rollout.strategy.rollingUpdate.maxSurge",
     ),
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
         MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
     ),
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "0",
@@ -107,14 +107,14 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
          (maxUnavailable). Percentages round down.",
         MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
     ),
-    setting(
+    MIN_READY_SECONDS: Span = setting(
         "min_ready_seconds",
         SPAN,
         "\"0s\"",
         "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
         MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
     ),
-    setting(
+    NODE_DRAIN_TIMEOUT: Span = setting(
         "node_drain_timeout",
         SPAN,
         "\"0s\"",
@@ -122,10 +122,10 @@ static CLUSTER_API_SETTINGS: [Setting; 6] = [
          waits indefinitely.",
         CAPI_MACHINE_CONTROLLER_CITATION,
     ),
-];
+]}
 
 fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
-    let timeout = unless_zero(values, "node_drain_timeout");
+    let timeout = values.nonzero(NODE_DRAIN_TIMEOUT);
     let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_DELETION_TIMEOUT, unreachable: true });
     let how = DrainSettings {
         retry: CAPI_DRAIN_RETRY_INTERVAL,
@@ -136,9 +136,9 @@ fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
     };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
     let preflight = Gate::of(vec![Condition::ControlPlane], CAPI_PREFLIGHT_CHECK_INTERVAL);
-    let masters = control_plane_replace_steps(values.count("control_plane_max_surge"), &preflight, &drain);
-    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let min_ready = values.span("min_ready_seconds");
+    let masters = control_plane_replace_steps(values.get(CONTROL_PLANE_MAX_SURGE), &preflight, &drain);
+    let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));
+    let min_ready = values.get(MIN_READY_SECONDS);
     // To approximate minReadySeconds, require the node to be Ready in two checks that are `min_ready` apart.
     let times = if min_ready.is_zero() { 1 } else { 2 };
     let ready = Gate { times, again: min_ready, ..node_ready(WATCH_POLL) };
@@ -161,7 +161,7 @@ fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
         on_error: OnError::retries(CAPI_RECONCILE_RETRY_DELAY),
         ..Stage::of("machine deployments", Groups::Workers, workers)
     };
-    Plan::of(values.span("start"), vec![masters, workers])
+    Plan::of(values.get(START_DELAY), vec![masters, workers])
 }
 
 /// Returns the steps that replace one control-plane node. The new node joins before the old one leaves, or afterwards
@@ -189,7 +189,7 @@ fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -
 /// Returns an error message if Cluster API's webhook would reject these settings for a cluster with `masters`
 /// control-plane nodes.
 pub fn webhook_error(values: &SettingValues, masters: u32) -> Option<String> {
-    let scales_in = values.count("control_plane_max_surge") == 0;
+    let scales_in = values.get(CONTROL_PLANE_MAX_SURGE) == 0;
     (scales_in && masters < MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE).then(|| {
         format!(
             "control_plane_max_surge = 0 requires at least {MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE} control-plane \

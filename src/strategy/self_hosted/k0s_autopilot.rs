@@ -1,7 +1,7 @@
 //! k0s autopilot: updates the k0s binary on the controllers, then on the workers.
 
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::config::{CatalogEntry, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -9,7 +9,7 @@ use crate::strategy::machinery::parts::{
     MIN_EVICT_RETRY, WATCH_POLL, controllers_attempts, node_ready, single_binary_swap,
 };
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `k0s-autopilot` strategy.
@@ -22,7 +22,7 @@ pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
-    roles: &[(Role::AllWorkers, "workers_at_once")],
+    roles: &[(Role::AllWorkers, WORKERS_AT_ONCE.key)],
     ..Descriptor::new(&K0S_AUTOPILOT)
 };
 
@@ -39,7 +39,7 @@ static K0S_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          cordoned and drained, restarts k0s without stopping its containers, and is uncordoned. A drain that exceeds \
          two minutes is retried indefinitely while the node stays cordoned.\n\nNot simulated: controllers that also \
          run workloads, which k0s drains like workers.",
-    settings: &K0S_AUTOPILOT_SETTINGS,
+    settings: K0S_AUTOPILOT_SETTINGS,
     sources: &[
         K0S_AUTOPILOT_CITATION,
         "k0sproject/k0s pkg/autopilot/controller/plans/cmdprovider/k0supdate/{schedulable,schedulablewait}.go",
@@ -49,9 +49,9 @@ static K0S_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 const K0S_AUTOPILOT_CITATION: &str = "k0sproject/k0s docs/autopilot.md";
 
-static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
+settings! { static K0S_AUTOPILOT_SETTINGS = [
     START,
-    count(
+    WORKERS_AT_ONCE: u32 = count(
         "workers_at_once",
         (1, 5000),
         "1",
@@ -59,17 +59,17 @@ static K0S_AUTOPILOT_SETTINGS: [Setting; 3] = [
         "Number of worker nodes updated at a time (limits.concurrent).",
         K0S_AUTOPILOT_CITATION,
     ),
-    setting(
+    DOWNLOAD: Span = setting(
         "download",
         SPAN,
         "\"30s\"",
         "Time that a node takes to download the k0s binary.",
         "rollproof's estimate of the time to download the k0s binary",
     ),
-];
+]}
 
 fn k0s_upgrade_plan(values: &SettingValues) -> Plan {
-    let fetch = Step::Wait(StepPhase::Premarked, values.span("download"));
+    let fetch = Step::Wait(StepPhase::Premarked, values.get(DOWNLOAD));
     let all_ready = Gate::of(vec![Condition::ControlPlane], WATCH_POLL);
     let back = Step::Gate(node_ready(WATCH_POLL));
     let controller = vec![
@@ -100,8 +100,8 @@ fn k0s_upgrade_plan(values: &SettingValues) -> Plan {
         skips_gone: true,
         ..Stage::of(name, groups, steps)
     };
-    let workers = Amount::count(u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX));
+    let workers = Amount::count(values.get(WORKERS_AT_ONCE));
     let controllers = stage("controllers", Groups::Masters, controller);
     let workers = stage("workers", Groups::WorkersAsOne, worker).at_once(workers);
-    Plan::of(values.span("start"), vec![controllers, workers])
+    Plan::of(values.get(START_DELAY), vec![controllers, workers])
 }

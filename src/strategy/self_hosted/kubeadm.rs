@@ -2,7 +2,7 @@
 
 use super::kubespray::KUBESPRAY;
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
@@ -10,7 +10,7 @@ use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_re
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// The `kubeadm` strategy.
@@ -26,11 +26,11 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     skew: SkewPolicy::Kubeadm,
     related: Some(&KUBESPRAY),
     roles: &[
-        (Role::Workers, "workers_at_once"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::EmptyDir, "delete_emptydir_data"),
+        (Role::Workers, WORKERS_AT_ONCE.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
     ],
-    pool_keys: &["workers_at_once", "drain_timeout"],
+    pool_keys: &[WORKERS_AT_ONCE.key, DRAIN_TIMEOUT.key],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeadm_upgrade_plan(values)))),
     rollback: Some(&rollback::KUBEADM),
     ..Descriptor::new(&KUBEADM)
@@ -58,7 +58,7 @@ static KUBEADM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               the operator follows the Kubernetes documentation: cordon, drain, upgrade the kubelet, wait for Ready, \
               uncordon.\n\nNot simulated: kubeadm's upgrade of the kube-proxy and \
               cluster DNS add-ons.",
-    settings: &KUBEADM_SETTINGS,
+    settings: KUBEADM_SETTINGS,
     sources: &[
         "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go, health.go, policy.go",
         "Kubernetes documentation, \"Upgrading kubeadm clusters\"",
@@ -84,43 +84,43 @@ pub(in crate::strategy) const PACKAGE_INSTALL_TIME_SETTING: Setting = setting(
     "rollproof's estimate of the time to install the Kubernetes packages on a node",
 );
 
-static KUBEADM_SETTINGS: [Setting; 11] = [
+settings! { static KUBEADM_SETTINGS = [
     START,
-    setting(
+    UPGRADE_MANIFESTS: Span = setting(
         "upgrade_manifests",
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
         KUBEADM_TIMEOUTS_CITATION,
     ),
-    setting(
+    ETCD_UPGRADE: bool = setting(
         "etcd_upgrade",
         SettingKind::Bool,
         "true",
         "Whether kubeadm also upgrades etcd (--etcd-upgrade). etcd is not restarted if its version does not change.",
         "kubernetes cmd/kubeadm/app/cmd/upgrade/apply.go",
     ),
-    setting(
+    STOP_API_SERVER_BEFORE_ETCD: Span = setting(
         "stop_api_server_before_etcd",
         SPAN,
         "\"0s\"",
-        "Time between sending SIGTERM to a node's API server and upgrading its etcd, so that clients move to the \
-         other API servers first. The Kubernetes documentation suggests 20s. 0s leaves the API server running.",
+        "Time between sending SIGTERM to a node's API server and upgrading its etcd, so that clients move to the other \
+         API servers first. The Kubernetes documentation suggests 20s. 0s leaves the API server running.",
         "Kubernetes documentation, \"Upgrading kubeadm clusters\", \"Considerations when upgrading etcd\"",
     ),
-    IMAGE_PULL_TIME_SETTING,
-    parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
+    PULL_IMAGES: Span = IMAGE_PULL_TIME_SETTING,
+    DRAIN_TIMEOUT: Span = parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA_SETTING,
-    PACKAGE_INSTALL_TIME_SETTING,
-    setting(
+    DELETE_EMPTYDIR_DATA: bool = DELETE_EMPTYDIR_DATA_SETTING,
+    INSTALL: Span = PACKAGE_INSTALL_TIME_SETTING,
+    KUBELET_HEALTH_CHECK: Span = setting(
         "kubelet_health_check",
         SPAN,
         "\"4m\"",
         "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
         KUBEADM_TIMEOUTS_CITATION,
     ),
-    count(
+    WORKERS_AT_ONCE: u32 = count(
         "workers_at_once",
         (1, 5000),
         "1",
@@ -128,7 +128,7 @@ static KUBEADM_SETTINGS: [Setting; 11] = [
         "Number of worker nodes upgraded at a time. The Kubernetes documentation recommends at most a few.",
         KUBEADM_UPGRADE_CITATION,
     ),
-];
+]}
 
 /// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. `deadline` is the
 /// timeout for each static pod to become Ready. If `upgrades_etcd` and `stop_api_server` are both set, the API server
@@ -161,15 +161,14 @@ pub(in crate::strategy) fn control_plane_steps(
 }
 
 fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan {
-    let deadline = unless_zero(values, "upgrade_manifests");
-    let (pull_images, stop) =
-        (values.span(IMAGE_PULL_TIME_SETTING.key), unless_zero(values, "stop_api_server_before_etcd"));
-    let mut master = control_plane_steps(pull_images, values.flag("etcd_upgrade"), stop, deadline);
+    let deadline = values.nonzero(UPGRADE_MANIFESTS);
+    let (pull_images, stop) = (values.get(PULL_IMAGES), values.nonzero(STOP_API_SERVER_BEFORE_ETCD));
+    let mut master = control_plane_steps(pull_images, values.get(ETCD_UPGRADE), stop, deadline);
     master.extend(kubelet_upgrade_steps(values));
-    let at_once = Amount::count(u32::try_from(values.count("workers_at_once")).unwrap_or(u32::MAX));
+    let at_once = Amount::count(values.get(WORKERS_AT_ONCE));
     let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };
     let workers = Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet_upgrade_steps(values)) };
-    Plan::of(values.span("start"), vec![masters, workers.at_once(at_once)])
+    Plan::of(values.get(START_DELAY), vec![masters, workers.at_once(at_once)])
 }
 
 /// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
@@ -193,9 +192,9 @@ fn kubelet_upgrade_steps(values: &SettingValues) -> Vec<Step> {
     vec![
         Step::Cordon,
         kubectl_drain_step(values),
-        Step::Wait(StepPhase::Transition, values.span("install")),
+        Step::Wait(StepPhase::Transition, values.get(INSTALL)),
         Step::Transition(Transition::Kubelet),
-        Step::Gate(node_ready(SCRIPT_POLL).within(values.span("kubelet_health_check"))),
+        Step::Gate(node_ready(SCRIPT_POLL).within(values.get(KUBELET_HEALTH_CHECK))),
         Step::Uncordon,
     ]
 }

@@ -2,8 +2,8 @@
 //! MachineDeployments.
 
 use super::kubeadm::static_pod_upgrade_steps;
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::check_progress;
 use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
@@ -12,7 +12,7 @@ use crate::strategy::machinery::parts::{
     SCRIPT_POLL, WATCH_POLL, node_ready, surge_first, surge_plus_unavailable, untimed_drain,
 };
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `kubeone` strategy.
@@ -25,14 +25,14 @@ pub static KUBEONE: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     roles: &[
-        (Role::Workers, "max_unavailable"),
-        (Role::Workers, "max_surge"),
-        (Role::Surge, "max_surge"),
-        (Role::DrainDeadline, "skip_eviction_after"),
+        (Role::Workers, MAX_UNAVAILABLE.key),
+        (Role::Workers, MAX_SURGE.key),
+        (Role::Surge, MAX_SURGE.key),
+        (Role::DrainDeadline, SKIP_EVICTION_AFTER.key),
     ],
     // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
-    check: |values, _| vec![check_progress(values, "KubeOne's machine-controller")],
-    pool_keys: &["max_surge", "max_unavailable"],
+    check: |values, _| vec![check_progress(values, MAX_SURGE, MAX_UNAVAILABLE, "KubeOne's machine-controller")],
+    pool_keys: &[MAX_SURGE.key, MAX_UNAVAILABLE.key],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeone_upgrade_plan(values)))),
     ..Descriptor::new(&KUBEONE)
 };
@@ -48,7 +48,7 @@ static KUBEONE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          MachineDeployment then rolls like a Deployment: new Machines are created first, then old ones are cordoned \
          and drained. If PodDisruptionBudgets block a drain for `skip_eviction_after`, the Machine is deleted with \
          its remaining pods.",
-    settings: &KUBEONE_SETTINGS,
+    settings: KUBEONE_SETTINGS,
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
         "kubermatic/kubeone pkg/tasks/tasks.go: updateAllKubelets (a separate pass since PR 3583, March 2025)",
@@ -63,23 +63,23 @@ const MACHINE_DEPLOYMENT_STRATEGY_CITATION: &str =
 /// Pause after upgrading each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
 const PAUSE_AFTER_CONTROL_PLANE_NODE: Span = Span::secs(30);
 
-static KUBEONE_SETTINGS: [Setting; 5] = [
+settings! { static KUBEONE_SETTINGS = [
     START,
-    setting(
+    INSTALL: Span = setting(
         "install",
         SPAN,
         "\"20s\"",
         "Time taken to install the new packages on a control-plane node.",
         "rollproof's estimate of the time to install the Kubernetes packages on a node",
     ),
-    setting(
+    MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
         MACHINE_DEPLOYMENT_STRATEGY_CITATION,
     ),
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "0",
@@ -87,28 +87,28 @@ static KUBEONE_SETTINGS: [Setting; 5] = [
          (maxUnavailable).",
         MACHINE_DEPLOYMENT_STRATEGY_CITATION,
     ),
-    setting(
+    SKIP_EVICTION_AFTER: Span = setting(
         "skip_eviction_after",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
         KUBEONE_MACHINE_CONTROLLER_CITATION,
     ),
-];
+]}
 
 fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master =
-        vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Wait(StepPhase::Premarked, values.span("install"))];
+        vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Wait(StepPhase::Premarked, values.get(INSTALL))];
     master.extend(static_pod_upgrade_steps());
     master.extend([Step::Uncordon, Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE)]);
     let kubelet = vec![
-        Step::Wait(StepPhase::Premarked, values.span("install")),
+        Step::Wait(StepPhase::Premarked, values.get(INSTALL)),
         Step::Transition(Transition::Kubelet),
         Step::Gate(node_ready(SCRIPT_POLL)),
         Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE),
     ];
-    let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
-    let how = DrainSettings { timeout: Some(values.span("skip_eviction_after")), ..DrainSettings::new() };
+    let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));
+    let how = DrainSettings { timeout: Some(values.get(SKIP_EVICTION_AFTER)), ..DrainSettings::new() };
     let worker = vec![
         surge_first(surge, node_ready(WATCH_POLL)),
         Step::Cordon,
@@ -125,5 +125,5 @@ fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
     };
     let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };
     let kubelets = Stage { template: false, ..Stage::of("control-plane kubelets", Groups::Masters, kubelet) };
-    Plan::of(values.span("start"), vec![masters, kubelets, workers])
+    Plan::of(values.get(START_DELAY), vec![masters, kubelets, workers])
 }

@@ -2,13 +2,13 @@
 
 use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_manifest_upgrade_step};
 use crate::base::{IntOrPercent, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, NON_ETCD_STATIC_PODS, SCRIPT_POLL, node_ready};
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `kubespray` strategy.
@@ -21,7 +21,7 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
-    roles: &[(Role::AllWorkers, "serial"), (Role::DrainDeadline, "drain_timeout"), (Role::Evicts, "drain_nodes")],
+    roles: &[(Role::AllWorkers, SERIAL.key), (Role::DrainDeadline, DRAIN_TIMEOUT.key), (Role::Evicts, DRAIN_NODES.key)],
     ..Descriptor::new(&KUBESPRAY)
 };
 
@@ -41,7 +41,7 @@ static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               `upgrade_node_fail_if_drain_fails = false`, the node is upgraded undrained instead.\n\nNot simulated: \
               upgrades of the container engine and network plugins, playbook hooks, and the etcd upgrade (the \
               playbook restarts all members at once when the etcd version changes).",
-    settings: &KUBESPRAY_SETTINGS,
+    settings: KUBESPRAY_SETTINGS,
     sources: &[
         "kubespray playbooks/upgrade_cluster.yml",
         "kubespray roles/upgrade/pre-upgrade/tasks/main.yml, defaults/main.yml",
@@ -51,38 +51,38 @@ static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 const KUBESPRAY_PRE_UPGRADE_CITATION: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
-static KUBESPRAY_SETTINGS: [Setting; 13] = [
+settings! { static KUBESPRAY_SETTINGS = [
     START,
-    setting(
+    SERIAL: IntOrPercent = setting(
         "serial",
         SettingKind::IntOrPercent,
         "\"20%\"",
-        "Number of worker nodes in each batch, counted across all node pools (Ansible serial). Percentages round \
-         down, to a minimum of 1. 0 upgrades all workers at once.",
+        "Number of worker nodes in each batch, counted across all node pools (Ansible serial). Percentages round down, \
+         to a minimum of 1. 0 upgrades all workers at once.",
         "kubespray playbooks/upgrade_cluster.yml",
     ),
-    setting(
+    DRAIN_NODES: bool = setting(
         "drain_nodes",
         SettingKind::Bool,
         "true",
         "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    DRAIN_GRACE_PERIOD: Span = setting(
         "drain_grace_period",
         SPAN,
         "\"300s\"",
         "Termination grace period given to evicted pods, overriding their own.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SPAN,
         "\"360s\"",
         "Maximum duration of one attempt to drain a node.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    count(
+    DRAIN_RETRIES: u64 = count(
         "drain_retries",
         (0, 1000),
         "3",
@@ -90,59 +90,59 @@ static KUBESPRAY_SETTINGS: [Setting; 13] = [
         "Number of times a failed drain is retried.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    DRAIN_RETRY_DELAY: Span = setting(
         "drain_retry_delay",
         SPAN,
         "\"10s\"",
         "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    DRAIN_FALLBACK_ENABLED: bool = setting(
         "drain_fallback_enabled",
         SettingKind::Bool,
         "false",
         "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    UPGRADE_NODE_UNCORDON_AFTER_DRAIN_FAILURE: bool = setting(
         "upgrade_node_uncordon_after_drain_failure",
         SettingKind::Bool,
         "true",
         "Whether a node is uncordoned after its last drain attempt fails.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    UPGRADE_NODE_FAIL_IF_DRAIN_FAILS: bool = setting(
         "upgrade_node_fail_if_drain_fails",
         SettingKind::Bool,
         "true",
-        "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
-         still running.",
+        "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods still \
+         running.",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    UPGRADE_NODE_PAUSE: Span = setting(
         "upgrade_node_pause",
         SPAN,
         "\"0s\"",
         "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
         KUBESPRAY_PRE_UPGRADE_CITATION,
     ),
-    setting(
+    INSTALL: Span = setting(
         "install",
         SPAN,
         "\"60s\"",
         "Time that the playbook's tasks take on a node before its kubelet restarts.",
         "rollproof's estimate of the time that the playbook's tasks take on a node",
     ),
-    setting(
+    BETWEEN_PLAYS: Span = setting(
         "between_plays",
         SPAN,
         "\"2m\"",
         "Duration of the network plugin play, which runs after the control-plane nodes are upgraded and before the \
          workers.",
-        "rollproof's estimate of the network plugin play's duration: based on kubespray \
-         playbooks/upgrade_cluster.yml, roles network_plugin and policy_controller",
+        "rollproof's estimate of the network plugin play's duration: based on kubespray playbooks/upgrade_cluster.yml, \
+         roles network_plugin and policy_controller",
     ),
-];
+]}
 
 fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master = node_upgrade_steps(values);
@@ -154,28 +154,28 @@ fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     worker.push(Step::Uncordon);
     // Ansible treats a `serial` of 0 as one batch of all nodes. Source: ansible
     // lib/ansible/executor/playbook_executor.py, _get_serialized_batches.
-    let serial = values.int_or_percent("serial");
+    let serial = values.get(SERIAL);
     let serial = if serial == IntOrPercent::Int(0) { IntOrPercent::Percent(100) } else { serial };
     let batch = Concurrency::Batches { size: Amount::down(serial), soak: Span::ZERO };
-    let delay = values.span("between_plays");
+    let delay = values.get(BETWEEN_PLAYS);
     let mut on_error = OnError::all(ErrorAction::StopRun);
-    if !values.flag("upgrade_node_fail_if_drain_fails") {
+    if !values.get(UPGRADE_NODE_FAIL_IF_DRAIN_FAILS) {
         on_error.drain = ErrorAction::Ignore;
     }
     let workers = Stage::of("workers", Groups::WorkersAsOne, worker);
     let workers = Stage { template: false, pace: batch, in_step: true, delay, on_error, ..workers };
     let masters = Stage { template: false, on_error, ..Stage::of("control plane", Groups::Masters, master) };
-    Plan::of(values.span("start"), vec![masters, workers])
+    Plan::of(values.get(START_DELAY), vec![masters, workers])
 }
 
 /// Returns the steps common to all nodes: cordon, drain (if enabled), upgrade the kubelet and wait for Ready.
 fn node_upgrade_steps(values: &SettingValues) -> Vec<Step> {
-    let mut steps = vec![Step::Wait(StepPhase::Premarked, values.span("upgrade_node_pause")), Step::Cordon];
-    if values.flag("drain_nodes") {
+    let mut steps = vec![Step::Wait(StepPhase::Premarked, values.get(UPGRADE_NODE_PAUSE)), Step::Cordon];
+    if values.get(DRAIN_NODES) {
         steps.push(Step::Drain(drain_config(values)));
     }
     steps.extend([
-        Step::Wait(StepPhase::Transition, values.span("install")),
+        Step::Wait(StepPhase::Transition, values.get(INSTALL)),
         Step::Transition(Transition::Kubelet),
         Step::Gate(node_ready(SCRIPT_POLL)),
     ]);
@@ -183,20 +183,20 @@ fn node_upgrade_steps(values: &SettingValues) -> Vec<Step> {
 }
 
 fn drain_config(values: &SettingValues) -> Drain {
-    let (length, pause) = (values.span("drain_timeout"), values.span("drain_retry_delay"));
-    let retries = values.count("drain_retries");
+    let (length, pause) = (values.get(DRAIN_TIMEOUT), values.get(DRAIN_RETRY_DELAY));
+    let retries = values.get(DRAIN_RETRIES);
     let all = length * (retries + 1) + pause * retries;
     let attempts = DrainAttempts { length, pause, slow_after: all, slow_pause: pause };
     let how = DrainSettings {
         timeout: Some(all),
-        grace: Some(values.span("drain_grace_period")),
+        grace: Some(values.get(DRAIN_GRACE_PERIOD)),
         attempts: Some(attempts).filter(|_| retries > 0 && !length.is_zero()),
         ignore_daemonsets: true,
         ..DrainSettings::new()
     };
-    let on_deadline = match values.flag("drain_fallback_enabled") {
+    let on_deadline = match values.get(DRAIN_FALLBACK_ENABLED) {
         true => OnDeadline::Force(FORCED_DELETION_WAIT),
-        false if values.flag("upgrade_node_uncordon_after_drain_failure") => OnDeadline::Uncordon,
+        false if values.get(UPGRADE_NODE_UNCORDON_AFTER_DRAIN_FAILURE) => OnDeadline::Uncordon,
         false => OnDeadline::Fail,
     };
     Drain { how, on_deadline }

@@ -1,13 +1,13 @@
 //! kured: an agent on each node reboots the node once it holds a cluster-wide lock.
 
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Platform, Role};
 use crate::strategy::drain::{DrainSettings, SkipWait};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `kured` strategy.
@@ -22,10 +22,10 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Any,
     replaces_nodes: false,
     roles: &[
-        (Role::Workers, "concurrency"),
-        (Role::ControlPlane, "concurrency"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::PostDrainDelay, "reboot_delay"),
+        (Role::Workers, CONCURRENCY.key),
+        (Role::ControlPlane, CONCURRENCY.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::PostDrainDelay, REBOOT_DELAY.key),
     ],
     ..Descriptor::new(&KURED)
 };
@@ -47,23 +47,23 @@ static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               `force_reboot` is set. A node that does not come back keeps the lock and blocks all further reboots, \
               unless `lock_ttl` is set.\n\n\
               Not simulated: reboot days, and reboots blocked by alerts or pods.",
-    settings: &KURED_SETTINGS,
+    settings: KURED_SETTINGS,
     sources: &["kured cmd/kured/main.go", "kured pkg/daemonsetlock"],
 };
 
 const TIME_OF_DAY_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 const KURED_CLI_FLAGS_CITATION: &str = "kured cmd/kured/main.go";
 
-static KURED_SETTINGS: [Setting; 13] = [
+settings! { static KURED_SETTINGS = [
     START,
-    setting(
+    CHECK_PERIOD: Span = setting(
         "period",
         PERIOD,
         "\"1h\"",
         "Interval at which each kured agent checks whether its node needs a reboot (--period).",
         KURED_CLI_FLAGS_CITATION,
     ),
-    count(
+    CONCURRENCY: u32 = count(
         "concurrency",
         (1, 5000),
         "1",
@@ -71,35 +71,35 @@ static KURED_SETTINGS: [Setting; 13] = [
         "Maximum number of nodes that hold the reboot lock at a time (--concurrency).",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
         "Maximum time to drain one node (--drain-timeout). 0s waits indefinitely.",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    DRAIN_DELAY: Span = setting(
         "drain_delay",
         SPAN,
         "\"0s\"",
         "Time to wait before draining a node (--drain-delay).",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    REBOOT_DELAY: Span = setting(
         "reboot_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after draining a node before rebooting it (--reboot-delay).",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    LOCK_RELEASE_DELAY: Span = setting(
         "lock_release_delay",
         SPAN,
         "\"0s\"",
         "Time to wait after a reboot before releasing the reboot lock (--lock-release-delay).",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    LOCK_TTL: Span = setting(
         "lock_ttl",
         SPAN,
         "\"0s\"",
@@ -107,14 +107,14 @@ static KURED_SETTINGS: [Setting; 13] = [
          expires.",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    START_TIME: Span = setting(
         "start_time",
         TIME_OF_DAY_SETTING_KIND,
         "\"0s\"",
         "Earliest time of day at which a reboot may start (--start-time). The simulation starts at midnight.",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    END_TIME: Span = setting(
         "end_time",
         TIME_OF_DAY_SETTING_KIND,
         "\"24h\"",
@@ -122,7 +122,7 @@ static KURED_SETTINGS: [Setting; 13] = [
          day.",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    SKIP_WAIT_FOR_DELETE_TIMEOUT: Span = setting(
         "skip_wait_for_delete_timeout",
         SPAN,
         "\"0s\"",
@@ -130,7 +130,7 @@ static KURED_SETTINGS: [Setting; 13] = [
          waits for every pod.",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    PREFER_NO_SCHEDULE_TAINT: bool = setting(
         "prefer_no_schedule_taint",
         SettingKind::Bool,
         "false",
@@ -138,45 +138,45 @@ static KURED_SETTINGS: [Setting; 13] = [
          (--prefer-no-schedule-taint).",
         KURED_CLI_FLAGS_CITATION,
     ),
-    setting(
+    FORCE_REBOOT: bool = setting(
         "force_reboot",
         SettingKind::Bool,
         "false",
         "Whether a node is rebooted even if its drain fails (--force-reboot).",
         KURED_CLI_FLAGS_CITATION,
     ),
-];
+]}
 
 fn kured_reboot_plan(values: &SettingValues) -> Plan {
-    let timeout = unless_zero(values, "drain_timeout");
-    let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
+    let timeout = values.nonzero(DRAIN_TIMEOUT);
+    let skip_wait = values.nonzero(SKIP_WAIT_FOR_DELETE_TIMEOUT);
     let skip_wait = skip_wait.map(|after| SkipWait { after, unreachable: false });
     let how = DrainSettings { retry: MIN_EVICT_RETRY, timeout, skip_wait, ..DrainSettings::new() };
     let mut steps = vec![
-        Step::Wait(StepPhase::Premarked, values.span("drain_delay")),
+        Step::Wait(StepPhase::Premarked, values.get(DRAIN_DELAY)),
         Step::Cordon,
         Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
-        Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
+        Step::Wait(StepPhase::Detaching, values.get(REBOOT_DELAY)),
         Step::Transition(Transition::Reboot),
         // After the reboot, wait for the node to be Ready, and then for the restarted kured to see that it holds the
         // lock.
         Step::Gate(node_ready(WATCH_POLL)),
         Step::Delay(StepPhase::Gate, KURED_STARTUP_LOCK_CHECK_DELAY_RANGE.0, KURED_STARTUP_LOCK_CHECK_DELAY_RANGE.1),
         Step::Uncordon,
-        Step::Wait(StepPhase::Soak, values.span("lock_release_delay")),
+        Step::Wait(StepPhase::Soak, values.get(LOCK_RELEASE_DELAY)),
     ];
-    let taints = values.flag("prefer_no_schedule_taint");
+    let taints = values.get(PREFER_NO_SCHEDULE_TAINT);
     if taints {
         steps.push(Step::Untaint);
     }
-    let drain = if values.flag("force_reboot") { ErrorAction::Ignore } else { ErrorAction::PutBack };
-    let capacity = u32::try_from(values.count("concurrency")).unwrap_or(u32::MAX);
+    let drain = if values.get(FORCE_REBOOT) { ErrorAction::Ignore } else { ErrorAction::PutBack };
+    let capacity = values.get(CONCURRENCY);
     let nodes = Stage {
         together: true,
         select: NodeSelection::All,
         template: false,
         premark: if taints { Premark::SoftTaint } else { Premark::None },
-        pace: Concurrency::Lock { capacity, period: values.span("period"), ttl: unless_zero(values, "lock_ttl") },
+        pace: Concurrency::Lock { capacity, period: values.get(CHECK_PERIOD), ttl: values.nonzero(LOCK_TTL) },
         on_error: OnError {
             drain,
             api: ErrorAction::Retry(Span::secs(5)),
@@ -186,11 +186,11 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         },
         ..Stage::of("nodes", Groups::Everything, steps)
     };
-    Plan { window: Some(reboot_window(values)), ..Plan::of(values.span("start"), vec![nodes]) }
+    Plan { window: Some(reboot_window(values)), ..Plan::of(values.get(START_DELAY), vec![nodes]) }
 }
 
 fn reboot_window(values: &SettingValues) -> Window {
-    let (day, opens, closes) = (Span::mins(24 * 60), values.span("start_time"), values.span("end_time"));
+    let (day, opens, closes) = (Span::mins(24 * 60), values.get(START_TIME), values.get(END_TIME));
     let lasts = if closes > opens { closes - opens } else { day - opens + closes };
     Window { opens, lasts, every: day, finishes: false }
 }

@@ -1,12 +1,13 @@
 //! MicroK8s: refreshes the snap on each node, which restarts all Kubernetes components on that node.
 
-use crate::config::{CatalogEntry, Setting, SettingValues};
+use crate::base::Span;
+use crate::config::{CatalogEntry, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready, single_binary_swap};
 use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `microk8s` strategy.
@@ -19,7 +20,7 @@ pub static MICROK8S: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
-    roles: &[(Role::DrainTimeout, "drain_timeout"), (Role::EmptyDir, "delete_emptydir_data")],
+    roles: &[(Role::DrainTimeout, DRAIN_TIMEOUT.key), (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key)],
     ..Descriptor::new(&MICROK8S)
 };
 
@@ -31,33 +32,33 @@ static MICROK8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               `kubectl drain`, with no timeout unless `drain_timeout` is set. rollproof simulates the dqlite \
               datastore as etcd.\n\nNot simulated: automatic refreshes by snapd, which do not drain and can hit all \
               nodes at once.",
-    settings: &MICROK8S_SETTINGS,
+    settings: MICROK8S_SETTINGS,
     sources: &[MICROK8S_UPGRADE_CITATION, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
 };
 
 const MICROK8S_UPGRADE_CITATION: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
 
-static MICROK8S_SETTINGS: [Setting; 5] = [
+settings! { static MICROK8S_SETTINGS = [
     START,
-    parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
+    DRAIN_TIMEOUT: Span = parts::KUBECTL_DRAIN_TIMEOUT_SETTING,
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA_SETTING,
-    setting(
+    DELETE_EMPTYDIR_DATA: bool = DELETE_EMPTYDIR_DATA_SETTING,
+    REFRESH: Span = setting(
         "refresh",
         SPAN,
         "\"30s\"",
         "Time that a node takes to download the snap before its services stop.",
         "rollproof's estimate of the time to download the MicroK8s snap",
     ),
-];
+]}
 
 fn microk8s_upgrade_plan(values: &SettingValues) -> Plan {
     let begins =
-        || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.span("refresh"))];
+        || vec![Step::Cordon, kubectl_drain_step(values), Step::Wait(StepPhase::Premarked, values.get(REFRESH))];
     let ends = || vec![Step::Transition(Transition::Kubelet), Step::Gate(node_ready(SCRIPT_POLL)), Step::Uncordon];
     let stage = |name, groups, steps| Stage { template: false, ..Stage::of(name, groups, steps) };
     let master_steps = [begins(), vec![Step::Swap(single_binary_swap())], ends()].concat();
     let masters = stage("control plane nodes", Groups::Masters, master_steps);
     let workers = stage("workers", Groups::WorkersAsOne, [begins(), ends()].concat());
-    Plan::of(values.span("start"), vec![masters, workers])
+    Plan::of(values.get(START_DELAY), vec![masters, workers])
 }

@@ -1,8 +1,8 @@
 //! OpenShift: the Cluster Version Operator upgrades the control plane, then the Machine Config Operator updates the
 //! MachineConfigPools.
 
-use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::base::{IntOrPercent, Span};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::drain::{DrainAttempts, DrainSettings};
@@ -10,7 +10,7 @@ use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::ControlPlaneProcess;
 
 /// The `openshift-mco` strategy.
@@ -24,8 +24,8 @@ pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
     skew: SkewPolicy::OpenShift,
-    roles: &[(Role::Workers, "max_unavailable")],
-    pool_keys: &["max_unavailable"],
+    roles: &[(Role::Workers, MAX_UNAVAILABLE.key)],
+    pool_keys: &[MAX_UNAVAILABLE.key],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(openshift_upgrade_plan(values)))),
     rollback: Some(&rollback::OPENSHIFT),
     ..Descriptor::new(&OPENSHIFT_MCO)
@@ -56,16 +56,16 @@ static OPENSHIFT_MCO_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          the first ten minutes, then five minutes apart. An alert fires after one hour. The etcd quorum guard allows \
          only one control-plane node to be down at a time, regardless of `max_unavailable`.\n\nNot simulated: \
          updating the node that runs the Machine Config Operator last.",
-    settings: &OPENSHIFT_MCO_SETTINGS,
+    settings: OPENSHIFT_MCO_SETTINGS,
     sources: &[
         "openshift/machine-config-operator pkg/controller/{node,drain}",
         "OpenShift documentation, \"Understanding OpenShift updates\"",
     ],
 };
 
-static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
+settings! { static OPENSHIFT_MCO_SETTINGS = [
     START,
-    setting(
+    MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "1",
@@ -73,7 +73,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
          Percentages round down, to a minimum of 1.",
         "openshift/machine-config-operator pkg/controller/node/node_controller.go",
     ),
-    setting(
+    PAUSED: bool = setting(
         "paused",
         SettingKind::Bool,
         "false",
@@ -81,7 +81,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
          upgraded.",
         MACHINE_CONFIG_CITATION,
     ),
-    setting(
+    REBOOT: bool = setting(
         "reboot",
         SettingKind::Bool,
         "true",
@@ -89,7 +89,7 @@ static OPENSHIFT_MCO_SETTINGS: [Setting; 4] = [
          policy).",
         MACHINE_CONFIG_CITATION,
     ),
-];
+]}
 
 const MACHINE_CONFIG_CITATION: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
@@ -105,7 +105,7 @@ fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
         alert: Some(SLOW_DRAIN_ALERT_DELAY),
         ..DrainSettings::new()
     };
-    let restart = if values.flag("reboot") { Transition::Upgrade } else { Transition::Kubelet };
+    let restart = if values.get(REBOOT) { Transition::Upgrade } else { Transition::Kubelet };
     let steps = vec![
         Step::Taint,
         Step::Cordon,
@@ -116,17 +116,17 @@ fn openshift_upgrade_plan(values: &SettingValues) -> Plan {
         Step::Uncordon,
         Step::Untaint,
     ];
-    let pools = if values.flag("paused") { Groups::Masters } else { Groups::All };
+    let pools = if values.get(PAUSED) { Groups::Masters } else { Groups::All };
     let pools = Stage {
         skips_gone: true,
         together: true,
         template: false,
         order: Order::Zones,
-        pace: Concurrency::Window { most: Amount::down(values.int_or_percent("max_unavailable")), brake: true },
+        pace: Concurrency::Window { most: Amount::down(values.get(MAX_UNAVAILABLE)), brake: true },
         on_error: OnError::retries(Span::mins(1)),
         ..Stage::of("machine config pools", pools, steps)
     };
     let mut stages: Vec<Stage> = ControlPlaneProcess::ALL.map(rolled).into();
     stages.push(pools);
-    Plan::of(values.span("start"), stages)
+    Plan::of(values.get(START_DELAY), stages)
 }

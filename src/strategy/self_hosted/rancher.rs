@@ -1,13 +1,14 @@
 //! Rancher's provisioning of RKE2 and K3s clusters, whose planner upgrades nodes in place.
 
 use crate::base::{IntOrPercent, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{MIN_EVICT_RETRY, WATCH_POLL, controllers_attempts, single_binary_swap};
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::shell::DRAIN;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `rancher` strategy.
@@ -22,9 +23,9 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
     // `drain_timeout` has no role, because a drain that times out is retried indefinitely.
     roles: &[
-        (Role::AllWorkers, "worker_concurrency"),
-        (Role::Evicts, "drain"),
-        (Role::EmptyDir, "delete_emptydir_data"),
+        (Role::AllWorkers, WORKER_CONCURRENCY.key),
+        (Role::Evicts, DRAIN.key),
+        (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
     ],
     ..Descriptor::new(&RANCHER)
 };
@@ -40,7 +41,7 @@ static RANCHER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          together.\n\nUnless `drain` is set, nodes are not even cordoned. With `drain`, each node is cordoned and \
          drained first. A drain that times out is retried indefinitely; meanwhile the node stays cordoned and counts \
          against the concurrency limit.\n\nNot simulated: drain hooks and Windows nodes.",
-    settings: &RANCHER_SETTINGS,
+    settings: RANCHER_SETTINGS,
     sources: &[
         "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
         "rancher/rancher pkg/capr/planner/drain.go: drain",
@@ -54,16 +55,16 @@ const RANCHER_UI_DRAIN_OPTIONS_CITATION: &str =
 const RANCHER_DRAIN_CODE_CITATION: &str =
     "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
 
-static RANCHER_SETTINGS: [Setting; 9] = [
+settings! { static RANCHER_SETTINGS = [
     START,
-    setting(
+    DISTRIBUTION: &str = setting(
         "distribution",
         SettingKind::Choice(&["rke2", "k3s"]),
         "\"rke2\"",
         "Kubernetes distribution that the nodes run.",
         RANCHER_UPGRADE_STRATEGY_CITATION,
     ),
-    setting(
+    WORKER_CONCURRENCY: IntOrPercent = setting(
         "worker_concurrency",
         SettingKind::IntOrPercent,
         "1",
@@ -72,29 +73,29 @@ static RANCHER_SETTINGS: [Setting; 9] = [
         RANCHER_UPGRADE_STRATEGY_CITATION,
     ),
     setting(
-        "drain",
+        DRAIN.key,
         SettingKind::Bool,
         "false",
         "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
         RANCHER_UPGRADE_STRATEGY_CITATION,
     ),
-    setting(
+    DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SPAN,
         "\"2m\"",
         "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
         RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
-    setting(
+    OWN_GRACE: bool = setting(
         "own_grace",
         SettingKind::Bool,
         "true",
-        "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
-         is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
+        "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period is \
+         0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
          Kubernetes 1.21 they do not run.",
         RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
-    setting(
+    FORCE: bool = setting(
         "force",
         SettingKind::Bool,
         "false",
@@ -102,35 +103,34 @@ static RANCHER_SETTINGS: [Setting; 9] = [
          pods cannot be drained.",
         RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
-    setting(
+    DELETE_EMPTYDIR_DATA: bool = setting(
         "delete_emptydir_data",
         SettingKind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
         RANCHER_UI_DRAIN_OPTIONS_CITATION,
     ),
-    setting(
+    INSTALL: Span = setting(
         "install",
         SPAN,
         "\"60s\"",
         "Time that the agent on a node takes to install the new version.",
         "rollproof's estimate of the time to install a new RKE2 or K3s version on a node",
     ),
-];
+]}
 
 fn rancher_upgrade_plan(values: &SettingValues) -> Plan {
     let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCH_POLL);
     let (mut before, mut after) = (Vec::new(), vec![Step::Transition(Transition::Kubelet), Step::Gate(back)]);
-    if values.flag("drain") {
+    if values.get(DRAIN) {
         before.extend([Step::Cordon, Step::Drain(rancher_drain_config(values))]);
         after.push(Step::Uncordon);
     }
-    before.push(Step::Wait(StepPhase::Transition, values.span("install")));
-    let swap =
-        Step::Swap(StaticPodSwap { one_process: values.choice("distribution") == "k3s", ..single_binary_swap() });
+    before.push(Step::Wait(StepPhase::Transition, values.get(INSTALL)));
+    let swap = Step::Swap(StaticPodSwap { one_process: values.get(DISTRIBUTION) == "k3s", ..single_binary_swap() });
     let master = [before.clone(), vec![swap], after.clone()].concat();
     let worker = [before, after].concat();
-    let concurrency = values.int_or_percent("worker_concurrency");
+    let concurrency = values.get(WORKER_CONCURRENCY);
     let most = if is_zero(concurrency) { IntOrPercent::Percent(100) } else { concurrency };
     let stage = |name, groups, steps| {
         let stage = Stage::of(name, groups, steps);
@@ -138,17 +138,17 @@ fn rancher_upgrade_plan(values: &SettingValues) -> Plan {
     };
     let workers = stage("workers", Groups::WorkersAsOne, worker);
     let workers = Stage { pace: Concurrency::Window { most: Amount::up(most), brake: true }, ..workers };
-    Plan::of(values.span("start"), vec![stage("control plane", Groups::Masters, master), workers])
+    Plan::of(values.get(START_DELAY), vec![stage("control plane", Groups::Masters, master), workers])
 }
 
 fn rancher_drain_config(values: &SettingValues) -> Drain {
-    let timeout = unless_zero(values, "drain_timeout").unwrap_or(Span::mins(10));
+    let timeout = values.nonzero(DRAIN_TIMEOUT).unwrap_or(Span::mins(10));
     let how = DrainSettings {
         retry: MIN_EVICT_RETRY,
         attempts: Some(controllers_attempts(timeout)),
-        grace: (!values.flag("own_grace")).then_some(Span::ZERO),
-        force: values.flag("force"),
-        delete_emptydir_data: values.flag("delete_emptydir_data"),
+        grace: (!values.get(OWN_GRACE)).then_some(Span::ZERO),
+        force: values.get(FORCE),
+        delete_emptydir_data: values.get(DELETE_EMPTYDIR_DATA),
         ..DrainSettings::new()
     };
     Drain { how, on_deadline: OnDeadline::Fail }

@@ -2,13 +2,14 @@
 //! node.
 
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
+use crate::strategy::actor::Window;
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::{DrainAttempts, DrainSettings, SkipWait};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, single_binary_swap};
 use crate::strategy::machinery::*;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `system-upgrade-controller` strategy.
@@ -22,12 +23,12 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
     roles: &[
-        (Role::AllWorkers, "agent_concurrency"),
-        (Role::ControlPlane, "server_concurrency"),
-        (Role::DrainTimeout, "job_active_deadline"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::Evicts, "drain"),
-        (Role::SkipsEviction, "drain_disable_eviction"),
+        (Role::AllWorkers, AGENT_CONCURRENCY.key),
+        (Role::ControlPlane, SERVER_CONCURRENCY.key),
+        (Role::DrainTimeout, JOB_ACTIVE_DEADLINE.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::Evicts, DRAIN.key),
+        (Role::SkipsEviction, DRAIN_DISABLE_EVICTION.key),
     ],
     ..Descriptor::new(&SYSTEM_UPGRADE_CONTROLLER)
 };
@@ -50,7 +51,7 @@ static UPGRADE_CONTROLLER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          stays cordoned and keeps its concurrency slot. With `on_failure = \"retry_after_ttl\"`, the node is retried \
          after the failed Job has been cleaned up. The controller checks only the Job's result, not the health of \
          the cluster.",
-    settings: &UPGRADE_CONTROLLER_SETTINGS,
+    settings: UPGRADE_CONTROLLER_SETTINGS,
     sources: &[
         "rancher/system-upgrade-controller pkg/upgrade/{plan,job}",
         "rancher/system-upgrade-controller pkg/upgrade/handle_upgrade.go: Spec.Window, Status.Applying",
@@ -65,9 +66,9 @@ const K3S_UPGRADE_WINDOW_SPEC_CITATION: &str =
 const UPGRADE_CONTROLLER_MANIFEST_CITATION: &str =
     "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
 
-static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
+settings! { static UPGRADE_CONTROLLER_SETTINGS = [
     START,
-    count(
+    SERVER_CONCURRENCY: u32 = count(
         "server_concurrency",
         (1, 9),
         "1",
@@ -75,7 +76,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "Number of K3s server nodes upgraded at a time (concurrency of the server Plan).",
         K3S_EXAMPLE_PLAN_CITATION,
     ),
-    count(
+    AGENT_CONCURRENCY: u32 = count(
         "agent_concurrency",
         (1, 5000),
         "2",
@@ -83,21 +84,21 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
         "Number of K3s agent nodes upgraded at a time (concurrency of the agent Plan).",
         K3S_EXAMPLE_PLAN_CITATION,
     ),
-    setting(
+    DRAIN: bool = setting(
         "drain",
         SettingKind::Bool,
         "true",
         "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
         K3S_EXAMPLE_PLAN_CITATION,
     ),
-    setting(
+    DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
         "Maximum duration of one attempt to drain a node (drain.timeout). 0s means no timeout.",
         "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, DrainSpec",
     ),
-    setting(
+    DRAIN_DISABLE_EVICTION: bool = setting(
         "drain_disable_eviction",
         SettingKind::Bool,
         "false",
@@ -105,7 +106,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
          (drain.disableEviction).",
         "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, DrainSpec",
     ),
-    setting(
+    SKIP_WAIT_FOR_DELETE_TIMEOUT: Span = setting(
         "skip_wait_for_delete_timeout",
         SPAN,
         "\"60s\"",
@@ -113,7 +114,7 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
          waits for every pod.",
         K3S_EXAMPLE_PLAN_CITATION,
     ),
-    setting(
+    JOB_ACTIVE_DEADLINE: Span = setting(
         "job_active_deadline",
         SPAN,
         "\"15m\"",
@@ -121,16 +122,16 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
          no deadline.",
         UPGRADE_CONTROLLER_MANIFEST_CITATION,
     ),
-    window_opens("window_start", K3S_UPGRADE_WINDOW_SPEC_CITATION),
-    window_lasts("window_duration", K3S_UPGRADE_WINDOW_SPEC_CITATION),
-    setting(
+    WINDOW_START: Span = window_opens("window_start", K3S_UPGRADE_WINDOW_SPEC_CITATION),
+    WINDOW_DURATION: Span = window_lasts("window_duration", K3S_UPGRADE_WINDOW_SPEC_CITATION),
+    INSTALL: Span = setting(
         "install",
         SPAN,
         "\"30s\"",
         "Time that an upgrade Job takes to install the new K3s binary on its node.",
         "rollproof's estimate of the time to install the K3s binary on a node",
     ),
-    setting(
+    ON_FAILURE: &str = setting(
         "on_failure",
         SettingKind::Choice(&["slot_blocked", "retry_after_ttl"]),
         "\"slot_blocked\"",
@@ -138,57 +139,57 @@ static UPGRADE_CONTROLLER_SETTINGS: [Setting; 13] = [
          indefinitely; `retry_after_ttl` retries the node after `ttl_after_finished`.",
         "rancher/system-upgrade-controller pkg/upgrade/handle_batch.go; retry_after_ttl is inferred from the code",
     ),
-    setting(
+    TTL_AFTER_FINISHED: Span = setting(
         "ttl_after_finished",
         SPAN,
         "\"15m\"",
         "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
         UPGRADE_CONTROLLER_MANIFEST_CITATION,
     ),
-];
+]}
 
 fn k3s_upgrade_plan(values: &SettingValues) -> Plan {
-    let deadline = unless_zero(values, "job_active_deadline");
+    let deadline = values.nonzero(JOB_ACTIVE_DEADLINE);
     let swap = StaticPodSwap { deadline, ..single_binary_swap() };
-    let install = Step::Wait(StepPhase::Transition, values.span("install"));
+    let install = Step::Wait(StepPhase::Transition, values.get(INSTALL));
     let back = Gate { deadline, ..node_ready(WATCH_POLL) };
     let in_place = [install, Step::Transition(Transition::Kubelet), Step::Gate(back), Step::Uncordon];
     let mut server = vec![Step::Cordon, Step::Swap(swap)];
     server.extend(in_place.clone());
     let mut agent = vec![Step::Cordon];
-    if values.flag("drain") {
+    if values.get(DRAIN) {
         // When a drain times out, the upgrade Job's pod fails and its next pod drains again, until the Job's deadline.
         let attempts =
-            unless_zero(values, "drain_timeout").map(|length| DrainAttempts { length, ..K8S_JOB_POD_RETRY_SCHEDULE });
-        let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
+            values.nonzero(DRAIN_TIMEOUT).map(|length| DrainAttempts { length, ..K8S_JOB_POD_RETRY_SCHEDULE });
+        let skip_wait = values.nonzero(SKIP_WAIT_FOR_DELETE_TIMEOUT);
         let how = DrainSettings {
             timeout: deadline,
             attempts,
-            past_budgets: values.flag("drain_disable_eviction"),
+            past_budgets: values.get(DRAIN_DISABLE_EVICTION),
             skip_wait: skip_wait.map(|after| SkipWait { after, unreachable: false }),
             ..DrainSettings::new()
         };
         agent.push(Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }));
     }
     agent.extend(in_place);
-    let failed = match values.choice("on_failure") {
-        "retry_after_ttl" => ErrorAction::Retry(values.span("ttl_after_finished").max(Span::secs(1))),
+    let failed = match values.get(ON_FAILURE) {
+        "retry_after_ttl" => ErrorAction::Retry(values.get(TTL_AFTER_FINISHED).max(Span::secs(1))),
         _ => ErrorAction::Hold,
     };
-    let stage = |name, groups, steps, most: &str| {
-        let most = Amount::count(u32::try_from(values.count(most)).unwrap_or(u32::MAX));
+    let stage = |name, groups, steps, most| {
+        let most = Amount::count(values.get(most));
         let on_error = OnError { api: ErrorAction::Retry(Span::secs(5)), ..OnError::all(failed) };
         let limit = deadline.map(|span| NodeTimeLimit { span, waited: true });
         let stage = Stage { template: false, order: Order::Hash, on_error, ..Stage::of(name, groups, steps) };
         Stage { limit, skips_gone: true, ..stage.at_once(most) }
     };
-    let agents = stage("agents", Groups::WorkersAsOne, agent, "agent_concurrency");
+    let agents = stage("agents", Groups::WorkersAsOne, agent, AGENT_CONCURRENCY);
     let stages = vec![
-        stage("servers", Groups::Masters, server, "server_concurrency"),
+        stage("servers", Groups::Masters, server, SERVER_CONCURRENCY),
         // The upgrade Jobs of K3s agents are created together with those of the servers, so the agents' stage does not
         // wait for another maintenance window.
         Stage { any_time: true, ..agents },
     ];
-    let window = daily_window(values, "window_start", "window_duration", true);
-    Plan { window, ..Plan::of(values.span("start"), stages) }
+    let window = Window::daily(values, WINDOW_START, WINDOW_DURATION, true);
+    Plan { window, ..Plan::of(values.get(START_DELAY), stages) }
 }

@@ -2,14 +2,14 @@
 //! a reboot.
 
 use crate::base::Span;
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{NON_ETCD_STATIC_PODS, WATCH_POLL, node_ready};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
-use crate::strategy::start::START;
+use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
 
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
@@ -33,10 +33,10 @@ pub static TALOS_OS: StrategyEntry = StrategyEntry {
 pub(crate) static OS: Descriptor = Descriptor {
     replaces_nodes: false,
     roles: &[
-        (Role::Workers, "nodes_at_once"),
-        (Role::ControlPlane, "nodes_at_once"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::Evicts, "drain"),
+        (Role::Workers, NODES_AT_ONCE.key),
+        (Role::ControlPlane, NODES_AT_ONCE.key),
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::Evicts, DRAIN.key),
     ],
     rollback: Some(&rollback::TALOS_OS),
     ..Descriptor::new(&TALOS_OS)
@@ -62,7 +62,7 @@ static TALOS_K8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               to.\n\nKubelets then restart one at a time, control-plane nodes first, while pods keep running. Each \
               node must be Ready at the new version within `kubelet_wait`. The first error stops the command, and \
               nothing is rolled back. etcd is not upgraded.",
-    settings: &TALOS_K8S_SETTINGS,
+    settings: TALOS_K8S_SETTINGS,
     sources: &[
         "siderolabs/talos pkg/cluster/kubernetes/{talos_managed,kubelet}.go",
         "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go",
@@ -72,37 +72,37 @@ static TALOS_K8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 const TALOSCTL_UPGRADE_K8S_CITATION: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
 const TALOS_K8S_UPGRADE_CODE_CITATION: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
 
-static TALOS_K8S_SETTINGS: [Setting; 5] = [
+settings! { static TALOS_K8S_SETTINGS = [
     START,
-    setting(
+    UPGRADE_KUBELET: bool = setting(
         "upgrade_kubelet",
         SettingKind::Bool,
         "true",
         "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
         TALOSCTL_UPGRADE_K8S_CITATION,
     ),
-    setting(
+    PRE_PULL: Span = setting(
         "pre_pull",
         SPAN,
         "\"1m\"",
         "Time taken to pull all images before the upgrade starts. 0s skips the pre-pull.",
         TALOSCTL_UPGRADE_K8S_CITATION,
     ),
-    setting(
+    STATIC_POD_WAIT: Span = setting(
         "static_pod_wait",
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready.",
         TALOS_K8S_UPGRADE_CODE_CITATION,
     ),
-    setting(
+    KUBELET_WAIT: Span = setting(
         "kubelet_wait",
         SPAN,
         "\"3m\"",
         "Maximum time for a node to report the new kubelet version, checked every 10 s.",
         "siderolabs/talos pkg/cluster/kubernetes/kubelet.go",
     ),
-];
+]}
 
 static TALOS_OS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "talos-os",
@@ -113,7 +113,7 @@ static TALOS_OS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          reboot and leaves the node cordoned.\n\netcd health is not checked: a control-plane node reboots even if \
          another member is down, which can break quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the \
          command aborts unless every etcd member is healthy. etcd leadership is not moved before a reboot.",
-    settings: &TALOS_OS_SETTINGS,
+    settings: TALOS_OS_SETTINGS,
     sources: TALOS_OS_UPGRADE_CITATIONS,
 };
 
@@ -125,7 +125,7 @@ static TALOS_OS_1_12_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               control-plane node aborts if any etcd member is unhealthy or if etcd has exactly two members. This \
               check does not account for nodes that are upgraded in parallel. Each node drains itself for at most \
               five minutes, with a termination grace period of 60 s, and reboots even if the drain fails.",
-    settings: &TALOS_OS_1_12_SETTINGS,
+    settings: TALOS_OS_1_12_SETTINGS,
     sources: TALOS_OS_UPGRADE_CITATIONS,
 };
 
@@ -139,78 +139,76 @@ const TALOS_OS_UPGRADE_CITATIONS: &[&str] = &[
 
 const TALOSCTL_UPGRADE_CITATION: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade.go";
 
-static TALOS_OS_SETTINGS: [Setting; 6] = talos_os_upgrade_settings("false");
-static TALOS_OS_1_12_SETTINGS: [Setting; 6] = talos_os_upgrade_settings("true");
+static TALOS_OS_SETTINGS: &[Setting] = &talos_os_upgrade_settings("false");
+static TALOS_OS_1_12_SETTINGS: &[Setting] = &talos_os_upgrade_settings("true");
 
-const fn talos_os_upgrade_settings(legacy_default: &'static str) -> [Setting; 6] {
-    [
-        START,
-        setting(
-            "drain",
-            SettingKind::Bool,
-            "true",
-            "Whether each node is drained before it reboots (--drain).",
-            TALOSCTL_UPGRADE_CITATION,
-        ),
-        setting(
-            "drain_timeout",
-            SPAN,
-            "\"5m\"",
-            "Maximum time to drain one node (--drain-timeout).",
-            TALOSCTL_UPGRADE_CITATION,
-        ),
-        setting(
-            "legacy",
-            SettingKind::Bool,
-            legacy_default,
-            "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
-             healthy, and a node reboots even if its drain fails.",
-            TALOSCTL_UPGRADE_CITATION,
-        ),
-        setting(
-            "install",
-            SPAN,
-            "\"1m\"",
-            "Time that a node takes to pull and install the Talos image.",
-            "rollproof's estimate of the time to pull and install the Talos image",
-        ),
-        count(
-            "nodes_at_once",
-            (1, 5000),
-            "1",
-            "nodes",
-            "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
-            TALOSCTL_UPGRADE_CITATION,
-        ),
-    ]
-}
+settings! { const fn talos_os_upgrade_settings(legacy_default: &'static str) = [
+    START,
+    DRAIN: bool = setting(
+        "drain",
+        SettingKind::Bool,
+        "true",
+        "Whether each node is drained before it reboots (--drain).",
+        TALOSCTL_UPGRADE_CITATION,
+    ),
+    DRAIN_TIMEOUT: Span = setting(
+        "drain_timeout",
+        SPAN,
+        "\"5m\"",
+        "Maximum time to drain one node (--drain-timeout).",
+        TALOSCTL_UPGRADE_CITATION,
+    ),
+    LEGACY: bool = setting(
+        "legacy",
+        SettingKind::Bool,
+        legacy_default,
+        "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be healthy, \
+         and a node reboots even if its drain fails.",
+        TALOSCTL_UPGRADE_CITATION,
+    ),
+    INSTALL: Span = setting(
+        "install",
+        SPAN,
+        "\"1m\"",
+        "Time that a node takes to pull and install the Talos image.",
+        "rollproof's estimate of the time to pull and install the Talos image",
+    ),
+    NODES_AT_ONCE: u32 = count(
+        "nodes_at_once",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
+        TALOSCTL_UPGRADE_CITATION,
+    ),
+]}
 
 fn talos_k8s_upgrade_plan(values: &SettingValues) -> Plan {
-    let deadline = unless_zero(values, "static_pod_wait");
+    let deadline = values.nonzero(STATIC_POD_WAIT);
     let stage_of = |process| {
         let swap = StaticPodSwap { deadline, ..StaticPodSwap::of_component(process, WATCH_POLL) };
         Stage { template: false, ..Stage::of(process.name(), Groups::Masters, vec![Step::Swap(swap)]) }
     };
     let mut stages = Vec::from(NON_ETCD_STATIC_PODS.map(stage_of));
     stages[0].steps.insert(0, Step::Gate(Gate::of(vec![Condition::ControlPlane], WATCH_POLL)));
-    stages[0].delay = values.span("pre_pull");
-    if values.flag("upgrade_kubelet") {
-        let shown = node_ready(Span::secs(10)).within(values.span("kubelet_wait"));
+    stages[0].delay = values.get(PRE_PULL);
+    if values.get(UPGRADE_KUBELET) {
+        let shown = node_ready(Span::secs(10)).within(values.get(KUBELET_WAIT));
         let steps =
             vec![Step::Gate(node_ready(Span::secs(10))), Step::Transition(Transition::Kubelet), Step::Gate(shown)];
         stages.push(Stage { template: false, ..Stage::of("kubelets", Groups::All, steps) });
     }
-    Plan::of(values.span("start"), stages)
+    Plan::of(values.get(START_DELAY), stages)
 }
 
 fn talos_os_upgrade_plan(values: &SettingValues) -> Plan {
-    let legacy = values.flag("legacy");
-    let timeout = unless_zero(values, "drain_timeout");
+    let legacy = values.get(LEGACY);
+    let timeout = values.nonzero(DRAIN_TIMEOUT);
     let grace = legacy.then_some(Span::secs(60));
     let how = DrainSettings { timeout, grace, ..DrainSettings::new() };
     let on_deadline = if legacy { OnDeadline::GoOn } else { OnDeadline::Fail };
-    let mut node = vec![Step::Wait(StepPhase::Premarked, values.span("install"))];
-    if values.flag("drain") {
+    let mut node = vec![Step::Wait(StepPhase::Premarked, values.get(INSTALL))];
+    if values.get(DRAIN) {
         node.extend([Step::Cordon, Step::Drain(Drain { how, on_deadline })]);
     }
     let back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], WATCH_POLL);
@@ -218,12 +216,12 @@ fn talos_os_upgrade_plan(values: &SettingValues) -> Plan {
     let whole = Gate { deadline: Some(Span::ZERO), ..Gate::of(vec![Condition::EtcdSpare], WATCH_POLL) };
     let mut master = if legacy { vec![Step::Gate(whole)] } else { Vec::new() };
     master.extend(node.clone());
-    let most = Amount::count(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
+    let most = Amount::count(values.get(NODES_AT_ONCE));
     let drain = if legacy { ErrorAction::Ignore } else { ErrorAction::StopRun };
     let stage = |name, groups, steps| {
         let on_error = OnError { drain, ..OnError::all(ErrorAction::StopRun) };
         Stage { template: false, select: NodeSelection::All, on_error, ..Stage::of(name, groups, steps) }.at_once(most)
     };
     let stages = vec![stage("masters", Groups::Masters, master), stage("workers", Groups::Workers, node)];
-    Plan::of(values.span("start"), stages)
+    Plan::of(values.get(START_DELAY), stages)
 }

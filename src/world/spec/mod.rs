@@ -7,7 +7,7 @@ mod controller_limits;
 mod extension;
 mod layout;
 mod network;
-mod operator_keys;
+pub(crate) mod operator_keys;
 mod operators;
 mod pod_rules;
 mod probe;
@@ -23,7 +23,10 @@ pub(crate) use controller_limits::*;
 pub(crate) use extension::*;
 pub(crate) use layout::*;
 pub(crate) use network::*;
-pub(crate) use operator_keys::*;
+pub(crate) use operator_keys::{
+    EVICTION_WEBHOOK_SCHEMA, MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT, OPERATOR_SETTINGS_SCHEMA,
+    REPLICATION_SETTINGS_SCHEMA,
+};
 pub(crate) use operators::*;
 pub(crate) use pod_rules::*;
 pub use probe::*;

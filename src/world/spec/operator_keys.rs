@@ -2,14 +2,14 @@
 //! share these definitions, because the import writes the same settings.
 
 use crate::base::Span;
+use crate::config::constructors::{count_setting, setting};
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{CatalogEntry, Setting, SettingKind};
+use crate::config::{CatalogEntry, Setting, SettingKind, settings};
+use crate::engine::Dist;
 
 /// The largest replication factor or number of volumes in a scenario.
 pub(crate) const MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT: u64 = 1000;
 
-const COPY_OR_VOLUME_COUNT_SETTING_TYPE: SettingKind =
-    SettingKind::Count { min: 0, max: MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT };
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
 const WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF: &str =
     "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
@@ -30,114 +30,113 @@ pub(crate) static REPLICATION_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     name: "replication",
     about: "Makes the workload a replicated application: its pods are members that hold copies of the same data.",
     details: "",
-    settings: &[
-        off_by_default_setting(
-            "quorum",
-            SettingKind::Choice(&["none", "majority"]),
-            "\"none\"",
-            "Whether the application needs a majority of its voting members to serve requests.",
-        ),
-        Setting {
-            key: "copies",
-            kind: COPY_OR_VOLUME_COUNT_SETTING_TYPE,
-            default: "0",
-            about: "How many members hold each piece of data; 0 means all of them.",
-            unit: "members",
-            source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
-        },
-        Setting {
-            key: "min_in_sync",
-            kind: COPY_OR_VOLUME_COUNT_SETTING_TYPE,
-            default: "0",
-            about: "How many copies must be in sync to accept a write; 0 means no limit.",
-            unit: "copies",
-            source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
-        },
-        off_by_default_setting(
-            "failure_domain",
-            SettingKind::Choice(&["pod", "node"]),
-            "\"pod\"",
-            "With `node`, the copies of a piece of data are on different nodes, so the members on one node may stop \
-             together.",
-        ),
-        off_by_default_setting(
-            "catch_up",
-            SettingKind::Dist,
-            "\"0s\"",
-            "Time from when a restarted member listens until its data is in sync. The pod may be Ready meanwhile.",
-        ),
-        off_by_default_setting(
-            "leader",
-            SettingKind::Bool,
-            "false",
-            "Whether one member is the leader, without which requests fail.",
-        ),
-        off_by_default_setting(
-            "switchover",
-            SettingKind::Choice(&["never", "on-stop", "on-cordon"]),
-            "\"never\"",
-            "When the leader hands over to another member: never, on SIGTERM, or when its node is cordoned.",
-        ),
-        Setting {
-            key: "switchover_time",
-            kind: SettingKind::Dist,
-            default: "\"1s\"",
-            about: "Time without a leader during a planned handover.",
-            unit: "",
-            source: "rollproof's estimate: a planned handover needs no failure detection",
-        },
-        Setting {
-            key: "failover_time",
-            kind: SettingKind::Dist,
-            default: "\"10s\"",
-            about: "Time without a leader after the leader is lost.",
-            unit: "",
-            source: "rollproof's estimate: a failure detection timeout and an election",
-        },
-        off_by_default_setting(
-            "service",
-            SettingKind::Choice(&["all", "leader", "followers"]),
-            "\"all\"",
-            "The members that the workload's Service selects, by a role label that follows the leader.",
-        ),
-        off_by_default_setting(
-            "leader_node",
-            SettingKind::Text,
-            "\"\"",
-            "The listed node that the leader runs on at the start. If empty, the seed chooses the leader.",
-        ),
-        off_by_default_setting(
-            "client_retry",
-            DURATION_SETTING_KIND,
-            "\"0s\"",
-            "How long clients in the cluster retry on other members before a request fails. Such clients connect to \
-             members directly; with 0s they use the Service.",
-        ),
-        off_by_default_setting(
-            "waits_to_stop",
-            SettingKind::Bool,
-            "false",
-            "Whether a terminating member keeps running until the quorum holds without it, or it is killed.",
-        ),
-        Setting {
-            key: "volumes",
-            kind: COPY_OR_VOLUME_COUNT_SETTING_TYPE,
-            default: "0",
-            about: "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
-            unit: "volumes",
-            source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
-        },
-        Setting {
-            key: "replace_after",
-            kind: DURATION_SETTING_KIND,
-            default: "\"10m\"",
-            about: "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
-            unit: "",
-            source: LONGHORN_SETTINGS_CITATION,
-        },
-    ],
+    settings: REPLICATION_SETTINGS,
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\"", LONGHORN_SETTINGS_CITATION],
 };
+
+settings! { pub(crate) static REPLICATION_SETTINGS = [
+    QUORUM: &str = off_by_default_setting(
+        "quorum",
+        SettingKind::Choice(&["none", "majority"]),
+        "\"none\"",
+        "Whether the application needs a majority of its voting members to serve requests.",
+    ),
+    COPIES: u32 = count_setting(
+        "copies",
+        "members",
+        0..=MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT,
+        "0",
+        "How many members hold each piece of data; 0 means all of them.",
+        WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
+    ),
+    MIN_IN_SYNC: u32 = count_setting(
+        "min_in_sync",
+        "copies",
+        0..=MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT,
+        "0",
+        "How many copies must be in sync to accept a write; 0 means no limit.",
+        WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
+    ),
+    FAILURE_DOMAIN: &str = off_by_default_setting(
+        "failure_domain",
+        SettingKind::Choice(&["pod", "node"]),
+        "\"pod\"",
+        "With `node`, the copies of a piece of data are on different nodes, so the members on one node may stop \
+         together.",
+    ),
+    CATCH_UP: Dist = off_by_default_setting(
+        "catch_up",
+        SettingKind::Dist,
+        "\"0s\"",
+        "Time from when a restarted member listens until its data is in sync. The pod may be Ready meanwhile.",
+    ),
+    LEADER: bool = off_by_default_setting(
+        "leader",
+        SettingKind::Bool,
+        "false",
+        "Whether one member is the leader, without which requests fail.",
+    ),
+    SWITCHOVER: &str = off_by_default_setting(
+        "switchover",
+        SettingKind::Choice(&["never", "on-stop", "on-cordon"]),
+        "\"never\"",
+        "When the leader hands over to another member: never, on SIGTERM, or when its node is cordoned.",
+    ),
+    SWITCHOVER_TIME: Dist = setting(
+        "switchover_time",
+        SettingKind::Dist,
+        "\"1s\"",
+        "Time without a leader during a planned handover.",
+        "rollproof's estimate: a planned handover needs no failure detection",
+    ),
+    FAILOVER_TIME: Dist = setting(
+        "failover_time",
+        SettingKind::Dist,
+        "\"10s\"",
+        "Time without a leader after the leader is lost.",
+        "rollproof's estimate: a failure detection timeout and an election",
+    ),
+    SERVICE: &str = off_by_default_setting(
+        "service",
+        SettingKind::Choice(&["all", "leader", "followers"]),
+        "\"all\"",
+        "The members that the workload's Service selects, by a role label that follows the leader.",
+    ),
+    LEADER_NODE: String = off_by_default_setting(
+        "leader_node",
+        SettingKind::Text,
+        "\"\"",
+        "The listed node that the leader runs on at the start. If empty, the seed chooses the leader.",
+    ),
+    CLIENT_RETRY: Span = off_by_default_setting(
+        "client_retry",
+        DURATION_SETTING_KIND,
+        "\"0s\"",
+        "How long clients in the cluster retry on other members before a request fails. Such clients connect to \
+         members directly; with 0s they use the Service.",
+    ),
+    WAITS_TO_STOP: bool = off_by_default_setting(
+        "waits_to_stop",
+        SettingKind::Bool,
+        "false",
+        "Whether a terminating member keeps running until the quorum holds without it, or it is killed.",
+    ),
+    VOLUMES: u32 = count_setting(
+        "volumes",
+        "volumes",
+        0..=MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT,
+        "0",
+        "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
+        WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
+    ),
+    REPLACE_AFTER: Span = setting(
+        "replace_after",
+        DURATION_SETTING_KIND,
+        "\"10m\"",
+        "For a DaemonSet, how long a failed copy is waited for before it is rebuilt on another node.",
+        LONGHORN_SETTINGS_CITATION,
+    ),
+]}
 
 /// The allowed keys of `[app.NAME.operator]` in a scenario's TOML file, except for `fields`, which maps settings to
 /// custom resource fields.
@@ -145,34 +144,35 @@ pub(crate) static OPERATOR_SETTINGS_SCHEMA: CatalogEntry = CatalogEntry {
     name: "operator",
     about: "The operator that manages the workload's pods and their PodDisruptionBudgets.",
     details: "",
-    settings: &[
-        off_by_default_setting(
-            "resource",
-            SettingKind::Text,
-            "\"\"",
-            "The custom resource that configures the workload, such as \"Cluster shop/db\". If set, advice changes \
-             only the keys in `fields`.",
-        ),
-        off_by_default_setting(
-            "pdb",
-            SettingKind::Choice(&["none", "by-role", "per-node", "until-in-sync", "leader", "closed"]),
-            "\"none\"",
-            "How the operator limits evictions. `by-role` protects the leader and all followers but one. `per-node` \
-             protects a DaemonSet's pod until its node is cordoned and its data is safe. `until-in-sync` protects a \
-             member while another is out of sync. `leader` protects only the leader, and `closed` every member.",
-        ),
-        Setting {
-            key: "last_copy",
-            kind: SettingKind::Choice(&["block", "move", "move-all", "allow"]),
-            default: "\"block\"",
-            about: "With `per-node`, what happens if a cordoned node has a volume's last healthy copy: the drain \
-                    waits, that copy is moved, all copies on the node are moved, or the drain goes ahead.",
-            unit: "",
-            source: LONGHORN_SETTINGS_CITATION,
-        },
-    ],
+    settings: OPERATOR_SETTINGS,
     sources: &["cloudnative-pg pkg/specs/poddisruptionbudget.go", LONGHORN_SETTINGS_CITATION],
 };
+
+settings! { pub(crate) static OPERATOR_SETTINGS = [
+    OPERATOR_RESOURCE: String = off_by_default_setting(
+        "resource",
+        SettingKind::Text,
+        "\"\"",
+        "The custom resource that configures the workload, such as \"Cluster shop/db\". If set, advice changes only \
+         the keys in `fields`.",
+    ),
+    OPERATOR_PDB: &str = off_by_default_setting(
+        "pdb",
+        SettingKind::Choice(&["none", "by-role", "per-node", "until-in-sync", "leader", "closed"]),
+        "\"none\"",
+        "How the operator limits evictions. `by-role` protects the leader and all followers but one. `per-node` \
+         protects a DaemonSet's pod until its node is cordoned and its data is safe. `until-in-sync` protects a member \
+         while another is out of sync. `leader` protects only the leader, and `closed` every member.",
+    ),
+    OPERATOR_LAST_COPY: &str = setting(
+        "last_copy",
+        SettingKind::Choice(&["block", "move", "move-all", "allow"]),
+        "\"block\"",
+        "With `per-node`, what happens if a cordoned node has a volume's last healthy copy: the drain waits, that copy \
+         is moved, all copies on the node are moved, or the drain goes ahead.",
+        LONGHORN_SETTINGS_CITATION,
+    ),
+]}
 
 /// The allowed keys of an admission webhook's `evictions` section in a scenario's TOML file, except for `of`, which
 /// lists the affected workloads.
@@ -180,28 +180,29 @@ pub(crate) static EVICTION_WEBHOOK_SCHEMA: CatalogEntry = CatalogEntry {
     name: "evictions",
     about: "Makes the webhook act on evictions, so that an operator can move the pods itself.",
     details: "",
-    settings: &[
-        Setting {
-            key: "answer",
-            kind: SettingKind::Choice(&["deny", "retry", "allow"]),
-            default: "\"deny\"",
-            about: "Whether the webhook denies an eviction with status 500, denies it with status 429, which drain \
-                    tools retry, or admits it.",
-            unit: "",
-            source: STRIMZI_DRAIN_CLEANER_CITATION,
-        },
-        off_by_default_setting(
-            "moves_every",
-            DURATION_SETTING_KIND,
-            "\"0s\"",
-            "How often the operator deletes one pod whose eviction was requested, if that is safe; 0s means never.",
-        ),
-        off_by_default_setting(
-            "field",
-            SettingKind::Text,
-            "\"\"",
-            "The setting that makes the webhook admit evictions, which advice names.",
-        ),
-    ],
+    settings: EVICTION_WEBHOOK_SETTINGS,
     sources: &[STRIMZI_DRAIN_CLEANER_CITATION],
 };
+
+settings! { pub(crate) static EVICTION_WEBHOOK_SETTINGS = [
+    EVICTION_ANSWER: &str = setting(
+        "answer",
+        SettingKind::Choice(&["deny", "retry", "allow"]),
+        "\"deny\"",
+        "Whether the webhook denies an eviction with status 500, denies it with status 429, which drain tools retry, \
+         or admits it.",
+        STRIMZI_DRAIN_CLEANER_CITATION,
+    ),
+    EVICTION_MOVES_EVERY: Span = off_by_default_setting(
+        "moves_every",
+        DURATION_SETTING_KIND,
+        "\"0s\"",
+        "How often the operator deletes one pod whose eviction was requested, if that is safe; 0s means never.",
+    ),
+    EVICTION_FIELD: String = off_by_default_setting(
+        "field",
+        SettingKind::Text,
+        "\"\"",
+        "The setting that makes the webhook admit evictions, which advice names.",
+    ),
+]}

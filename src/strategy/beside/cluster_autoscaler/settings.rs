@@ -1,8 +1,8 @@
 //! Description and settings of the `cluster-autoscaler` actor.
 
-use crate::base::Span;
+use crate::base::{Ratio, Span};
 use crate::config::constructors::setting;
-use crate::config::{CatalogEntry, Setting, SettingKind};
+use crate::config::{CatalogEntry, SettingKind, settings};
 
 pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "cluster-autoscaler",
@@ -18,7 +18,7 @@ pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry 
          minutes. A node is skipped if one of its pods has a PDB that currently allows no eviction.\n\nThe \
          autoscaler is unaware of upgrades: it treats surge nodes and nodes that the upgrade has drained as \
          unneeded. Its timers start at the beginning of the run.",
-    settings: &CLUSTER_AUTOSCALER_SETTINGS,
+    settings: CLUSTER_AUTOSCALER_SETTINGS,
     sources: &[
         AUTOSCALER_FAQ_CITATION,
         "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup",
@@ -28,22 +28,22 @@ pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry 
 const AUTOSCALER_FAQ_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
 
-static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
-    setting(
+settings! { pub(super) static CLUSTER_AUTOSCALER_SETTINGS = [
+    SCAN_INTERVAL: Span = setting(
         "scan_interval",
         DURATION_SETTING_KIND,
         "\"10s\"",
         "How often the autoscaler checks whether to scale up or down (--scan-interval).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    SCALE_DOWN: bool = setting(
         "scale_down",
         SettingKind::Bool,
         "true",
         "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    UTILIZATION_THRESHOLD: Ratio = setting(
         "utilization_threshold",
         SettingKind::Ratio,
         "0.5",
@@ -51,42 +51,42 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--scale-down-utilization-threshold).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    UNNEEDED_TIME: Span = setting(
         "unneeded_time",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    UNREADY_TIME: Span = setting(
         "unready_time",
         DURATION_SETTING_KIND,
         "\"20m\"",
         "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    DELAY_AFTER_ADD: Span = setting(
         "delay_after_add",
         DURATION_SETTING_KIND,
         "\"10m\"",
         "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    DELAY_AFTER_FAILURE: Span = setting(
         "delay_after_failure",
         DURATION_SETTING_KIND,
         "\"3m\"",
         "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    MAX_GRACEFUL_TERMINATION: Span = setting(
         "max_graceful_termination",
         DURATION_SETTING_KIND,
         "\"600s\"",
         "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    MAX_POD_EVICTION_TIME: Span = setting(
         "max_pod_eviction_time",
         DURATION_SETTING_KIND,
         "\"2m\"",
@@ -94,14 +94,14 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--max-pod-eviction-time).",
         "kubernetes/autoscaler cluster-autoscaler/core/scaledown/actuation/drain.go: DefaultPodEvictionTimeout",
     ),
-    setting(
+    MAX_NODE_PROVISION_TIME: Span = setting(
         "max_node_provision_time",
         DURATION_SETTING_KIND,
         "\"15m\"",
         "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    SKIP_CRITICAL: bool = setting(
         "skip_critical",
         SettingKind::Bool,
         "true",
@@ -109,7 +109,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--skip-nodes-with-system-pods). Workloads marked `critical` count as kube-system pods.",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    SYSTEM_POD_TIMEOUT: Span = setting(
         "system_pod_timeout",
         DURATION_SETTING_KIND,
         "\"1h\"",
@@ -117,7 +117,7 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          (--blocking-system-pod-distruption-timeout).",
         AUTOSCALER_FAQ_CITATION,
     ),
-    setting(
+    EXPANDER: &str = setting(
         "expander",
         SettingKind::Choice(&["least-waste", "random"]),
         "\"least-waste\"",
@@ -125,4 +125,4 @@ static CLUSTER_AUTOSCALER_SETTINGS: [Setting; 13] = [
          1.32.",
         AUTOSCALER_FAQ_CITATION,
     ),
-];
+]}

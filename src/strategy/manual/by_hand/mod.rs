@@ -11,17 +11,18 @@ mod control_plane;
 mod worker;
 
 use crate::base::{Collect, DynSort, Span};
-use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
+use crate::config::constructors::setting;
+use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::engine::Dist;
 use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING, EXTRA_EVICTION_RETRY_DELAY_SETTING,
-    SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
+    COMMAND_TIME, DELETE_EMPTYDIR_DATA_SETTING, DRAIN, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING, DRAIN_TIMEOUT,
+    EXTRA_EVICTION_RETRY_DELAY_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
 };
-use crate::strategy::start::{START, waits_for_start};
+use crate::strategy::start::{START, START_DELAY, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::messages::{CommandResponse, Instance, ReportedState, Signal};
 use control_plane::ControlPlaneRestart;
@@ -37,7 +38,11 @@ pub static BY_HAND: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     replaces_nodes: false,
-    roles: &[(Role::DrainTimeout, "drain_timeout"), (Role::Evicts, "drain"), (Role::EmptyDir, "delete_emptydir_data")],
+    roles: &[
+        (Role::DrainTimeout, DRAIN_TIMEOUT.key),
+        (Role::Evicts, DRAIN.key),
+        (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
+    ],
     ..Descriptor::new(&BY_HAND)
 };
 
@@ -51,7 +56,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          kernel rules stay in place without kube-proxy. If the target version differs from the current one, it is \
          installed while the processes are stopped. Each command starts when the previous one ends. The script does \
          not validate the cluster between steps, and exits at the first command that fails.",
-    settings: &MANUAL_RESTART_SETTINGS,
+    settings: MANUAL_RESTART_SETTINGS,
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
@@ -68,92 +73,86 @@ const fn duration_setting(
     Setting { key, about, kind: DURATION_SETTING_KIND, default, unit: "", source }
 }
 
-static MANUAL_RESTART_SETTINGS: [Setting; 17] = [
+settings! { static MANUAL_RESTART_SETTINGS = [
     START,
     SHELL_COMMAND_STARTUP_TIME_SETTING,
     DRAIN_METHOD_SETTING,
     EXTRA_EVICTION_RETRY_DELAY_SETTING,
-    Setting {
-        key: "half",
-        about: "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or \
-                `workers`.",
-        kind: SettingKind::Choice(&["both", "masters", "workers"]),
-        default: "\"both\"",
-        unit: "",
-        source: "Kubernetes documentation, \"Version Skew Policy\": the control plane first",
-    },
-    Setting {
-        key: "signal",
-        about: "Signal that stops the control-plane processes: `term` (SIGTERM, graceful) or `kill` (SIGKILL, \
-                immediate).",
-        kind: SettingKind::Choice(&["term", "kill"]),
-        default: "\"term\"",
-        unit: "",
-        source: "systemd.kill(5), KillSignal",
-    },
-    duration_setting(
+    HALF: &str = setting(
+        "half",
+        SettingKind::Choice(&["both", "masters", "workers"]),
+        "\"both\"",
+        "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or `workers`.",
+        "Kubernetes documentation, \"Version Skew Policy\": the control plane first",
+    ),
+    SIGNAL: &str = setting(
+        "signal",
+        SettingKind::Choice(&["term", "kill"]),
+        "\"term\"",
+        "Signal that stops the control-plane processes: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
+        "systemd.kill(5), KillSignal",
+    ),
+    MASTER_DOWN: Span = duration_setting(
         "master_down",
         "\"10s\"",
         "Time from stopping the first process on a control-plane node until its processes are started again.",
         NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION,
     ),
-    duration_setting(
+    MASTER_EXIT: Span = duration_setting(
         "master_exit",
         "\"0s\"",
-        "How long control-plane processes may take to exit before they are killed. With 0s the upgrade script does \
-         not wait, and does not replace a process that is still listening on its port when the new one should start.",
+        "How long control-plane processes may take to exit before they are killed. With 0s the upgrade script does not \
+         wait, and does not replace a process that is still listening on its port when the new one should start.",
         "systemd.service(5), TimeoutStopSec",
     ),
-    Setting {
-        key: "etcd_last",
-        about: "Whether etcd is stopped only after the node's other three control-plane processes have exited or been \
-                killed (see `master_exit`).",
-        kind: SettingKind::Bool,
-        default: "false",
-        unit: "",
-        source: "systemd.unit(5), After: units are stopped in the reverse of their start order",
-    },
-    duration_setting(
+    ETCD_LAST: bool = setting(
+        "etcd_last",
+        SettingKind::Bool,
+        "false",
+        "Whether etcd is stopped only after the node's other three control-plane processes have exited or been killed \
+         (see `master_exit`).",
+        "systemd.unit(5), After: units are stopped in the reverse of their start order",
+    ),
+    MASTER_PAUSE: Span = duration_setting(
         "master_pause",
         "\"12s\"",
         "Pause after starting a control-plane node's processes, before moving to the next node.",
         "rollproof's estimate of the pause after each control-plane node: the startup time of an API server",
     ),
-    Setting {
-        key: "drain",
-        about: "Whether each worker is cordoned and drained before its restart, and uncordoned afterwards.",
-        kind: SettingKind::Bool,
-        default: "true",
-        unit: "",
-        source: "Kubernetes documentation, \"Upgrading Linux nodes\"",
-    },
+    setting(
+        DRAIN.key,
+        SettingKind::Bool,
+        "true",
+        "Whether each worker is cordoned and drained before its restart, and uncordoned afterwards.",
+        "Kubernetes documentation, \"Upgrading Linux nodes\"",
+    ),
     duration_setting(
-        "drain_timeout",
+        DRAIN_TIMEOUT.key,
         "\"0s\"",
         "Time limit for draining a node (kubectl drain --timeout); 0s means no limit.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
     DRAIN_FORCE_SETTING,
-    DELETE_EMPTYDIR_DATA_SETTING,
-    duration_setting(
+    DELETE_EMPTYDIR_DATA: bool = DELETE_EMPTYDIR_DATA_SETTING,
+    WORKER_DOWN: Span = duration_setting(
         "worker_down",
         "\"5s\"",
         "Time from stopping a worker's processes until the first one is started again.",
         NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION,
     ),
-    duration_setting(
+    SERVICE_START: Span = duration_setting(
         "service_start",
         "\"1s\"",
         "Wait after starting each service on a worker: the container runtime, the kubelet and kube-proxy.",
         "containerd containerd.service: Type=notify, signaled once all plugins are loaded",
     ),
-    duration_setting(
+    WORKER_PAUSE: Span = duration_setting(
         "worker_pause",
         "\"2s\"",
         "Pause after uncordoning a worker, before moving to the next one.",
         "rollproof's estimate of the pause after each worker: the time for a quick check of the node",
     ),
-];
+]}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RestartScriptSettings {
@@ -218,19 +217,19 @@ impl Actor for RestartScript {
 
 impl RestartScript {
     fn from_settings(values: &SettingValues) -> RestartScript {
-        let half = values.choice("half");
+        let half = values.get(HALF);
         let settings = RestartScriptSettings {
-            start_delay: values.span("start"),
-            command_startup_delay: values.dist("command_time"),
-            signal: if values.choice("signal") == "kill" { Signal::Kill } else { Signal::Term },
-            control_plane_downtime: values.span("master_down"),
-            control_plane_exit_timeout: values.span("master_exit"),
-            stops_etcd_last: values.flag("etcd_last"),
-            control_plane_pause: values.span("master_pause"),
-            drain: values.flag("drain").then(|| manual_drain_settings(values)),
-            worker_downtime: values.span("worker_down"),
-            service_start_time: values.span("service_start"),
-            worker_pause: values.span("worker_pause"),
+            start_delay: values.get(START_DELAY),
+            command_startup_delay: values.get(COMMAND_TIME),
+            signal: if values.get(SIGNAL) == "kill" { Signal::Kill } else { Signal::Term },
+            control_plane_downtime: values.get(MASTER_DOWN),
+            control_plane_exit_timeout: values.get(MASTER_EXIT),
+            stops_etcd_last: values.get(ETCD_LAST),
+            control_plane_pause: values.get(MASTER_PAUSE),
+            drain: values.get(DRAIN).then(|| manual_drain_settings(values)),
+            worker_downtime: values.get(WORKER_DOWN),
+            service_start_time: values.get(SERVICE_START),
+            worker_pause: values.get(WORKER_PAUSE),
         };
         RestartScript {
             settings,

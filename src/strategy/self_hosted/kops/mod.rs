@@ -38,17 +38,24 @@ pub static KOPS: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Kops,
     roles: &[
-        (Role::Workers, "max_unavailable"),
-        (Role::Workers, "max_surge"),
-        (Role::Surge, "max_surge"),
-        (Role::DrainTimeout, "drain_timeout"),
-        (Role::SkipsEviction, "cloudonly"),
-        (Role::PostDrainDelay, "post_drain_delay"),
+        (Role::Workers, settings::MAX_UNAVAILABLE.key),
+        (Role::Workers, settings::MAX_SURGE.key),
+        (Role::Surge, settings::MAX_SURGE.key),
+        (Role::DrainTimeout, settings::DRAIN_TIMEOUT.key),
+        (Role::SkipsEviction, settings::CLOUDONLY.key),
+        (Role::PostDrainDelay, settings::POST_DRAIN_DELAY.key),
     ],
     // Only a warning: a saved scenario lists the default `max_unavailable` of 0, which kOps raises to 1 if there is no
     // surge. Source: kops pkg/apis/kops/validation/validation.go and pkg/instancegroups/settings.go.
-    check: |values, _| vec![values.given("max_unavailable").and(warn_progress(values, "kOps"))],
-    pool_keys: &["max_surge", "max_unavailable", "drain_and_terminate"],
+    check: |values, _| {
+        vec![values.given(settings::MAX_UNAVAILABLE.key).and(warn_progress(
+            values,
+            settings::MAX_SURGE,
+            settings::MAX_UNAVAILABLE,
+            "kOps",
+        ))]
+    },
+    pool_keys: &[settings::MAX_SURGE.key, settings::MAX_UNAVAILABLE.key, settings::DRAIN_AND_TERMINATE.key],
     pool_tool: Some(PoolTool::Actor(|values, pools| {
         build_with_pools(values, pools, KopsReleaseBehavior::SINCE_KOPS_1_32)
     })),
@@ -127,7 +134,7 @@ static KOPS_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               worker drain abandons only that instance group. If `instance_groups`, `instance_group_roles`, `force` or \
               `cloudonly` is set, this strategy simulates `kops update cluster --ignore-kubelet-version-skew` followed \
               by `kops rolling-update cluster` on the selected groups.",
-    settings: &CURRENT_KOPS_SETTINGS,
+    settings: CURRENT_KOPS_SETTINGS,
     sources: KOPS_CODE_CITATIONS,
 };
 
@@ -139,11 +146,11 @@ static KOPS_1_30_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               and worker launch templates together. A worker launched during the control-plane upgrade, for example \
               by an autoscaler, already runs the new version. A validation that passes on the first attempt after the \
               timeout still counts as a success.",
-    settings: &CURRENT_KOPS_SETTINGS,
+    settings: CURRENT_KOPS_SETTINGS,
     sources: KOPS_CODE_CITATIONS,
 };
 
-static CURRENT_KOPS_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
+static CURRENT_KOPS_SETTINGS: &[Setting] = &kops_settings_for_preset(&KopsPresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -162,11 +169,11 @@ static KOPS_1_15_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          deregistration. Each instance group starts with one validation, which is not retried. A problem in any \
          instance group fails validation, and validation stops exactly at its timeout. An error in a worker instance \
          group abandons only that group.",
-    settings: &KOPS_1_15_SETTINGS,
+    settings: KOPS_1_15_SETTINGS,
     sources: KOPS_CODE_CITATIONS,
 };
 
-static KOPS_1_15_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
+static KOPS_1_15_SETTINGS: &[Setting] = &kops_settings_for_preset(&KopsPresetDefaults {
     control_plane_interval: "\"15s\"",
     node_interval: "\"15s\"",
     post_drain_delay: "\"5s\"",
@@ -185,11 +192,11 @@ static KOPS_2018_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               node, four minutes after each worker and 90 seconds after each drain. After an error in a control-plane \
               instance group, kOps continues with the next group, as in 1.9. Each group starts with one validation, \
               so it proceeds only if the cluster looks healthy.",
-    settings: &KOPS_2018_SETTINGS,
+    settings: KOPS_2018_SETTINGS,
     sources: KOPS_CODE_CITATIONS,
 };
 
-static KOPS_2018_SETTINGS: [Setting; 17] = kops_settings_for_preset(&KopsPresetDefaults {
+static KOPS_2018_SETTINGS: &[Setting] = &kops_settings_for_preset(&KopsPresetDefaults {
     control_plane_interval: "\"5m\"",
     node_interval: "\"4m\"",
     post_drain_delay: "\"90s\"",

@@ -1,9 +1,9 @@
 //! The settings of a kOps rolling update, and the release-specific behavior that no flag controls.
 
 use crate::base::{Collect, IntOrPercent, Span};
-use crate::config::{Setting, SettingKind, SettingValues};
-use crate::strategy::machinery::unless_zero;
-use crate::strategy::start::START;
+use crate::config::constructors::{bool_setting, count_setting};
+use crate::config::{Setting, SettingKind, SettingValues, settings};
+use crate::strategy::start::{START, START_DELAY};
 
 /// Delay after a failed cluster validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
 pub(super) const KOPS_VALIDATE_RETRY_DELAY: Span = Span::secs(30);
@@ -122,25 +122,26 @@ impl KopsSettings {
     }
 
     pub(super) fn from_values(values: &SettingValues, release: KopsReleaseBehavior) -> KopsSettings {
-        let names = values.text("instance_groups").split(',').map(str::trim);
+        let groups = values.get(INSTANCE_GROUPS);
+        let names = groups.split(',').map(str::trim);
         KopsSettings {
-            start_delay: values.span("start"),
-            control_plane_interval: values.span("control_plane_interval"),
-            node_interval: values.span("node_interval"),
-            post_drain_delay: values.span("post_drain_delay"),
-            validation_timeout: values.span("validation_timeout"),
-            validate_count: values.count("validate_count"),
-            drain_timeout: unless_zero(values, "drain_timeout"),
-            fail_on_drain_error: values.flag("fail_on_drain_error"),
-            fail_on_validate_error: values.flag("fail_on_validate_error"),
-            cloudonly: values.flag("cloudonly"),
-            force: values.flag("force"),
-            max_surge: values.int_or_percent("max_surge"),
-            max_unavailable: values.int_or_percent("max_unavailable"),
-            drain_and_terminate: values.flag("drain_and_terminate"),
-            deregister_control_plane: values.flag("deregister_control_plane"),
+            start_delay: values.get(START_DELAY),
+            control_plane_interval: values.get(CONTROL_PLANE_INTERVAL),
+            node_interval: values.get(NODE_INTERVAL),
+            post_drain_delay: values.get(POST_DRAIN_DELAY),
+            validation_timeout: values.get(VALIDATION_TIMEOUT),
+            validate_count: values.get(VALIDATE_COUNT),
+            drain_timeout: values.nonzero(DRAIN_TIMEOUT),
+            fail_on_drain_error: values.get(FAIL_ON_DRAIN_ERROR),
+            fail_on_validate_error: values.get(FAIL_ON_VALIDATE_ERROR),
+            cloudonly: values.get(CLOUDONLY),
+            force: values.get(FORCE),
+            max_surge: values.get(MAX_SURGE),
+            max_unavailable: values.get(MAX_UNAVAILABLE),
+            drain_and_terminate: values.get(DRAIN_AND_TERMINATE),
+            deregister_control_plane: values.get(DEREGISTER_CONTROL_PLANE),
             instance_groups: names.filter(|name| !name.is_empty()).map(str::to_owned).collect_vec(),
-            roles: match values.choice("instance_group_roles") {
+            roles: match values.get(INSTANCE_GROUP_ROLES) {
                 "control-plane" => InstanceGroupRoles::ControlPlane,
                 "node" => InstanceGroupRoles::Node,
                 _ => InstanceGroupRoles::All,
@@ -210,71 +211,90 @@ const INSTANCE_GROUPS_HELP: &str = "Comma-separated instance groups to update (-
     Each control-plane node is its own group.";
 const INSTANCE_GROUP_ROLES_HELP: &str = "Update only instance groups with this role (--instance-group-roles).";
 
-/// Returns the definitions of all kOps settings, with the default values of one range of kOps releases.
-pub(super) const fn kops_settings_for_preset(defaults: &KopsPresetDefaults) -> [Setting; 17] {
-    [
-        START,
-        cli_flag_setting(
-            "control_plane_interval",
-            DURATION_SETTING_KIND,
-            defaults.control_plane_interval,
-            CONTROL_PLANE_INTERVAL_HELP,
-        ),
-        cli_flag_setting("node_interval", DURATION_SETTING_KIND, defaults.node_interval, NODE_INTERVAL_FLAG_HELP),
-        cli_flag_setting("post_drain_delay", DURATION_SETTING_KIND, defaults.post_drain_delay, POST_DRAIN_DELAY_HELP),
-        cli_flag_setting(
-            "validation_timeout",
-            DURATION_SETTING_KIND,
-            defaults.validation_timeout,
-            VALIDATION_TIMEOUT_HELP,
-        ),
-        Setting {
-            unit: "successes",
-            ..cli_flag_setting(
-                "validate_count",
-                SettingKind::Count { min: 0, max: 1000 },
-                defaults.validate_count,
-                VALIDATE_COUNT_FLAG_HELP,
-            )
-        },
-        cli_flag_setting("drain_timeout", DURATION_SETTING_KIND, defaults.drain_timeout, DRAIN_TIMEOUT_HELP),
-        cli_flag_setting("fail_on_drain_error", SettingKind::Bool, "true", FAIL_ON_DRAIN_ERROR_HELP),
-        cli_flag_setting("fail_on_validate_error", SettingKind::Bool, "true", FAIL_ON_VALIDATE_ERROR_HELP),
-        cli_flag_setting("cloudonly", SettingKind::Bool, "false", CLOUDONLY_FLAG_HELP),
-        cli_flag_setting("force", SettingKind::Bool, "false", KOPS_FORCE_FLAG_HELP),
-        setting_for_kops_rolling_update_field(
-            "max_surge",
-            SettingKind::IntOrPercent,
-            defaults.max_surge,
-            MAX_SURGE_SETTING_HELP,
-        ),
-        setting_for_kops_rolling_update_field(
-            "max_unavailable",
-            SettingKind::IntOrPercent,
-            defaults.max_unavailable,
-            MAX_UNAVAILABLE_HELP,
-        ),
-        setting_for_kops_rolling_update_field(
-            "drain_and_terminate",
-            SettingKind::Bool,
-            "true",
-            DRAIN_AND_TERMINATE_HELP,
-        ),
-        Setting {
-            source: "kops pkg/instancegroups/instancegroups.go",
-            ..cli_flag_setting(
-                "deregister_control_plane",
-                SettingKind::Bool,
-                defaults.deregister_control_plane,
-                DEREGISTER_CONTROL_PLANE_HELP,
-            )
-        },
-        cli_flag_setting("instance_groups", SettingKind::Text, "\"\"", INSTANCE_GROUPS_HELP),
-        cli_flag_setting(
-            "instance_group_roles",
-            SettingKind::Choice(&["all", "control-plane", "node"]),
-            "\"all\"",
-            INSTANCE_GROUP_ROLES_HELP,
-        ),
-    ]
-}
+// All kOps settings, with the default values of one range of kOps releases.
+settings! { pub(super) const fn kops_settings_for_preset(defaults: &KopsPresetDefaults) = [
+    START,
+    CONTROL_PLANE_INTERVAL: Span = cli_flag_setting(
+        "control_plane_interval",
+        DURATION_SETTING_KIND,
+        defaults.control_plane_interval,
+        CONTROL_PLANE_INTERVAL_HELP,
+    ),
+    NODE_INTERVAL: Span = cli_flag_setting(
+        "node_interval",
+        DURATION_SETTING_KIND,
+        defaults.node_interval,
+        NODE_INTERVAL_FLAG_HELP,
+    ),
+    POST_DRAIN_DELAY: Span = cli_flag_setting(
+        "post_drain_delay",
+        DURATION_SETTING_KIND,
+        defaults.post_drain_delay,
+        POST_DRAIN_DELAY_HELP,
+    ),
+    VALIDATION_TIMEOUT: Span = cli_flag_setting(
+        "validation_timeout",
+        DURATION_SETTING_KIND,
+        defaults.validation_timeout,
+        VALIDATION_TIMEOUT_HELP,
+    ),
+    VALIDATE_COUNT: u64 = count_setting(
+        "validate_count",
+        "successes",
+        0..=1000,
+        defaults.validate_count,
+        VALIDATE_COUNT_FLAG_HELP,
+        KOPS_CLI_FLAGS_CITATION,
+    ),
+    DRAIN_TIMEOUT: Span = cli_flag_setting(
+        "drain_timeout",
+        DURATION_SETTING_KIND,
+        defaults.drain_timeout,
+        DRAIN_TIMEOUT_HELP,
+    ),
+    FAIL_ON_DRAIN_ERROR: bool = cli_flag_setting(
+        "fail_on_drain_error",
+        SettingKind::Bool,
+        "true",
+        FAIL_ON_DRAIN_ERROR_HELP,
+    ),
+    FAIL_ON_VALIDATE_ERROR: bool = cli_flag_setting(
+        "fail_on_validate_error",
+        SettingKind::Bool,
+        "true",
+        FAIL_ON_VALIDATE_ERROR_HELP,
+    ),
+    CLOUDONLY: bool = cli_flag_setting("cloudonly", SettingKind::Bool, "false", CLOUDONLY_FLAG_HELP),
+    FORCE: bool = cli_flag_setting("force", SettingKind::Bool, "false", KOPS_FORCE_FLAG_HELP),
+    MAX_SURGE: IntOrPercent = setting_for_kops_rolling_update_field(
+        "max_surge",
+        SettingKind::IntOrPercent,
+        defaults.max_surge,
+        MAX_SURGE_SETTING_HELP,
+    ),
+    MAX_UNAVAILABLE: IntOrPercent = setting_for_kops_rolling_update_field(
+        "max_unavailable",
+        SettingKind::IntOrPercent,
+        defaults.max_unavailable,
+        MAX_UNAVAILABLE_HELP,
+    ),
+    DRAIN_AND_TERMINATE: bool = setting_for_kops_rolling_update_field(
+        "drain_and_terminate",
+        SettingKind::Bool,
+        "true",
+        DRAIN_AND_TERMINATE_HELP,
+    ),
+    DEREGISTER_CONTROL_PLANE: bool = bool_setting(
+        "deregister_control_plane",
+        defaults.deregister_control_plane,
+        DEREGISTER_CONTROL_PLANE_HELP,
+        "kops pkg/instancegroups/instancegroups.go",
+    ),
+    INSTANCE_GROUPS: String = cli_flag_setting("instance_groups", SettingKind::Text, "\"\"", INSTANCE_GROUPS_HELP),
+    INSTANCE_GROUP_ROLES: &str = cli_flag_setting(
+        "instance_group_roles",
+        SettingKind::Choice(&["all", "control-plane", "node"]),
+        "\"all\"",
+        INSTANCE_GROUP_ROLES_HELP,
+    ),
+]}
