@@ -44,7 +44,7 @@ fn setting_json_schema(setting: &Setting) -> Json {
     schema
 }
 
-fn json_schema_for_kind(kind: SettingKind) -> Json {
+pub(crate) fn json_schema_for_kind(kind: SettingKind) -> Json {
     let duration = || json!({ "type": "string", "pattern": DURATION_REGEX });
     match kind {
         SettingKind::Duration { .. } => duration(),

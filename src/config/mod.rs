@@ -43,6 +43,7 @@ pub use escape::{escaped, is_unsafe};
 pub(crate) use file_kind::FileKind;
 pub(crate) use handle::{Handle, SettingType, settings};
 pub use item::Item;
+pub(crate) use manual::json_schema_for_kind;
 pub use manual::{manual, manual_within, resolved, schema};
 pub use nearest::nearest;
 pub use overrides::Override;

@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::context::{ReadContext, closed_object_schema};
+use super::context::ReadContext;
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Item, Reader, SettingValues, SourceId, Table, Value};
+use crate::scenario::settings::json_schema::closed_object_schema;
 use crate::world::spec::{NetworkSpec, Spec};
 
 pub(crate) const ASSUMED_VALUES_TOML_KEY: &str = "assumed";
@@ -300,7 +301,8 @@ pub(super) fn read_assumed_values_table(ctx: &mut ReadContext<'_>, item: &Item<'
     ctx.resolved_toml.write_table_header("[assumed]");
     let mut all = Vec::new();
     for topic in AssumedValueKind::ALL {
-        let entries = ctx.read_optional_and_record(&mut reader, topic.id());
+        let entries = reader.optional(topic.id());
+        ctx.resolved_toml.write_key_if_set(topic.id(), &entries);
         all.extend(entries.tables().into_iter().map(|reader| read_assumed_values_entry(topic, reader)));
     }
     reader.finish();

@@ -2,18 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value as Json, json};
-
 use super::Extensions;
-use super::cloud::ManagedKubernetesCloud;
+use super::cloud::{ManagedKubernetesCloud, PresetNameAndCitation};
 use super::settings::resolved_toml::ResolvedTomlWriter;
-use super::settings::section::SelectedPreset;
+use super::settings::section::{SelectedPreset, TableValues};
 use crate::base::{Collect, Span};
-use crate::config::{CatalogEntry, Diagnostics, Item, Reader, schema as entry_schema};
+use crate::config::{CatalogEntry, Diagnostics, Item, Reader};
+use crate::scenario::settings::key::{Nested, Presets, TableKey};
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
-pub(super) const VERSION_PATTERN: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// State shared by the functions that read a scenario's tables.
 pub(super) struct ReadContext<'a> {
@@ -44,17 +42,31 @@ impl ReadContext<'_> {
     }
 
     /// Reads `key`, and copies it to the resolved TOML if it is set.
-    pub(crate) fn read_optional_and_record<'r>(&mut self, reader: &mut Reader<'r>, key: &'static str) -> Item<'r> {
-        let item = reader.optional(key);
-        self.resolved_toml.write_key_if_set(key, &item);
+    pub(crate) fn read_and_record<'r, T>(&mut self, reader: &mut Reader<'r>, key: TableKey<T>) -> Item<'r> {
+        let name = key.name;
+        let item = reader.get(key);
+        self.resolved_toml.write_key_if_set(name, &item);
         item
     }
 
-    /// Like [`Self::read_optional_and_record`], but a missing key is an error.
-    pub(crate) fn read_required_and_record<'r>(&mut self, reader: &mut Reader<'r>, key: &'static str) -> Item<'r> {
-        let item = reader.required(key);
-        self.resolved_toml.write_key_if_set(key, &item);
-        item
+    /// Reads the table `key` under the table `parent`, and writes it to the resolved TOML with its defaults.
+    pub(crate) fn read_table(&mut self, parent: &str, item: &Item<'_>, key: TableKey<Nested>) -> TableValues {
+        let fields = TableValues::read_or_defaults(key.of, item);
+        self.resolved_toml.write_table(&format!("[{parent}.{}]", key.name), &fields.to_toml_lines());
+        fields
+    }
+
+    /// Like [`Self::read_table`] for a preset. `default` replaces the first preset as the default.
+    pub(crate) fn read_preset(
+        &mut self,
+        parent: &str,
+        item: &Item<'_>,
+        key: TableKey<Presets>,
+        default: Option<PresetNameAndCitation>,
+    ) -> SelectedPreset {
+        let chosen = key.of.read(item, default);
+        self.resolved_toml.write_table(&format!("[{parent}.{}]", key.name), &chosen.to_toml_lines());
+        chosen
     }
 }
 
@@ -69,16 +81,4 @@ pub(super) fn unknown_name_help(
     }
     let names = entries.map(|entry| format!("`{}`", entry.name)).collect_vec();
     format!("available {plural_noun}: {}", names.join(", "))
-}
-
-pub(super) fn closed_object_schema(properties: Json, required: &[&str]) -> Json {
-    json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
-}
-
-/// Returns the JSON Schema `properties` object for the settings that `entry` declares.
-pub(super) fn json_schema_properties(entry: &CatalogEntry) -> Map<String, Json> {
-    match entry_schema(entry).get_mut("properties").map(Json::take) {
-        Some(Json::Object(properties)) => properties,
-        Some(_) | None => Map::new(),
-    }
 }

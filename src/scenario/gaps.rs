@@ -4,16 +4,36 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use serde_json::{Value as Json, json};
 
 use super::Severity;
-use super::context::{ReadContext, closed_object_schema};
+use super::context::ReadContext;
 use super::preflight::{self, PreflightProblem};
 use crate::base::Collect;
 use crate::config::{Diagnostic, Item, Reader, code, matches_wildcard, nearest};
+use crate::scenario::settings::key::{Shape, keys, optional, required};
 
 /// The key that lists the input which the import did not use.
 pub(super) const UNUSED_KEY: &str = "unused";
+
+keys! { pub(super) static ACCEPTANCE_KEYS = [
+    ACCEPT = optional("accept", Shape::List(&Shape::Text)).about(
+        "Ids of gaps (input that is not simulated) and of findings, such as \"outage:shop/redis\", that stay listed \
+         but do not affect the verdict. In an id, `*` stands for any characters.",
+    ),
+    GAP = optional("gap", Shape::Rows(GAP_KEYS))
+        .about("Input that could not be simulated. A gap that is not accepted turns HOLDS into UNDECIDED."),
+    PREFLIGHT = optional("preflight", Shape::Rows(preflight::PREFLIGHT_KEYS))
+        .about("Problems that the import found without a simulation. See `rollproof guide preflight`."),
+]}
+keys! { static GAP_KEYS = [
+    ID = required("id", Shape::Text)
+        .about("Identifies input that could not be simulated. Pass it to `accept` or --accept to ignore it."),
+    MESSAGE = required("message", Shape::Text)
+        .about("Describes the part of the imported manifests that could not be simulated."),
+    FIX = required("fix", Shape::Text).about("How to change the imported manifests so that they can be simulated."),
+    LOCATION = optional("location", Shape::Text)
+        .about("The file and line of the manifest that could not be simulated."),
+]}
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -55,10 +75,10 @@ pub(super) fn read_unsimulated_input_tables(
     ctx: &mut ReadContext<'_>,
     root: &mut Reader<'_>,
 ) -> (Vec<Gap>, Vec<PreflightProblem>) {
-    let accept = ctx.read_optional_and_record(root, "accept");
+    let accept = ctx.read_and_record(root, ACCEPT);
     let mut gaps =
-        root.optional("gap").tables().into_iter().map(|table| read_unsimulated_input_table(ctx, table)).collect_vec();
-    let mut problems = preflight::read_preflight_tables(ctx, &root.optional("preflight"));
+        root.get(GAP).tables().into_iter().map(|table| read_unsimulated_input_table(ctx, table)).collect_vec();
+    let mut problems = preflight::read_preflight_tables(ctx, &root.get(PREFLIGHT));
     let known = acceptable_ids(&gaps, &problems);
     let accepted = accept.items().iter().filter_map(|item| validate_accept_list_id(ctx, item, &known)).collect_vec();
     let is_accepted = |id: &str| accepted.iter().any(|pattern| matches_wildcard(pattern, id));
@@ -77,9 +97,9 @@ pub(super) fn acceptable_ids<'a>(gaps: &'a [Gap], problems: &'a [PreflightProble
 
 fn read_unsimulated_input_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     ctx.resolved_toml.write_table_header("[[gap]]");
-    let read_text = |key| ctx.read_required_and_record(&mut reader, key).string().unwrap_or_default().to_owned();
-    let [id, message, fix] = ["id", "message", "fix"].map(read_text);
-    let location = ctx.read_optional_and_record(&mut reader, "location");
+    let read_text = |key| ctx.read_and_record(&mut reader, key).string().unwrap_or_default().to_owned();
+    let [id, message, fix] = [ID, MESSAGE, FIX].map(read_text);
+    let location = ctx.read_and_record(&mut reader, LOCATION);
     reader.finish();
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
@@ -119,37 +139,4 @@ fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids
     let message = format!("cannot accept `{id}`: no gap (input that is not simulated) has this id");
     ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     None
-}
-
-pub(super) fn unsimulated_input_json_schema() -> Json {
-    let text = |description: &str| json!({ "type": "string", "description": description });
-    let gap = json!({
-        "id": text("Identifies input that could not be simulated. Pass it to `accept` or --accept to ignore it."),
-        "message": text("Describes the part of the imported manifests that could not be simulated."),
-        "fix": text("How to change the imported manifests so that they can be simulated."),
-        "location": text("The file and line of the manifest that could not be simulated."),
-    });
-    json!({
-        "type": "array",
-        "items": closed_object_schema(gap, &["id", "message", "fix"]),
-        "description": "Input that could not be simulated. A gap that is not accepted turns HOLDS into UNDECIDED.",
-    })
-}
-
-pub(super) fn unused_json_schema() -> Json {
-    json!({
-        "type": "array",
-        "items": { "type": "string" },
-        "description": "Files, kinds and objects that the import did not use. They are named under the verdict, and do \
-            not affect it.",
-    })
-}
-
-pub(super) fn accept_list_json_schema() -> Json {
-    json!({
-        "type": "array",
-        "items": { "type": "string" },
-        "description": "Ids of gaps (input that is not simulated) and of findings, such as \"outage:shop/redis\", that \
-            stay listed but do not affect the verdict. In an id, `*` stands for any characters.",
-    })
 }

@@ -2,15 +2,29 @@
 //!
 //! An entry states the target versions to which it applies, so that it stays right when the target is overridden.
 
-use serde_json::{Value as Json, json};
-
-use super::context::{ReadContext, VERSION_PATTERN, closed_object_schema};
+use super::context::ReadContext;
 use super::{ObjectName, Scenario};
 use crate::base::{Collect, IdVec, Version};
 use crate::config::{Item, Reader, code};
+use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
 use crate::strategy::TargetVersionUse;
 use crate::world::behaviour::preflight::PreflightRule;
 use crate::world::ids::AppId;
+
+keys! { pub(super) static PREFLIGHT_KEYS = [
+    ID = required("id", Shape::Text)
+        .about("RULE:NAME, such as \"pod-security:shop/web\". Pass it to `accept` or --accept."),
+    OBJECT = required("object", Shape::Text).about("The object that has the problem, such as \"Deployment shop/web\"."),
+    PROBLEM = required("problem", Shape::Text).about("What is wrong with the object."),
+    FIX = required("fix", Shape::Text).about("What to change."),
+    LOCATION = optional("location", Shape::Text)
+        .about("The file and line of the object. Defaults to that of its workload."),
+    CERTAIN: bool = flag("certain", false)
+        .about("Whether the failure is certain, and so refutes the plan. Otherwise it is a warning."),
+    SINCE = optional("since", Shape::Version).about("The problem applies only if the target is this version or newer."),
+    BEFORE = optional("before", Shape::Version)
+        .about("The problem applies only if the target is older than this version."),
+]}
 
 #[derive(Clone, Debug)]
 pub(crate) struct PreflightProblem {
@@ -36,10 +50,9 @@ pub(super) fn read_preflight_tables(ctx: &mut ReadContext<'_>, tables: &Item<'_>
 
 fn read_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Option<PreflightProblem> {
     ctx.resolved_toml.write_table_header("[[preflight]]");
-    let [id, object, problem, fix] =
-        ["id", "object", "problem", "fix"].map(|key| ctx.read_required_and_record(&mut reader, key));
+    let [id, object, problem, fix] = [ID, OBJECT, PROBLEM, FIX].map(|key| ctx.read_and_record(&mut reader, key));
     let [location, certain, since, before] =
-        ["location", "certain", "since", "before"].map(|key| ctx.read_optional_and_record(&mut reader, key));
+        [LOCATION, CERTAIN.untyped(), SINCE, BEFORE].map(|key| ctx.read_and_record(&mut reader, key));
     reader.finish();
     let text = |item: &Item<'_>| item.string().map(str::to_owned);
     Some(PreflightProblem {
@@ -50,7 +63,7 @@ fn read_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Option<Prefl
         problem: text(&problem)?,
         fix: text(&fix)?,
         location: text(&location),
-        certain: certain.bool().unwrap_or(false),
+        certain: certain.bool().unwrap_or(CERTAIN.of),
         accepted: false,
         since: since.version(),
         before: before.version(),
@@ -102,28 +115,4 @@ impl Scenario {
         };
         self.preflight.iter().enumerate().filter(move |(_, problem)| applies(problem))
     }
-}
-
-pub(super) fn preflight_json_schema() -> Json {
-    let text = |description: &str| json!({ "type": "string", "description": description });
-    let version =
-        |description: &str| json!({ "type": "string", "pattern": VERSION_PATTERN, "description": description });
-    let problem = json!({
-        "id": text("RULE:NAME, such as \"pod-security:shop/web\". Pass it to `accept` or --accept."),
-        "object": text("The object that has the problem, such as \"Deployment shop/web\"."),
-        "problem": text("What is wrong with the object."),
-        "fix": text("What to change."),
-        "location": text("The file and line of the object. Defaults to that of its workload."),
-        "certain": {
-            "type": "boolean", "default": false,
-            "description": "Whether the failure is certain, and so refutes the plan. Otherwise it is a warning.",
-        },
-        "since": version("The problem applies only if the target is this version or newer."),
-        "before": version("The problem applies only if the target is older than this version."),
-    });
-    json!({
-        "type": "array",
-        "items": closed_object_schema(problem, &["id", "object", "problem", "fix"]),
-        "description": "Problems that the import found without a simulation. See `rollproof guide preflight`.",
-    })
 }

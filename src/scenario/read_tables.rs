@@ -12,6 +12,7 @@ use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, pool};
 use super::preflight::{self, PreflightProblem};
+use super::schema::{self as keys};
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::stress::StatedStress;
 use super::upgrade::actors::{self, BackgroundActor};
@@ -154,16 +155,16 @@ pub(super) fn read_scenario_tables(
     let mut reader = Reader::new(root, problems);
     let (name, description) = ctx.read_name_and_description(&mut reader, name);
     let mut verdict_settings = ctx.read_input_gaps_and_assumptions(&mut reader);
-    let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.required("cluster"));
-    let pools = pool::read_node_pools(&mut ctx, &reader.optional("node_pool"));
-    let mut apps = app::read_workloads(&mut ctx, &reader.optional("app"), &pools, &cluster.control_plane);
-    let budgets = pdb::read_all_pdbs(&mut ctx, &reader.optional("budget"), &apps);
-    let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.required("strategy"), &pools);
-    let rollouts = rollout::read_rollouts(&mut ctx, &reader.optional("rollout"), &mut apps);
-    let objectives = objective::read_objectives(&mut ctx, &reader.optional("objective"));
-    let limits = objective::read_limits_table(&mut ctx, &reader.optional("limits"), &strategy, objectives.max_duration);
+    let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.get(keys::CLUSTER));
+    let pools = pool::read_node_pools(&mut ctx, &reader.get(keys::NODE_POOL));
+    let mut apps = app::read_workloads(&mut ctx, &reader.get(keys::APP), &pools, &cluster.control_plane);
+    let budgets = pdb::read_all_pdbs(&mut ctx, &reader.get(keys::BUDGET), &apps);
+    let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.get(keys::STRATEGY), &pools);
+    let rollouts = rollout::read_rollouts(&mut ctx, &reader.get(keys::ROLLOUT), &mut apps);
+    let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE));
+    let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
-    let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.optional("webhook"), &apps);
+    let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
     let plane = ctx.resolve_control_plane_hosting(&mut cluster, &mut strategy);
     let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
@@ -171,17 +172,17 @@ pub(super) fn read_scenario_tables(
     let network = network::build_network_spec(&apps, addressing, verdict_settings.assumed_rates(&spec), problems);
     let operators =
         operators::resolve_operators_and_data_replication(&apps, eviction_hooks, &mut spec, &layout, problems);
-    layout.subnets = layout::read_subnets(&mut ctx, &reader.optional("subnet"), &spec);
-    spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.optional("probe"), &spec);
+    layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
+    spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     verdict_settings.add_open_settings(&strategy, &spec);
     let extensions = apps.iter().map(|app| app.ext.clone()).collect();
     let mut ext = SpecExtension { layout, controller_limits, operators, network, apps: extensions };
     check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, plane), problems);
-    let faults = fault::read_faults(&mut ctx, &reader.optional("fault"), Targets { spec: &spec, layout: &ext.layout });
-    let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.optional("actor"), &spec);
+    let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
+    let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     preflight::link_workloads(&mut verdict_settings.preflight, &objects);
-    let accepted = verdict_settings.accepted_findings(&ctx, &reader.optional("accept"), (&spec, &strategy), &objects);
+    let accepted = verdict_settings.accepted_findings(&ctx, &reader.get(gaps::ACCEPT), (&spec, &strategy), &objects);
     accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut ext);
     reader.finish();
     ParsedScenarioTables {
@@ -239,7 +240,7 @@ impl<'a> ReadContext<'a> {
             hides_control_plane: cluster.control_plane_options.is_hidden,
             pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
             apps: apps.iter().map(|app| &app.pods).collect_vec(),
-            quotas: layout::read_quotas(self, &reader.optional("resource_quota"), spec),
+            quotas: layout::read_quotas(self, &reader.get(keys::RESOURCE_QUOTA), spec),
             allows_pending_pods: cluster.allows_pending_pods,
         };
         layout::compile_cluster_layout(parsed, spec, self.problems)
@@ -286,12 +287,12 @@ impl<'a> ReadContext<'a> {
     }
 
     fn read_input_gaps_and_assumptions(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
-        let strict = self.read_optional_and_record(reader, "strict");
-        let unused = self.read_optional_and_record(reader, gaps::UNUSED_KEY).owned_strings();
+        let strict = self.read_and_record(reader, keys::STRICT);
+        let unused = self.read_and_record(reader, keys::UNUSED).owned_strings();
         let (gaps, preflight) = gaps::read_unsimulated_input_tables(self, reader);
-        let assumed = assumed::read_assumed_values_table(self, &reader.optional(assumed::ASSUMED_VALUES_TOML_KEY));
+        let assumed = assumed::read_assumed_values_table(self, &reader.get(keys::ASSUMED));
         InputGapsAndAssumptions {
-            assumptions_prevent_pass: strict.bool().unwrap_or(false),
+            assumptions_prevent_pass: strict.bool().unwrap_or(keys::STRICT.of),
             gaps,
             preflight,
             unused,
@@ -301,15 +302,14 @@ impl<'a> ReadContext<'a> {
 
     /// Returns the scenario's name and description.
     fn read_name_and_description(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {
-        let schema = reader.required("schema");
+        let schema = reader.get(keys::FORMAT);
         let _ = schema.u32(SCHEMA..=SCHEMA);
-        let name =
-            reader.optional("name").name().map_or_else(|| scenario_name_from_file_stem(file_stem), str::to_owned);
-        let about = reader.optional("about").string().unwrap_or_default().to_owned();
+        let name = reader.get(keys::NAME).name().map_or_else(|| scenario_name_from_file_stem(file_stem), str::to_owned);
+        let about = reader.get(keys::ABOUT).string().unwrap_or_default().to_owned();
         self.resolved_toml.write_line(&format!("schema = {SCHEMA}"));
-        self.resolved_toml.write_string("name", &name);
-        self.resolved_toml.write_string("about", &about);
-        super::variant::check_variant_tables(self, &reader.optional(super::variant::VARIANT_TABLE_KEY));
+        self.resolved_toml.write_string(keys::NAME.name, &name);
+        self.resolved_toml.write_string(keys::ABOUT.name, &about);
+        super::variant::check_variant_tables(self, &reader.get(keys::VARIANT));
         (name, about)
     }
 }

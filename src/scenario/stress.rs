@@ -13,15 +13,42 @@ use crate::base::{Collect, Span};
 use crate::config::printed::printed_value;
 use crate::config::{Key, Reader, Value};
 use crate::engine::Dist;
+use crate::scenario::settings::key::{Shape, keys, names, optional};
 use crate::world::ids::AppId;
 use crate::world::spec::{OperatorPdbPolicy, SLOW_START_UP, slowest};
 
-const PLACEMENT_KEY: &str = "placement";
-pub(crate) const SLOW_START_KEY: &str = "slow_start";
-const BUSY_PROXY_KEY: &str = "busy_proxy";
+pub(crate) const SLOW_START_KEY: &str = SLOW_START.name;
 const PACKED: &str = "packed";
 /// The values of `cluster.placement`, and whether each packs the replicas.
 const PLACEMENTS: [(&str, bool); 2] = [("scheduler", false), (PACKED, true)];
+
+keys! { pub(super) static STRESS_KEYS = [
+    PLACEMENT = optional("placement", Shape::Choice(|| names(&PLACEMENTS))).about(
+        "Where the pods that `pods` does not place run at the start: where the `scheduler` puts them, or `packed` on \
+         as few nodes as each workload's required constraints and volumes allow. If this is not set, one seed uses \
+         `scheduler`, and a search tries both.",
+    ),
+    SLOW_START = optional("slow_start", Shape::Schema(slow_start_schema)),
+    BUSY_PROXY = optional("busy_proxy", Shape::Schema(busy_proxy_schema)),
+]}
+
+fn slow_start_schema() -> Json {
+    let about = format!(
+        "Whether pods that no PodDisruptionBudget keeps available start slowly: in {SLOW_START_UP} if their start-up \
+         time is assumed, and otherwise {BUSY_NODE_DELAY} late if their `object` has a namespace. A probe that would \
+         restart them limits this. If this is not set, one seed uses false, and a search tries both."
+    );
+    json!({ "type": "boolean", "description": about })
+}
+
+fn busy_proxy_schema() -> Json {
+    let about = format!(
+        "Whether changes to other Services delay kube-proxy, so that each sync takes {BUSY_PROXY_SYNC}. If this is not \
+         set, one seed uses false, and a search tries both for a workload whose `object` has a namespace and whose \
+         preStop hook is short."
+    );
+    json!({ "type": "boolean", "description": about })
+}
 
 /// How much later a pod starts on a node that starts many at once. An estimate.
 const BUSY_NODE_DELAY: Span = Span::secs(3);
@@ -85,9 +112,9 @@ impl Stress {
     }
 
     fn entries(self) -> impl Iterator<Item = (&'static str, Value)> {
-        let packed = self.packed.then(|| (PLACEMENT_KEY, PACKED.into()));
-        let slow = self.slow_start.then(|| (SLOW_START_KEY, true.into()));
-        let busy = self.busy_proxy.then(|| (BUSY_PROXY_KEY, true.into()));
+        let packed = self.packed.then(|| (PLACEMENT.name, PACKED.into()));
+        let slow = self.slow_start.then(|| (SLOW_START.name, true.into()));
+        let busy = self.busy_proxy.then(|| (BUSY_PROXY.name, true.into()));
         [packed, slow, busy].into_iter().flatten()
     }
 }
@@ -103,16 +130,16 @@ pub(crate) struct StatedStress {
 impl StatedStress {
     pub(super) fn read(cluster: &mut Reader<'_>) -> StatedStress {
         StatedStress {
-            packed: cluster.optional(PLACEMENT_KEY).choice(&PLACEMENTS),
-            slow_start: cluster.optional(SLOW_START_KEY).bool(),
-            busy_proxy: cluster.optional(BUSY_PROXY_KEY).bool(),
+            packed: cluster.get(PLACEMENT).choice(&PLACEMENTS),
+            slow_start: cluster.get(SLOW_START).bool(),
+            busy_proxy: cluster.get(BUSY_PROXY).bool(),
         }
     }
 
     pub(super) fn toml_lines(self) -> impl Iterator<Item = String> {
         let placement = PLACEMENTS.iter().find(|(_, packed)| Some(*packed) == self.packed);
-        let placement = placement.map(|(name, _)| format!("{PLACEMENT_KEY} = \"{name}\""));
-        let flags = [(SLOW_START_KEY, self.slow_start), (BUSY_PROXY_KEY, self.busy_proxy)];
+        let placement = placement.map(|(name, _)| format!("{} = \"{name}\"", PLACEMENT.name));
+        let flags = [(SLOW_START.name, self.slow_start), (BUSY_PROXY.name, self.busy_proxy)];
         placement.into_iter().chain(flags.into_iter().filter_map(|(key, flag)| Some(format!("{key} = {}", flag?))))
     }
 }
@@ -227,25 +254,4 @@ impl Scenario {
         let is_imported = |app: &AppId| served.contains(app) && self.workload_object_name(*app).namespace.is_some();
         self.unprotected().into_iter().filter(|app| assumed.contains(app) || is_imported(app)).collect_vec()
     }
-}
-
-pub(super) fn schemas() -> [(&'static str, Json); 3] {
-    let placement = "Where the pods that `pods` does not place run at the start: where the `scheduler` puts them, or \
-                     `packed` on as few nodes as each workload's required constraints and volumes allow. If this is \
-                     not set, one seed uses `scheduler`, and a search tries both.";
-    let slow_start = format!(
-        "Whether pods that no PodDisruptionBudget keeps available start slowly: in {SLOW_START_UP} if their start-up \
-         time is assumed, and otherwise {BUSY_NODE_DELAY} late if their `object` has a namespace. A probe that would \
-         restart them limits this. If this is not set, one seed uses false, and a search tries both."
-    );
-    let busy_proxy = format!(
-        "Whether changes to other Services delay kube-proxy, so that each sync takes {BUSY_PROXY_SYNC}. If this is not \
-         set, one seed uses false, and a search tries both for a workload whose `object` has a namespace and whose \
-         preStop hook is short."
-    );
-    [
-        (PLACEMENT_KEY, json!({ "enum": PLACEMENTS.map(|(name, _)| name), "description": placement })),
-        (SLOW_START_KEY, json!({ "type": "boolean", "description": slow_start })),
-        (BUSY_PROXY_KEY, json!({ "type": "boolean", "description": busy_proxy })),
-    ]
 }

@@ -189,7 +189,7 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     };
     for (given, key, what) in [
         (spec.restart_at.is_some(), keys::RESTART_AT.key, "has no rolling restart"),
-        (spec.hpa.is_some(), "hpa", "cannot be autoscaled"),
+        (spec.hpa.is_some(), keys::HPA.name, "cannot be autoscaled"),
     ] {
         if given {
             let message = format!("`{header}.{key}` is not allowed: `{}` is {who}, which {what}", spec.name);

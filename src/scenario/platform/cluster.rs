@@ -1,17 +1,13 @@
 //! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
-use super::balancer_records::{self as balancer, API_LOAD_BALANCER_PRESETS};
-use super::control_plane_records::{
-    self as keys, API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
-    ETCD_VERSION_CITATION,
-};
+use super::balancer_records::{self as balancer};
+use super::control_plane_records::{self as keys, CONTROL_PLANE_TABLE, ETCD_TABLE, ETCD_VERSION_CITATION};
 use super::layout::ParsedNodeGroup;
-use super::managed;
 use super::pool::{build_machine_spec, build_node_group_spec};
-use super::pool_records::{self, CLOUD_SETTINGS_TABLE, INSTANCE_PRESETS, NODE_GROUP_PRESETS};
+use super::pool_records::{self};
+use super::{cluster_keys, managed};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Diagnostic, InputLocation, Item, Reader, Table, code};
-use crate::scenario::cloud;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::stress::StatedStress;
@@ -60,22 +56,21 @@ const PLACEHOLDER_VERSION: Version = Version::new(1, 14, 0);
 pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> ParsedCluster {
     let empty = Table::empty(item.place());
     let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
-    let version = if item.is_table() { cluster.required("version") } else { cluster.optional("version") };
+    let version =
+        if item.is_table() { cluster.get(cluster_keys::VERSION) } else { cluster.optional(cluster_keys::VERSION.name) };
     let (from, to, target, versions) = read_from_and_to_versions(ctx, &version);
     if ctx.is_kops && from.at_least(1, 23) {
         ctx.shutdown_grace = KOPS_NODE_SHUTDOWN_GRACE_PERIOD;
     }
-    let (etcd, has_etcd_version) = read_etcd(ctx, &cluster.optional("etcd"), from, to);
-    let plane = read_control_plane(ctx, &cluster.optional("control_plane"), from, to, etcd);
+    let (etcd, has_etcd_version) = read_etcd(ctx, &cluster.get(cluster_keys::ETCD), from, to);
+    let plane = read_control_plane(ctx, &cluster.get(cluster_keys::CONTROL_PLANE), from, to, etcd);
     let (control_plane, nodes, replicas) = plane;
-    let timings = TableValues::read_or_defaults(&CLUSTER_TIMINGS_TABLE, &cluster.optional("timings"));
-    ctx.resolved_toml.write_table("[cluster.timings]", &timings.to_toml_lines());
-    let cloud = TableValues::read_or_defaults(&CLOUD_SETTINGS_TABLE, &cluster.optional("cloud"));
-    ctx.resolved_toml.write_table("[cluster.cloud]", &cloud.to_toml_lines());
+    let [timings, cloud] =
+        [cluster_keys::TIMINGS, cluster_keys::CLOUD].map(|key| ctx.read_table("cluster", &cluster.get(key), key));
     let quota = cloud.optional(pool_records::QUOTA);
-    let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
+    let allows_pending = cluster.flag(cluster_keys::ALLOW_PENDING_PODS);
     let stress = StatedStress::read(&mut cluster);
-    let pending = allows_pending.then(|| "allow_pending_pods = true".to_owned());
+    let pending = allows_pending.then(|| format!("{} = true", cluster_keys::ALLOW_PENDING_PODS.name));
     let lines = pending.into_iter().chain(stress.toml_lines()).collect_vec();
     if !lines.is_empty() {
         ctx.resolved_toml.write_table("[cluster]", &lines);
@@ -102,8 +97,8 @@ fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Ver
     let Some(mut version) = item.table() else {
         return (PLACEHOLDER_VERSION, PLACEHOLDER_VERSION, item.place(), false);
     };
-    let from = version.required("from").version();
-    let target = version.required("to");
+    let from = version.get(cluster_keys::FROM).version();
+    let target = version.get(cluster_keys::TO);
     let (to, place) = (target.version(), target.place());
     version.finish();
     let given = from.is_some() && to.is_some();
@@ -129,11 +124,12 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         None => TableValues::defaults(&ETCD_TABLE),
         Some(mut reader) => {
             let fields = TableValues::read(&ETCD_TABLE, &mut reader);
-            if let Some(mut version) = reader.optional("version").table() {
-                for (index, (key, slot)) in [("from", &mut etcd_from), ("to", &mut etcd_to)].into_iter().enumerate() {
-                    if let Some(given) = version.optional(key).version() {
+            if let Some(mut version) = reader.get(cluster_keys::ETCD_VERSION).table() {
+                let slots = [(cluster_keys::ETCD_FROM, &mut etcd_from), (cluster_keys::ETCD_TO, &mut etcd_to)];
+                for (index, (key, slot)) in slots.into_iter().enumerate() {
+                    if let Some(given) = version.get(key).version() {
                         (*slot, has_version) = (given, true);
-                        lines[index] = format!("version.{key} = \"{given}\"");
+                        lines[index] = format!("version.{} = \"{given}\"", key.name);
                     }
                 }
                 version.finish();
@@ -181,30 +177,22 @@ fn read_control_plane(
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
-    let (node_group, provider) =
-        (ParsedNodeGroup::read(&mut reader), reader.optional(cloud::MANAGED_CONTROL_PLANE_KEY));
-    let managed = managed::read_managed_control_plane_key(&provider);
-    let balancer = API_LOAD_BALANCER_PRESETS.read(&reader.optional("load_balancer"));
-    let server = TableValues::read_or_defaults(&API_SERVER_TABLE, &reader.optional("api_server"));
-    let controllers = TableValues::read_or_defaults(&CONTROLLER_MANAGER_TABLE, &reader.optional("controllers"));
+    let (node_group, header) = (ParsedNodeGroup::read(&mut reader), "cluster.control_plane");
+    ctx.resolved_toml.write_table(&format!("[{header}]"), &own.to_toml_lines());
+    let managed = managed::read_managed_control_plane_key(&ctx.read_and_record(&mut reader, cluster_keys::MANAGED));
+    ctx.resolved_toml.write_lines(&node_group.toml_lines);
+    let balancer = ctx.read_preset(header, &reader.get(cluster_keys::LOAD_BALANCER), cluster_keys::LOAD_BALANCER, None);
+    let [server, controllers] =
+        [cluster_keys::API_SERVER, cluster_keys::CONTROLLERS].map(|key| ctx.read_table(header, &reader.get(key), key));
+    let [machines, groups] =
+        [pool_records::MACHINE, pool_records::GROUP].map(|key| ctx.read_preset(header, &reader.get(key), key, None));
+    reader.finish();
     let options = ParsedControlPlaneOptions {
         node_group,
         is_hidden: own.get(keys::HIDDEN),
         managed,
         controller_limits: build_controller_limits(&controllers),
     };
-    let machines = INSTANCE_PRESETS.read(&reader.optional("machine"));
-    let groups = NODE_GROUP_PRESETS.read(&reader.optional("group"));
-    reader.finish();
-    let resolved = &mut ctx.resolved_toml;
-    resolved.write_table("[cluster.control_plane]", &own.to_toml_lines());
-    resolved.write_key_if_set(cloud::MANAGED_CONTROL_PLANE_KEY, &provider);
-    resolved.write_lines(&options.node_group.toml_lines);
-    resolved.write_table("[cluster.control_plane.load_balancer]", &balancer.to_toml_lines());
-    resolved.write_table("[cluster.control_plane.api_server]", &server.to_toml_lines());
-    resolved.write_table("[cluster.control_plane.controllers]", &controllers.to_toml_lines());
-    resolved.write_table("[cluster.control_plane.machine]", &machines.to_toml_lines());
-    resolved.write_table("[cluster.control_plane.group]", &groups.to_toml_lines());
     check_leader_election(ctx, &controllers, item);
     let spec = ControlPlaneSpec {
         from,

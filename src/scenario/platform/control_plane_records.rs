@@ -1,5 +1,8 @@
 //! Setting definitions for `[cluster.control_plane]`, `[cluster.etcd]` and `[cluster.timings]`.
 
+use super::cluster_keys::{CONTROL_PLANE_KEYS, ETCD_KEYS};
+use super::layout::NODE_GROUP_KEYS;
+use super::pool_records::MACHINE_KEYS;
 use crate::base::Span;
 use crate::config::constructors::{
     UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
@@ -22,7 +25,8 @@ pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition
     "The control-plane nodes.",
     CONTROL_PLANE_SETTINGS,
     &["kops docs/operations/high_availability.md"],
-));
+))
+.with_keys(&[CONTROL_PLANE_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
 settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
     REPLICAS: u32 = count_setting(
         "replicas",
@@ -297,7 +301,8 @@ pub(crate) static ETCD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     ETCD_SETTINGS,
     &[ETCD_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&ETCD_PRE_VOTE.setting, &ETCD_FSYNC_BUSY.setting]);
+.with_optional_keys(&[&ETCD_PRE_VOTE.setting, &ETCD_FSYNC_BUSY.setting])
+.with_keys(&[ETCD_KEYS]);
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 settings! { pub(super) static ETCD_SETTINGS = [

@@ -1,7 +1,5 @@
 //! `cluster.control_plane.managed`: whether a provider runs the control plane, and which provider.
 
-use serde_json::{Value as Json, json};
-
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, ValueKind, code};
 use crate::scenario::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
 use crate::scenario::upgrade::strategy::SelectedStrategy;
@@ -98,13 +96,4 @@ impl ControlPlaneHosting {
 
 fn upgrade_plan_stage_changes_nodes(stage: &Stage) -> bool {
     stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Transition(_)))
-}
-
-pub(crate) fn managed_control_plane_key_schema() -> Json {
-    json!({
-        "anyOf": [{ "type": "boolean" }, { "enum": MANAGED_PROVIDERS_BY_NAME.map(|(name, _)| name) }],
-        "description": "Whether a provider runs the control plane and upgrades it before the strategy upgrades the \
-            workers. A provider's name also selects its cloud defaults and its version skew limit. EKS, GKE, AKS, \
-            Karpenter and Gardener strategies always have a managed control plane.",
-    })
 }

@@ -2,6 +2,7 @@
 
 pub(super) mod balancer_records;
 pub(super) mod cluster;
+pub(super) mod cluster_keys;
 pub(super) mod control_plane_records;
 pub(super) mod layout;
 pub(super) mod managed;

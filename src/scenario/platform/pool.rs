@@ -1,7 +1,7 @@
 //! `[[node_pool]]`: pools of worker nodes.
 
 use super::layout::ParsedNodeGroup;
-use super::pool_records::{self as keys, INSTANCE_PRESETS, NODE_GROUP_PRESETS, NODE_POOL_TABLE};
+use super::pool_records::{self as keys, NODE_POOL_TABLE};
 use crate::base::{Collect, Id, Span};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, code};
 use crate::scenario::cloud::ManagedKubernetesCloud;
@@ -22,10 +22,7 @@ pub(crate) struct ParsedPool {
     rebalance_drain_timeout: Span,
 }
 
-pub(crate) const REPLACEMENT_NAME_KEY: &str = "replacement_name";
-pub(crate) const PRICE_PER_HOUR_KEY: &str = "price_per_hour";
-/// The upper limit of a node's hourly price, high enough for any currency.
-pub(crate) const MAX_NODE_PRICE_PER_HOUR: f64 = 1e9;
+pub(crate) const PRICE_PER_HOUR_KEY: &str = keys::PRICE_PER_HOUR.name;
 
 /// Names that a pool cannot have, because they refer to control-plane nodes or to the whole cluster.
 const RESERVED_NODE_POOL_NAMES: [&str; 3] = ["master", "masters", "cluster"];
@@ -34,19 +31,24 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
     let mut pools: Vec<ParsedPool> = Vec::new();
     let mut places: Vec<InputLocation> = Vec::new();
     for mut reader in item.tables() {
-        let name_item = reader.required("name");
+        let name_item = reader.get(keys::NAME);
         let name = name_item.name().unwrap_or_default().to_owned();
         let fields = TableValues::read(&NODE_POOL_TABLE, &mut reader);
         let mut nodes = ParsedNodeGroup::read(&mut reader);
+        let (machines, groups) = (reader.get(keys::MACHINE), reader.get(keys::GROUP));
+        let (place, strategy) = (reader.place(), reader.get(keys::STRATEGY));
+        ctx.resolved_toml.write_table_header("[[node_pool]]");
+        ctx.resolved_toml.write_string(keys::NAME.name, &name);
+        ctx.resolved_toml.write_lines(&fields.to_toml_lines());
+        let price = ctx.read_and_record(&mut reader, keys::PRICE_PER_HOUR);
+        let replacement = ctx.read_and_record(&mut reader, keys::REPLACEMENT_NAME);
+        ctx.resolved_toml.write_lines(&nodes.toml_lines);
         let default_machines = ctx.cloud.map(ManagedKubernetesCloud::default_instance_preset);
-        let machines = INSTANCE_PRESETS.read_with_default(&reader.optional("machine"), default_machines);
+        let machines = ctx.read_preset("node_pool", &machines, keys::MACHINE, default_machines);
         ctx.record_cloud_provider_default_if_used("instances", &machines);
         let default_groups = ctx.cloud.map(ManagedKubernetesCloud::default_node_group_preset);
-        let groups = NODE_GROUP_PRESETS.read_with_default(&reader.optional("group"), default_groups);
+        let groups = ctx.read_preset("node_pool", &groups, keys::GROUP, default_groups);
         ctx.record_cloud_provider_default_if_used("node groups", &groups);
-        let (place, strategy) = (reader.place(), reader.optional("strategy"));
-        let price = reader.optional(PRICE_PER_HOUR_KEY);
-        let replacement = reader.optional(REPLACEMENT_NAME_KEY);
         reader.finish();
         if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
             let problem =
@@ -58,14 +60,6 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
                 format!("a node pool cannot be named `{name}`: `master`, `masters` and `cluster` are reserved names");
             ctx.problems.report(Diagnostic::error(code::VALUE, message, name_item.place()));
         }
-        ctx.resolved_toml.write_table_header("[[node_pool]]");
-        ctx.resolved_toml.write_string("name", &name);
-        ctx.resolved_toml.write_lines(&fields.to_toml_lines());
-        ctx.resolved_toml.write_key_if_set(PRICE_PER_HOUR_KEY, &price);
-        ctx.resolved_toml.write_key_if_set(REPLACEMENT_NAME_KEY, &replacement);
-        ctx.resolved_toml.write_lines(&nodes.toml_lines);
-        ctx.resolved_toml.write_table("[node_pool.machine]", &machines.to_toml_lines());
-        ctx.resolved_toml.write_table("[node_pool.group]", &groups.to_toml_lines());
         let strategy = pool_strategy::read_pool_strategy(ctx, &strategy, fields.get(keys::UPGRADE));
         let tool = strategy.as_ref().map(|own| own.tool).or_else(|| Descriptor::find(ctx.strategy.as_deref()?));
         let replacement = replacement.string().map_or_else(|| format!("{name}-new"), str::to_owned);
@@ -76,7 +70,7 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         let spec = PoolSpec { size, ..build_pool_spec(name, &fields, &machines, ctx.shutdown_grace, &groups) };
         let count_location = fields.location_if_set(keys::COUNT.key).unwrap_or(place);
         let rebalance_drain_timeout = groups.fields.get(keys::REBALANCE_DRAIN);
-        let price = price.f64_in_range(0.0..=MAX_NODE_PRICE_PER_HOUR);
+        let price = price.f64_in_range(0.0..=keys::MAX_NODE_PRICE_PER_HOUR);
         pools.push(ParsedPool { spec, nodes, strategy, count_location, rebalance_drain_timeout, price });
     }
     pools

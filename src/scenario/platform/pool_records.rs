@@ -1,5 +1,8 @@
 //! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
+use serde_json::json;
+
+use super::layout::NODE_GROUP_KEYS;
 use crate::base::Span;
 use crate::config::constructors::{
     UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
@@ -7,7 +10,9 @@ use crate::config::constructors::{
 };
 use crate::config::{Resource, Setting, SettingKind, settings};
 use crate::engine::Dist;
+use crate::scenario::settings::key::{Presets, Shape, keys, optional, preset, required};
 use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
+use crate::scenario::upgrade::pool_strategy::pool_strategy_json_schema;
 
 const KOPS_DEFAULT_INSTANCE_TYPE_CITATION: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
@@ -19,7 +24,25 @@ pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::ne
     NODE_POOL_SETTINGS,
     &[KOPS_DEFAULT_INSTANCE_TYPE_CITATION],
 ))
-.with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting]);
+.with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting])
+.with_keys(&[NODE_POOL_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
+keys! { pub(super) static NODE_POOL_KEYS = [
+    NAME = required("name", Shape::Label),
+    STRATEGY = optional("strategy", Shape::Schema(pool_strategy_json_schema)),
+    PRICE_PER_HOUR = optional("price_per_hour", PRICE)
+        .about("Price of one of the pool's nodes for one hour, in any currency. It gives the cost of extra nodes."),
+    REPLACEMENT_NAME = optional("replacement_name", Shape::Text).about(
+        "Name of the second pool that eksctl and blue-green-manual create. New nodes have it in labels such as \
+         eks.amazonaws.com/nodegroup. The default is NAME-new.",
+    ),
+]}
+keys! { pub(super) static MACHINE_KEYS = [
+    MACHINE: Presets = preset("machine", &INSTANCE_PRESETS),
+    GROUP: Presets = preset("group", &NODE_GROUP_PRESETS),
+]}
+/// The upper limit of a node's hourly price, high enough for any currency.
+pub(super) const MAX_NODE_PRICE_PER_HOUR: f64 = 1e9;
+const PRICE: Shape = Shape::Schema(|| json!({ "type": "number", "minimum": 0, "maximum": MAX_NODE_PRICE_PER_HOUR }));
 settings! { pub(super) static NODE_POOL_SETTINGS = [
     COUNT: u32 = count_setting(
         "count",

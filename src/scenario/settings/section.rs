@@ -2,6 +2,7 @@
 
 use std::slice;
 
+use super::key::TableKey;
 use crate::base::{Collect, Ratio};
 use crate::config::constructors::define_table;
 use crate::config::{
@@ -10,21 +11,39 @@ use crate::config::{
 };
 use crate::scenario::cloud::PresetNameAndCitation;
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct TomlTableDefinition {
     /// The table's name, its description, and those of its settings that always have a value.
     pub(crate) entry: &'static CatalogEntry,
     /// The table's settings that can be turned off with a keyword such as `none`.
     pub(crate) optionals: &'static [&'static OptionalSetting],
+    /// The table's other keys, which its parser reads one by one.
+    pub(crate) keys: &'static [&'static [TableKey]],
+    /// Groups of settings that are written in this table, but read separately.
+    pub(crate) parts: &'static [&'static TomlTableDefinition],
+    /// Keys of which exactly one must be set.
+    pub(crate) one_of: &'static [&'static str],
 }
 
 impl TomlTableDefinition {
     pub(crate) const fn new(entry: &'static CatalogEntry) -> TomlTableDefinition {
-        TomlTableDefinition { entry, optionals: &[] }
+        TomlTableDefinition { entry, optionals: &[], keys: &[], parts: &[], one_of: &[] }
     }
 
     pub(crate) const fn with_optional_keys(self, optionals: &'static [&'static OptionalSetting]) -> Self {
         Self { optionals, ..self }
+    }
+
+    pub(crate) const fn with_keys(self, keys: &'static [&'static [TableKey]]) -> Self {
+        Self { keys, ..self }
+    }
+
+    pub(crate) const fn with_parts(self, parts: &'static [&'static TomlTableDefinition]) -> Self {
+        Self { parts, ..self }
+    }
+
+    pub(crate) const fn with_one_of(self, one_of: &'static [&'static str]) -> Self {
+        Self { one_of, ..self }
     }
 }
 
@@ -190,6 +209,13 @@ impl TableValues {
         lines.extend(self.optionals.iter().map(OptionalSettingValue::to_toml_line));
         lines
     }
+
+    /// Formats the values as an inline table, which cannot have comments.
+    pub(crate) fn to_inline_table(&self) -> String {
+        let lines = self.to_toml_lines();
+        let pairs = lines.iter().map(|line| line.split_once("  # default: ").map_or(line.as_str(), |(pair, _)| pair));
+        format!("{{ {} }}", pairs.collect_vec().join(", "))
+    }
 }
 
 /// Named sets of defaults (presets) for one scenario table, such as the load balancer types.
@@ -214,14 +240,9 @@ pub(crate) struct SelectedPreset {
 }
 
 impl SettingPresetCatalog {
-    /// Reads a preset's name, or a table with `preset` and the keys that differ from it.
-    pub(crate) fn read(&'static self, item: &Item<'_>) -> SelectedPreset {
-        self.read_with_default(item, None)
-    }
-
     /// Reads a preset's name or a table of overrides. If given, `default_preset` is the preset to use when the scenario
     /// names none, instead of the first.
-    pub(crate) fn read_with_default(
+    pub(crate) fn read(
         &'static self,
         item: &Item<'_>,
         default_preset: Option<PresetNameAndCitation>,

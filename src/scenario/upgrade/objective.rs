@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::{Value as Json, json};
+
 use super::strategy::SelectedStrategy;
 use crate::base::{Collect, DynSort, Ratio, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
@@ -10,6 +12,7 @@ use crate::config::quantity::MAX_DURATION;
 use crate::config::{Diagnostic, Item, SettingKind, code, settings};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::ReadContext;
+use crate::scenario::settings::key::{Shape, keys, optional};
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, find_name_index_or_report};
 
 /// Limits on the length of a simulation run.
@@ -30,6 +33,27 @@ pub(crate) const UNLIMITED_THRESHOLD_KEYWORD: &str = "any";
 /// injected faults, their limit is derived from a run with the same faults but no upgrade.
 pub const EXPOSED_KEY: &str = MAX_EXPOSED.key;
 
+pub(crate) static OBJECTIVE_TABLE: TomlTableDefinition = PASS_CRITERIA_TABLE
+    .with_keys(&[CRITERIA_KEYS, OBJECTIVE_KEYS])
+    .with_parts(&[&UPGRADE_TIME_LIMIT_TABLE, &RISK_BUDGET_TABLE]);
+keys! { static OBJECTIVE_KEYS = [
+    FAULTS = optional("faults", Shape::Schema(faults_schema))
+        .about("Downtime limits for runs with injected faults, keyed by the number of faults."),
+]}
+keys! { static CRITERIA_KEYS = [
+    LAWS = optional("laws", Shape::List(&Shape::Schema(law_schema))),
+]}
+
+fn law_schema() -> Json {
+    json!({ "type": "string", "enum": laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec() })
+}
+
+fn faults_schema() -> Json {
+    let counts = json!({ "pattern": format!("^[1-{MAX_FAULT_COUNT_IN_PASS_CRITERIA}]$") });
+    json!({ "type": "object", "propertyNames": counts, "additionalProperties": PASS_CRITERIA_TABLE.schema() })
+}
+
+/// The keys that `[objective]` shares with `[objective.faults.N]`.
 pub(crate) static PASS_CRITERIA_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "objective",
     "The limits that an upgrade must stay within for the verdict to be HOLDS.",
@@ -42,7 +66,8 @@ pub(crate) static PASS_CRITERIA_TABLE: TomlTableDefinition = TomlTableDefinition
     &QUORUM_BREAKS.setting,
     &MAX_API_GAP.setting,
     &MAX_API_DEGRADED.setting,
-]);
+])
+.with_keys(&[CRITERIA_KEYS]);
 settings! { static PASS_CRITERIA_SETTINGS = [
     COMPLETION: &str = setting(
         "completion",
@@ -226,10 +251,10 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         return PassCriteriaByFaultCount { without_faults, by_fault_count, max_duration, max_lost_share, risk_budget };
     };
     let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
-    let named = read_invariant_names(ctx, &reader.optional("laws"));
+    let named = read_invariant_names(ctx, &reader.get(LAWS));
     let duration = TableValues::read(&UPGRADE_TIME_LIMIT_TABLE, &mut reader);
     let risk = TableValues::read(&RISK_BUDGET_TABLE, &mut reader);
-    let by_number = reader.optional("faults");
+    let by_number = reader.get(FAULTS);
     reader.finish();
     let plain = build_fault_free_pass_criteria(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
@@ -250,7 +275,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
             continue;
         };
         let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
-        let named = read_invariant_names(ctx, &reader.optional("laws"));
+        let named = read_invariant_names(ctx, &reader.get(LAWS));
         reader.finish();
         shares.insert(number, fields.percentage(MAX_LOST.key));
         faults.push((number, build_pass_criteria_for_fault_count(ctx, number, &fields, named, &plain)));

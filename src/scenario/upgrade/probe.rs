@@ -1,5 +1,7 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
+use serde_json::{Value as Json, json};
+
 use crate::base::{IdVec, Span};
 use crate::config::constructors::{
     count_setting, define_table, dist_setting, duration_setting, estimate, interval_setting,
@@ -8,11 +10,11 @@ use crate::config::{Diagnostic, Item, Reader, code, settings};
 use crate::engine::Dist;
 use crate::fault::{FaultTarget, FaultTargetKind};
 use crate::scenario::context::ReadContext;
+use crate::scenario::settings::key::{Shape, keys, names, required};
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{ControlPlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
-/// The settings of `[[probe]]`, except `name`, `kind` and `target`.
 pub(crate) static SYNTHETIC_PROBE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "probe",
     "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
@@ -20,9 +22,19 @@ pub(crate) static SYNTHETIC_PROBE_TABLE: TomlTableDefinition = TomlTableDefiniti
     SYNTHETIC_PROBE_SETTINGS,
     &[SYNTHETIC_PROBE_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&IN_FLIGHT_MAX.setting, &UNTIL.setting]);
+.with_optional_keys(&[&IN_FLIGHT_MAX.setting, &UNTIL.setting])
+.with_keys(&[PROBE_KEYS]);
 const SYNTHETIC_PROBE_DEFAULTS_CITATION: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
+keys! { static PROBE_KEYS = [
+    NAME = required("name", Shape::Label),
+    KIND = required("kind", Shape::Schema(|| json!({ "type": "string", "enum": names(&PROBE_KINDS_BY_NAME) })))
+        .about("Request that the synthetic probe sends: a put to etcd, or a write through an API server."),
+    TARGET = required("target", Shape::Schema(target_schema)).about(
+        "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as master-1), or the \
+         API load balancer (load-balancer).",
+    ),
+]}
 settings! { static SYNTHETIC_PROBE_SETTINGS = [
     INTERVAL: Span = interval_setting(
         "interval",
@@ -97,8 +109,8 @@ fn read_synthetic_probe(
     spec: &Spec,
     earlier_probes: &[ControlPlaneProbeSpec],
 ) -> Option<ControlPlaneProbeSpec> {
-    let (name_item, kind_item) = (reader.required("name"), reader.required("kind"));
-    let target_item = reader.required("target");
+    let (name_item, kind_item) = (reader.get(NAME), reader.get(KIND));
+    let target_item = reader.get(TARGET);
     let fields = TableValues::read_rejecting_unknown_keys(&SYNTHETIC_PROBE_TABLE, reader);
     let name = name_item.name()?.to_owned();
     if earlier_probes.iter().any(|probe| probe.name == name) {
@@ -108,10 +120,10 @@ fn read_synthetic_probe(
     let kind = kind_item.choice(&PROBE_KINDS_BY_NAME)?;
     let target = read_probe_target(ctx, &target_item, kind, spec)?;
     ctx.resolved_toml.write_table_header("[[probe]]");
-    ctx.resolved_toml.write_string("name", &name);
+    ctx.resolved_toml.write_string(NAME.name, &name);
     let known = PROBE_KINDS_BY_NAME.iter().find(|(_, other)| *other == kind).map_or("", |(name, _)| *name);
-    ctx.resolved_toml.write_string("kind", known);
-    ctx.resolved_toml.write_string("target", target_item.string().unwrap_or_default());
+    ctx.resolved_toml.write_string(KIND.name, known);
+    ctx.resolved_toml.write_string(TARGET.name, target_item.string().unwrap_or_default());
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(ControlPlaneProbeSpec {
         name,
@@ -125,6 +137,11 @@ fn read_synthetic_probe(
         from: fields.get(FROM),
         until: fields.optional(UNTIL),
     })
+}
+
+fn target_schema() -> Json {
+    let pattern = format!("^({PROBE_TARGET_ALL_MEMBERS}|{PROBE_TARGET_LOAD_BALANCER}|master-[1-9][0-9]*)$");
+    json!({ "type": "string", "pattern": pattern })
 }
 
 fn read_probe_target(ctx: &ReadContext<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> Option<ProbeTarget> {

@@ -1,15 +1,13 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
-use super::app_records::{
-    self as keys, BAD_APP_VERSION_TABLE, CONTAINER_PROBE_TABLE, HPA_TABLE, INGRESS_CONTROLLER_PRESETS,
-    OFF_UNLESS_IN_MANIFESTS_CITATION, VOLUME_TABLE, WORKLOAD_TABLE,
-};
+use super::app_records::{self as keys, OFF_UNLESS_IN_MANIFESTS_CITATION, WORKLOAD_TABLE};
 use super::network::KUBE_PROXY_REPLACING_CNI;
 use super::parsed::{ParsedAnnouncement, ParsedPdb, ParsedWorkload};
 use super::rollout_records::{
     self as rollout, DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
 };
-use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, SERVICE_LOAD_BALANCER_PRESETS};
+use super::router_records as router;
+use super::service_balancer_records::GENERIC_LB_PRESET_TABLE;
 use super::{apis, containers, pdb, service_balancer_settings as balancer};
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
@@ -18,6 +16,7 @@ use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, SettingValues,
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::layout::ParsedPodPlacement;
 use crate::scenario::platform::pool::ParsedPool;
+use crate::scenario::settings::key::{NONE, Nested, TableKey, is_off};
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{
@@ -25,8 +24,6 @@ use crate::world::spec::{
     PodSpec, PreStopKind, ProbeSpec, RolloutKind, RolloutSpec, RouterSpec, ServiceBalancerSpec, ServiceKind, Spread,
     TemplateDefects, VolumeSpec, WorkloadKind,
 };
-
-const FEATURE_DISABLED_TOML_VALUE: &str = "none";
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
@@ -72,17 +69,9 @@ fn read_hpa(
     item: &Item<'_>,
     cpu_request: u32,
 ) -> (Option<HpaSpec>, Option<(String, InputLocation)>) {
-    if write_none_to_toml_if_disabled(ctx, "hpa", item) {
-        return (None, None);
-    }
-    let Some(reader) = item.table_or(FEATURE_DISABLED_TOML_VALUE) else { return (None, None) };
-    let fields = TableValues::read_rejecting_unknown_keys(&HPA_TABLE, reader);
+    let defaults = "kubernetes pkg/apis/autoscaling/v2";
+    let Some(fields) = read_inline_table(ctx, item, keys::HPA, Some(defaults)) else { return (None, None) };
     let values = &fields.values;
-    ctx.resolved_toml
-        .write_line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
-    let texts =
-        fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line).trim_end().to_owned()).collect_vec();
-    ctx.resolved_toml.write_line(&format!("hpa = {{ {} }}", texts.join(", ")));
     let (min, max) = (values.get(keys::HPA_MIN), values.get(keys::HPA_MAX));
     if min > max {
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
@@ -124,23 +113,22 @@ fn read_workload_table<'a>(
     let mut ext = AppExtension::PLAIN;
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
     let probed = containers::read_application(ctx, &mut reader, &mut ext);
-    let probes = ["readiness", "liveness", "startup"]
-        .map(|probe| read_container_probe(ctx, &header, probe, &reader.optional(probe)));
-    let uses_apis = apis::read_used_api_versions(ctx, &reader.optional("uses_apis"));
+    let probes = [keys::READINESS, keys::LIVENESS, keys::STARTUP]
+        .map(|probe| read_container_probe(ctx, probe, &reader.get(probe)));
+    let uses_apis = apis::read_used_api_versions(ctx, &reader.get(keys::USES_APIS));
     let own_pools = read_eligible_pools(ctx, &fields, &reader.optional(keys::POOL.key), pools);
-    let (hpa, metrics) = read_hpa(ctx, &header, &reader.optional("hpa"), fields.get(keys::CPU));
+    let (hpa, metrics) = read_hpa(ctx, &header, &reader.get(keys::HPA), fields.get(keys::CPU));
     let kind = read_workload_kind(&fields);
-    let volume = read_volume(ctx, &header, kind, &reader.optional("volume"));
-    let pdb = read_pdb(ctx, &header, &reader.optional("pdb"));
-    let rollout = read_rollout(ctx, &header, kind, read_pod_owner(&fields), &reader.optional("rollout"));
-    let router = read_proxy_settings(ctx, &header, &reader.optional("router"), &mut ext);
-    let flaw = TableValues::read_or_defaults(&BAD_APP_VERSION_TABLE, &reader.optional("flaw"));
-    ctx.resolved_toml.write_table(&format!("[{header}.flaw]"), &flaw.to_toml_lines());
+    let volume = read_volume(ctx, &header, kind, &reader.get(keys::VOLUME));
+    let pdb = read_pdb(ctx, &reader.get(keys::PDB));
+    let rollout = read_rollout(ctx, &header, kind, read_pod_owner(&fields), &reader.get(keys::ROLLOUT));
+    let router = read_proxy_settings(ctx, &header, &reader.get(keys::ROUTER), &mut ext);
+    let flaw = ctx.read_table(&header, &reader.get(keys::FLAW), keys::FLAW);
     let is_announced = network.read_l2_announcement(ctx, &header);
-    let balancer = read_load_balancer(ctx, &header, &fields, is_announced, &reader.optional("load_balancer"));
+    let balancer = read_load_balancer(ctx, &header, &fields, is_announced, &reader.get(keys::LOAD_BALANCER));
     let operators = super::operators::read_operator_settings(ctx, &header, &mut reader);
     ext.containers = containers::read(ctx, &header, &mut reader, probed);
-    let traffic = reader.optional("traffic");
+    let traffic = reader.get(keys::TRAFFIC);
     reader.finish();
     let mut spec = build_workload_spec(key.name.clone(), &fields);
     let gate = PodSpec { app: &spec, ext: &ext }.gate();
@@ -192,20 +180,28 @@ fn read_eligible_pools(
     found
 }
 
-fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, item: &Item<'_>) -> Option<ProbeSpec> {
-    if write_none_to_toml_if_disabled(ctx, name, item) {
+/// Reads a table that is off by default, and writes it on one line. `defaults` cites the source of omitted keys.
+fn read_inline_table(
+    ctx: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    key: TableKey<Nested>,
+    defaults: Option<&str>,
+) -> Option<TableValues> {
+    if write_none_to_toml_if_disabled(ctx, key.name, item) {
         return None;
     }
-    let fields = item.table_or(FEATURE_DISABLED_TOML_VALUE).map_or_else(
-        || TableValues::defaults(&CONTAINER_PROBE_TABLE),
-        |reader| TableValues::read_rejecting_unknown_keys(&CONTAINER_PROBE_TABLE, reader),
-    );
-    let values = &fields.values;
-    ctx.resolved_toml.write_line(&format!(
-        "# {header}.{name}: omitted keys use the defaults of kubernetes pkg/apis/core/v1/defaults.go"
-    ));
-    let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
-    ctx.resolved_toml.write_line(&format!("{name} = {{ {} }}", texts.join(", ")));
+    let fields = TableValues::read_rejecting_unknown_keys(key.of, item.table_or(NONE)?);
+    if let Some(source) = defaults {
+        ctx.resolved_toml.write_line(&format!("# {}: omitted keys use the defaults of {source}", item.path()));
+    }
+    ctx.resolved_toml.write_line(&format!("{} = {}", key.name, fields.to_inline_table()));
+    Some(fields)
+}
+
+fn read_container_probe(ctx: &mut ReadContext<'_>, key: TableKey<Nested>, item: &Item<'_>) -> Option<ProbeSpec> {
+    let fields = read_inline_table(ctx, item, key, Some("kubernetes pkg/apis/core/v1/defaults.go"));
+    // An invalid value still counts as a probe in later checks.
+    let values = fields.or_else(|| (!is_off(item)).then(|| TableValues::defaults(key.of)))?;
     Some(ProbeSpec {
         initial_delay: values.get(keys::PROBE_INITIAL_DELAY),
         period: values.get(keys::PROBE_PERIOD),
@@ -217,38 +213,29 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, header: &str, name: &str, ite
 
 /// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
 fn write_none_to_toml_if_disabled(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
-    if item.is_given() && !item.is_keyword(FEATURE_DISABLED_TOML_VALUE) {
+    if !is_off(item) {
         return false;
     }
     let comment =
         if item.is_given() { String::new() } else { format!("  # default: {OFF_UNLESS_IN_MANIFESTS_CITATION}") };
-    ctx.resolved_toml.write_line(&format!("{key} = \"{FEATURE_DISABLED_TOML_VALUE}\"{comment}"));
+    ctx.resolved_toml.write_line(&format!("{key} = \"{NONE}\"{comment}"));
     true
 }
 
-fn strip_toml_default_comment(line: &str) -> String {
-    line.split("  # default: ").next().unwrap_or(line).to_owned()
-}
-
-fn read_pdb(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Option<ParsedPdb> {
-    if write_none_to_toml_if_disabled(ctx, "pdb", item) {
+fn read_pdb(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<ParsedPdb> {
+    if write_none_to_toml_if_disabled(ctx, keys::PDB.name, item) {
         return None;
     }
-    let mut reader = item.table_or(FEATURE_DISABLED_TOML_VALUE)?;
+    let mut reader = item.table_or(NONE)?;
     let parsed = pdb::read_pdb(&mut reader);
     reader.finish();
     let parsed = parsed?;
-    ctx.resolved_toml.write_table(&format!("[{header}.pdb]"), &parsed.toml_lines);
+    ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &parsed.toml_lines);
     Some(parsed)
 }
 
 fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
-    if write_none_to_toml_if_disabled(ctx, "volume", item) {
-        return None;
-    }
-    let fields = TableValues::read_rejecting_unknown_keys(&VOLUME_TABLE, item.table_or(FEATURE_DISABLED_TOML_VALUE)?);
-    let texts = fields.to_toml_lines().iter().map(|line| strip_toml_default_comment(line)).collect_vec();
-    ctx.resolved_toml.write_line(&format!("volume = {{ {} }}", texts.join(", ")));
+    let fields = read_inline_table(ctx, item, keys::VOLUME, None)?;
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
         let message = format!(
             "`{header}.volume`: a DaemonSet cannot have a volume, because its pods on different nodes cannot share a \
@@ -278,10 +265,9 @@ fn read_load_balancer(
     if has_l2_announcement {
         return Some(read_l2_load_balancer(ctx, header, item));
     }
-    let chosen = SERVICE_LOAD_BALANCER_PRESETS
-        .read_with_default(item, ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item))));
+    let default = ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item)));
+    let chosen = ctx.read_preset(header, item, keys::LOAD_BALANCER, default);
     ctx.record_cloud_provider_default_if_used("load balancers for Services", &chosen);
-    ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
     let spec = build_load_balancer_spec(&chosen.fields.values);
     if let Some(place) = chosen.fields.location_if_set(balancer::READINESS_GATE.key)
         && chosen.fields.get(balancer::READINESS_GATE) != spec.readiness_gate
@@ -297,9 +283,7 @@ fn read_load_balancer(
 /// balancer, so only `external_traffic_policy` may be set.
 fn read_l2_load_balancer(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> ServiceBalancerSpec {
     let source = "rollproof's choice: an announced address has no load balancer in front of it";
-    let chosen =
-        SERVICE_LOAD_BALANCER_PRESETS.read_with_default(item, Some((GENERIC_LB_PRESET_TABLE.entry.name, source)));
-    ctx.resolved_toml.write_table(&format!("[{header}.load_balancer]"), &chosen.to_toml_lines());
+    let chosen = ctx.read_preset(header, item, keys::LOAD_BALANCER, Some((GENERIC_LB_PRESET_TABLE.entry.name, source)));
     let given = build_load_balancer_spec(&chosen.fields.values);
     let neutral = ServiceBalancerSpec {
         policy: given.policy,
@@ -430,20 +414,19 @@ fn read_proxy_settings(
     item: &Item<'_>,
     ext: &mut AppExtension,
 ) -> Option<RouterSpec> {
-    if !item.is_given() || item.is_keyword(FEATURE_DISABLED_TOML_VALUE) {
+    if is_off(item) {
         return None;
     }
-    let chosen = INGRESS_CONTROLLER_PRESETS.read(item);
-    ctx.resolved_toml.write_table(&format!("[{header}.router]"), &chosen.to_toml_lines());
+    let chosen = ctx.read_preset(header, item, keys::ROUTER, None);
     let values = &chosen.fields.values;
-    ext.ready_early = values.get(keys::ROUTER_READY_EARLY);
-    ext.resends = values.get(keys::ROUTER_RESENDS);
+    ext.ready_early = values.get(router::READY_EARLY);
+    ext.resends = values.get(router::RESENDS);
     Some(RouterSpec {
-        sync_gap: values.get(keys::ROUTER_SYNC_GAP),
-        apply: values.get(keys::ROUTER_APPLY),
-        next_tries: values.get(keys::ROUTER_NEXT_TRIES),
-        connect_timeout: values.get(keys::ROUTER_CONNECT_TIMEOUT),
-        keeps: values.get(keys::ROUTER_KEEPS),
+        sync_gap: values.get(router::SYNC_GAP),
+        apply: values.get(router::APPLY),
+        next_tries: values.get(router::NEXT_TRIES),
+        connect_timeout: values.get(router::CONNECT_TIMEOUT),
+        keeps: values.get(router::KEEPS),
     })
 }
 

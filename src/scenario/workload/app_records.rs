@@ -1,15 +1,28 @@
-//! Setting definitions for `[app.NAME]`, its container probes, and its `volume`, `sidecar`, `hpa`, `router` and `flaw`
-//! tables.
+//! Setting definitions for `[app.NAME]`, its container probes, and its `volume`, `sidecar`, `hpa` and `flaw` tables.
 
+use super::containers::{APPLICATION_TABLE, CONTAINER_TABLE};
+use super::network_records::{L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE, SERVICE_OPTIONS_TABLE};
+use super::operators::{APP_DATA_REPLICATION_TOML_TABLE, WORKLOAD_OPERATOR_TOML_TABLE};
+use super::pdb::PDB_TABLE;
+use super::rollout_records::rollout_schema;
+use super::router_records::INGRESS_CONTROLLER_PRESETS;
+use super::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
+use super::traffic_records::CLIENT_GROUP_TABLE;
 use crate::base::{Rate, Ratio, Span};
 use crate::config::constructors::{
     UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
     estimate, interval_setting, resource_setting, setting,
 };
 use crate::config::quantity::MAX_DURATION;
-use crate::config::{Resource, Setting, SettingKind, settings};
+use crate::config::{Resource, SettingKind, settings};
 use crate::engine::Dist;
-use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
+use crate::scenario::platform::layout::PLACEMENT_KEYS;
+use crate::scenario::settings::key::{
+    Nested, Presets, Shape, keys, names, optional, preset, preset_or_none, table, table_or_none,
+};
+use crate::scenario::settings::section::{Optional, TomlTableDefinition};
+use crate::world::behaviour::removed_apis::ALL_REMOVED_APIS;
+use crate::world::spec::WorkloadRole;
 
 const APPS_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 const CORE_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/core/v1/defaults.go";
@@ -21,7 +34,47 @@ pub(crate) static WORKLOAD_TABLE: TomlTableDefinition = TomlTableDefinition::new
     WORKLOAD_SETTINGS,
     &[APPS_V1_API_DEFAULTS_CITATION, CORE_V1_API_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&POOL.setting, &CONCURRENCY.setting, &LATENCY_BUSY.setting, &RESTART_AT.setting]);
+.with_optional_keys(&[&POOL.setting, &CONCURRENCY.setting, &LATENCY_BUSY.setting, &RESTART_AT.setting])
+.with_keys(&[WORKLOAD_KEYS, PLACEMENT_KEYS])
+.with_parts(&[&SERVE_AFTER_SIGTERM_TABLE, &SERVICE_OPTIONS_TABLE, &APPLICATION_TABLE]);
+keys! { pub(crate) static WORKLOAD_KEYS = [
+    ROLE = optional("role", Shape::Choice(|| names(&WorkloadRole::roles_with_names()))).about(
+        "What the workload is for. It does not affect the simulation, but advice never adds replicas to a data-store, \
+         quorum-member or singleton. If omitted, a workload with a volume or a one-pod StatefulSet is a data-store, \
+         one pod with the Recreate strategy is a singleton, a webhook's backend is a webhook, a DaemonSet is an \
+         add-on, and any other workload is stateless.",
+    ),
+    OBJECT = optional("object", Shape::Text).about(
+        "The Kubernetes object that the workload stands for, such as \"Deployment shop/web\". Findings use this name. \
+         It does not affect the simulation.",
+    ),
+    MAX_EXPOSED = optional("max_exposed", Shape::Text).about(
+        "How long this workload may be at risk of dropping requests, such as \"60s\". Within that time its finding is \
+         accepted. Beyond it, all of its harm counts against `[objective]`.",
+    ),
+    L2_SPEAKER = optional("l2_speaker", Shape::Text).about(
+        "The DaemonSet whose pods announce the address of `l2_announcement`, such as MetalLB's speaker. If omitted, \
+         any node that has its Service rules can announce it.",
+    ),
+    L2_ANNOUNCEMENT: Presets = preset_or_none("l2_announcement", &L2_ANNOUNCEMENT_PRESETS),
+    READINESS: Nested = table_or_none("readiness", &CONTAINER_PROBE_TABLE),
+    LIVENESS: Nested = table_or_none("liveness", &CONTAINER_PROBE_TABLE),
+    STARTUP: Nested = table_or_none("startup", &CONTAINER_PROBE_TABLE),
+    HPA: Nested = table_or_none("hpa", &HPA_TABLE),
+    VOLUME: Nested = table_or_none("volume", &VOLUME_TABLE),
+    PDB: Nested = table_or_none("pdb", &PDB_TABLE),
+    USES_APIS = optional("uses_apis", Shape::List(&REMOVED_API)),
+    ROLLOUT = optional("rollout", Shape::Schema(rollout_schema)),
+    ROUTER: Presets = preset_or_none("router", &INGRESS_CONTROLLER_PRESETS),
+    FLAW: Nested = table("flaw", &BAD_APP_VERSION_TABLE),
+    LOAD_BALANCER: Presets = preset("load_balancer", &SERVICE_LOAD_BALANCER_PRESETS),
+    REPLICATION: Nested = table("replication", &APP_DATA_REPLICATION_TOML_TABLE),
+    OPERATOR: Nested = table("operator", &WORKLOAD_OPERATOR_TOML_TABLE),
+    CONTAINER = optional("container", Shape::Map(&const { Shape::Table(&CONTAINER_TABLE) })),
+    SIDECAR: Nested = table("sidecar", &SIDECAR_TABLE),
+    TRAFFIC = optional("traffic", Shape::Named(&CLIENT_GROUP_TABLE)),
+]}
+const REMOVED_API: Shape = Shape::Choice(|| ALL_REMOVED_APIS.iter().map(|api| api.name).collect());
 settings! { pub(crate) static WORKLOAD_SETTINGS = [
     KIND: &str = setting(
         "kind",
@@ -426,107 +479,6 @@ pub(crate) const HPA_METRICS: Optional<String> = setting(
     "metrics-server README.md: a single-replica Deployment unless configured for high availability",
 )
 .disabled_by_default("always");
-
-/// The ingress controller presets for `[app.NAME.router]`.
-pub(crate) static INGRESS_CONTROLLER_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
-    description: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to \
-        backend pods.",
-    presets: &[&INGRESS_NGINX_PRESET_TABLE, &ENVOY_PRESET_TABLE],
-    default_citation: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most \
-        common",
-};
-static INGRESS_NGINX_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
-    "nginx",
-    "The ingress-nginx controller.",
-    NGINX_SETTINGS,
-    &[NGINX_FLAGS_CITATION, NGINX_CONFIGMAP_CITATION, NGINX_LUA_BALANCER_CITATION],
-));
-static ENVOY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
-    "envoy",
-    "Envoy, with endpoint updates pushed by its control plane.",
-    ENVOY_SETTINGS,
-    &[ENVOY_CITATION],
-));
-const NGINX_FLAGS_CITATION: &str = "ingress-nginx pkg/flags/flags.go: --sync-rate-limit 0.3";
-const NGINX_LUA_BALANCER_CITATION: &str = "ingress-nginx rootfs/etc/nginx/lua/balancer.lua: BACKENDS_SYNC_INTERVAL 1";
-const NGINX_CONFIGMAP_CITATION: &str = "ingress-nginx docs/user-guide/nginx-configuration/configmap.md";
-const ENVOY_CITATION: &str =
-    "Envoy docs: EDS updates are applied as they arrive; no retries unless a route configures them";
-const ENDPOINT_SYNC_INTERVAL_HELP: &str =
-    "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
-const INGRESS_ENDPOINT_UPDATE_DELAY_HELP: &str =
-    "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
-const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable.";
-const RESENDS_HELP: &str = "Whether `next_tries` also applies to an idempotent request whose pod fails mid-request.";
-const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's connection attempt to a backend pod.";
-const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
-const READY_EARLY_HELP: &str = "Whether a new pod of the ingress controller passes its readiness probe before its \
-    first endpoint sync, as Traefik's does. Requests to it fail until that sync.";
-settings! { pub(crate) static NGINX_SETTINGS = [
-    ROUTER_SYNC_GAP: Span = duration_setting(
-        "sync_gap",
-        "\"3333ms\"",
-        ENDPOINT_SYNC_INTERVAL_HELP,
-        NGINX_FLAGS_CITATION,
-    ),
-    ROUTER_APPLY: Dist = dist_setting(
-        "apply",
-        "{ uniform = [\"0s\", \"1s\"] }",
-        INGRESS_ENDPOINT_UPDATE_DELAY_HELP,
-        NGINX_LUA_BALANCER_CITATION,
-    ),
-    ROUTER_NEXT_TRIES: u32 = count_setting(
-        "next_tries",
-        "tries",
-        0..=100,
-        "2",
-        UPSTREAM_RETRY_COUNT_HELP,
-        NGINX_CONFIGMAP_CITATION,
-    ),
-    ROUTER_RESENDS: bool = bool_setting("resends", "true", RESENDS_HELP, "nginx: proxy_next_upstream error timeout"),
-    ROUTER_CONNECT_TIMEOUT: Span = interval_setting(
-        "connect_timeout",
-        "\"5s\"",
-        INGRESS_CONNECT_TIMEOUT_HELP,
-        NGINX_CONFIGMAP_CITATION,
-    ),
-    ROUTER_KEEPS: bool = bool_setting("keeps", "true", INGRESS_KEEP_ALIVE_HELP, NGINX_CONFIGMAP_CITATION),
-    ROUTER_READY_EARLY: bool = bool_setting(
-        "ready_early",
-        "false",
-        READY_EARLY_HELP,
-        "ingress-nginx internal/ingress/controller/checker.go: /healthz fails until the backends are configured",
-    ),
-]}
-static ENVOY_SETTINGS: &[Setting] = &[
-    duration_setting(ROUTER_SYNC_GAP.key, "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
-    dist_setting(
-        ROUTER_APPLY.key,
-        "\"100ms\"",
-        INGRESS_ENDPOINT_UPDATE_DELAY_HELP,
-        "Istio: PILOT_DEBOUNCE_AFTER 100ms",
-    ),
-    count_setting(ROUTER_NEXT_TRIES.key, "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_CITATION),
-    bool_setting(
-        ROUTER_RESENDS.key,
-        "true",
-        RESENDS_HELP,
-        "rollproof's choice: a route with retries also retries resets",
-    ),
-    interval_setting(
-        ROUTER_CONNECT_TIMEOUT.key,
-        "\"5s\"",
-        INGRESS_CONNECT_TIMEOUT_HELP,
-        "Envoy cluster.connect_timeout: 5s",
-    ),
-    bool_setting(ROUTER_KEEPS.key, "true", INGRESS_KEEP_ALIVE_HELP, ENVOY_CITATION),
-    bool_setting(
-        ROUTER_READY_EARLY.key,
-        "false",
-        READY_EARLY_HELP,
-        "Envoy docs, Initialization; Istio pilot/cmd/pilot-agent/status/ready/probe.go",
-    ),
-];
 
 /// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
 pub(crate) static BAD_APP_VERSION_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(

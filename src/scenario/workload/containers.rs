@@ -7,7 +7,7 @@ use crate::config::{Diagnostic, Item, Key, Reader, SettingKind, code, settings};
 use crate::engine::Dist;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition};
-use crate::scenario::workload::app_records::{self, SIDECAR_TABLE};
+use crate::scenario::workload::app_records::{self};
 use crate::world::spec::{AppExtension, Container, ContainerKind, ContainerRole, OnSigterm, Process};
 
 const KILL_CITATION: &str = "kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go";
@@ -118,7 +118,7 @@ pub(super) fn read_application(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_
 
 /// Reads `container` and `sidecar`. Returns no container if the pod is its application alone.
 pub(super) fn read(ctx: &mut ReadContext<'_>, header: &str, reader: &mut Reader<'_>, probed: bool) -> Vec<Container> {
-    let (listed, mesh) = (reader.optional("container"), reader.optional("sidecar"));
+    let (listed, mesh) = (reader.get(app_records::CONTAINER), reader.get(app_records::SIDECAR));
     let mut containers: Vec<Container> = Vec::new();
     for (key, item) in listed.entries() {
         let container = read_container(ctx, header, key, &item, probed);
@@ -185,8 +185,7 @@ fn read_container(ctx: &mut ReadContext<'_>, header: &str, key: &Key, item: &Ite
 }
 
 fn read_mesh_proxy(ctx: &mut ReadContext<'_>, header: &str, item: &Item<'_>) -> Container {
-    let fields = TableValues::read_or_defaults(&SIDECAR_TABLE, item);
-    ctx.resolved_toml.write_table(&format!("[{header}.sidecar]"), &fields.to_toml_lines());
+    let fields = ctx.read_table(header, item, app_records::SIDECAR);
     let (pre_stop, on_sigterm) = (fields.get(app_records::SIDECAR_PRE_STOP), read_on_sigterm(&fields));
     Container {
         name: "sidecar".to_owned(),

@@ -13,6 +13,7 @@ pub(super) mod pdb;
 pub(super) mod role;
 pub(super) mod rollout;
 pub(super) mod rollout_records;
+mod router_records;
 pub(super) mod service_balancer_records;
 mod service_balancer_settings;
 pub(super) mod traffic;

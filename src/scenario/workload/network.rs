@@ -3,18 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value as Json, json};
-
 use super::app_records;
-use super::network_records::{
-    self as keys, CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE, L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE,
-    SERVICE_OPTIONS_TABLE,
-};
+use super::network_records::{self as keys, SERVE_AFTER_SIGTERM_TABLE, SERVICE_OPTIONS_TABLE};
 use super::parsed::{ParsedAnnouncement, ParsedWorkload};
+use super::traffic_records;
 use crate::base::Id;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
+use crate::scenario::settings::key::{NONE, Nested, TableKey, is_off};
+use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
     AppExtension, ClientDnsUsage, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings,
@@ -24,8 +21,6 @@ use crate::world::spec::{
 const DNS_ADDON_NAME: &str = "dns";
 /// The value of a workload's `addon` key for a CNI plugin that also replaces kube-proxy.
 pub(super) const KUBE_PROXY_REPLACING_CNI: &str = "cni-proxy";
-pub(crate) const L2_ANNOUNCEMENT_KEY: &str = "l2_announcement";
-pub(crate) const L2_SPEAKER_KEY: &str = "l2_speaker";
 
 impl<'a> ParsedAnnouncement<'a> {
     /// Reads a workload's networking keys. Call this before any nested table is written to `ctx.resolved_toml`.
@@ -45,19 +40,18 @@ impl<'a> ParsedAnnouncement<'a> {
         }
         ext.publishes_unready = service.get(keys::PUBLISH_NOT_READY);
         ext.is_node_local = service.get(keys::INTERNAL_TRAFFIC_POLICY) == "Local";
-        let speaker = ctx.read_optional_and_record(reader, L2_SPEAKER_KEY);
+        let speaker = ctx.read_and_record(reader, app_records::L2_SPEAKER);
         ext.lameduck = (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness });
-        ParsedAnnouncement { announcement_item: reader.optional(L2_ANNOUNCEMENT_KEY), announcement: None, speaker }
+        ParsedAnnouncement { announcement_item: reader.get(app_records::L2_ANNOUNCEMENT), announcement: None, speaker }
     }
 
     /// Reads the `l2_announcement` table of the workload with this TOML `header`. Returns whether there is one.
     pub(super) fn read_l2_announcement(&mut self, ctx: &mut ReadContext<'_>, header: &str) -> bool {
         let item = &self.announcement_item;
-        if !item.is_given() || item.is_keyword("none") {
+        if is_off(item) {
             return false;
         }
-        let chosen = L2_ANNOUNCEMENT_PRESETS.read(item);
-        ctx.resolved_toml.write_table(&format!("[{header}.{L2_ANNOUNCEMENT_KEY}]"), &chosen.to_toml_lines());
+        let chosen = ctx.read_preset(header, item, app_records::L2_ANNOUNCEMENT, None);
         let values = &chosen.fields.values;
         self.announcement = Some(L2Announcement {
             speaker: None,
@@ -83,7 +77,10 @@ pub(super) struct UnparsedClientDnsKeys<'a> {
 
 impl<'a> UnparsedClientDnsKeys<'a> {
     pub(super) fn take_from_client_table(reader: &mut Reader<'a>) -> Self {
-        Self { dns_queries: reader.optional("dns_queries"), address_cache: reader.optional("address_cache") }
+        Self {
+            dns_queries: reader.get(traffic_records::DNS_QUERIES),
+            address_cache: reader.get(traffic_records::ADDRESS_CACHE),
+        }
     }
 
     /// Parses `dns_queries` and `address_cache`, and reports those that conflict with the other settings of `group`.
@@ -92,12 +89,13 @@ impl<'a> UnparsedClientDnsKeys<'a> {
         ctx: &mut ReadContext<'_>,
         group: &ClientGroupSpec,
     ) -> Option<ClientDnsUsage> {
-        let queries =
-            read_table_unless_none(ctx, &DNS_QUERIES_TABLE, &self.dns_queries).map(|fields| DnsClientSettings {
+        let queries = read_table_unless_none(ctx, traffic_records::DNS_QUERIES, &self.dns_queries).map(|fields| {
+            DnsClientSettings {
                 reuses_ports: fields.get(keys::DNS_PORTS) == "reused",
                 tolerates_stale_entries: fields.get(keys::DNS_TOLERATE_STALE),
-            });
-        let cache = read_table_unless_none(ctx, &CLIENT_ADDRESS_CACHE_TABLE, &self.address_cache).map(|fields| {
+            }
+        });
+        let cache = read_table_unless_none(ctx, traffic_records::ADDRESS_CACHE, &self.address_cache).map(|fields| {
             DnsCacheSettings {
                 refresh: match fields.get(keys::CACHE_REFRESH) {
                     "periodic" => DnsCacheRefresh::Periodic,
@@ -126,15 +124,11 @@ impl<'a> UnparsedClientDnsKeys<'a> {
     }
 }
 
-fn read_table_unless_none(
-    ctx: &mut ReadContext<'_>,
-    section: &'static TomlTableDefinition,
-    item: &Item<'_>,
-) -> Option<TableValues> {
-    if !item.is_given() || item.is_keyword("none") {
+fn read_table_unless_none(ctx: &mut ReadContext<'_>, key: TableKey<Nested>, item: &Item<'_>) -> Option<TableValues> {
+    if is_off(item) {
         return None;
     }
-    let fields = TableValues::read_rejecting_unknown_keys(section, item.table_or("none")?);
+    let fields = TableValues::read_rejecting_unknown_keys(key.of, item.table_or(NONE)?);
     ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
     Some(fields)
 }
@@ -187,7 +181,7 @@ fn resolve_l2_announcement(
         problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
     };
     if announcement.is_none() && item.is_given() {
-        let message = format!("`{}` has no effect without `{L2_ANNOUNCEMENT_KEY}`", item.path());
+        let message = format!("`{}` has no effect without `{}`", item.path(), app_records::L2_ANNOUNCEMENT.name);
         problems.report(Diagnostic::warning(code::VALUE, message, item.place()));
     }
     let announcement = (*announcement)?;
@@ -203,12 +197,4 @@ fn resolve_l2_announcement(
         report(item.place(), message, "name the DaemonSet that announces addresses, such as MetalLB's speaker");
     }
     Some(L2Announcement { speaker: speaker.map(AppId::from_index), ..announcement })
-}
-
-pub(crate) fn l2_speaker_schema() -> Json {
-    json!({
-        "type": "string",
-        "description": "The DaemonSet whose pods announce the address of `l2_announcement`, such as MetalLB's speaker. \
-            If omitted, any node that has its Service rules can announce it.",
-    })
 }

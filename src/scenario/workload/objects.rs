@@ -5,8 +5,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde_json::{Value as Json, json};
 
+use super::app_records as keys;
 use crate::base::Collect;
 use crate::config::{Diagnostic, Reader, code};
 use crate::scenario::Scenario;
@@ -60,21 +60,13 @@ impl fmt::Display for ObjectName {
 }
 
 pub(crate) fn read_kubernetes_object_ref(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
-    let item = ctx.read_optional_and_record(reader, "object");
+    let item = ctx.read_and_record(reader, keys::OBJECT);
     let object = ObjectName::parse(item.string()?);
     if object.is_none() {
         let problem = Diagnostic::error(code::VALUE, "`object` must have the form KIND NAMESPACE/NAME", item.place());
         ctx.problems.report(problem.help("write it as in object = \"Deployment shop/web\""));
     }
     object
-}
-
-pub(crate) fn kubernetes_object_ref_json_schema() -> Json {
-    json!({
-        "type": "string",
-        "description": "The Kubernetes object that the workload stands for, such as \"Deployment shop/web\". Findings \
-            use this name. It does not affect the simulation.",
-    })
 }
 
 impl Scenario {

@@ -1,13 +1,13 @@
 //! Reads the tables that describe replicated applications, such as databases, and their Kubernetes operators:
 //! `[app.NAME.replication]`, `[app.NAME.operator]` and `[webhook.evictions]`.
 
-use serde_json::{Value as Json, json};
-
+use super::app_records;
 use super::parsed::{ParsedDataReplicationSettings, ParsedOperatorAndReplication, ParsedWorkload};
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
 use crate::scenario::context::ReadContext;
+use crate::scenario::settings::key::{Shape, keys, optional, required};
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
@@ -18,17 +18,29 @@ use crate::world::spec::{
 };
 
 pub(crate) static APP_DATA_REPLICATION_TOML_TABLE: TomlTableDefinition =
-    TomlTableDefinition::new(&REPLICATION_SETTINGS_SCHEMA);
+    TomlTableDefinition::new(&REPLICATION_SETTINGS_SCHEMA).with_keys(&[REPLICATION_KEYS]);
 pub(crate) static WORKLOAD_OPERATOR_TOML_TABLE: TomlTableDefinition =
-    TomlTableDefinition::new(&OPERATOR_SETTINGS_SCHEMA);
-pub(crate) static EVICTION_WEBHOOK_TOML_TABLE: TomlTableDefinition = TomlTableDefinition::new(&EVICTION_WEBHOOK_SCHEMA);
+    TomlTableDefinition::new(&OPERATOR_SETTINGS_SCHEMA).with_keys(&[OPERATOR_KEYS]);
+pub(crate) static EVICTION_WEBHOOK_TOML_TABLE: TomlTableDefinition =
+    TomlTableDefinition::new(&EVICTION_WEBHOOK_SCHEMA).with_keys(&[EVICTION_KEYS]);
 
-/// The keys of `replication` that list workloads, each with its description.
-const REPLICATION_LIST_KEYS_AND_HELP: [(&str, &str); 3] = [
-    ("with", "Other workloads whose pods are members of the same application and hold its data too."),
-    ("voters", "The workloads whose pods form the majority. By default, the members do."),
-    ("used_by", "For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
-];
+keys! { static REPLICATION_KEYS = [
+    WITH = optional("with", Shape::List(&Shape::Text))
+        .about("Other workloads whose pods are members of the same application and hold its data too."),
+    VOTERS = optional("voters", Shape::List(&Shape::Text))
+        .about("The workloads whose pods form the majority. By default, the members do."),
+    USED_BY = optional("used_by", Shape::List(&Shape::Text))
+        .about("For a DaemonSet, the workloads that mount its volumes. They leave a node before its storage pod."),
+]}
+keys! { static OPERATOR_KEYS = [
+    FIELDS = optional("fields", Shape::Map(&Shape::Text)).about(
+        "For each of the workload's keys that advice may change, the field of `resource` that sets it, such as \
+         replicas = \"spec.instances\".",
+    ),
+]}
+keys! { static EVICTION_KEYS = [
+    OF = required("of", Shape::List(&Shape::Text)).about("The workloads whose evictions the webhook acts on."),
+]}
 
 /// Reads a workload's `replication` and `operator` tables. `header` is its TOML table header, such as `app.web`.
 pub(crate) fn read_operator_settings<'a>(
@@ -36,12 +48,12 @@ pub(crate) fn read_operator_settings<'a>(
     header: &str,
     app: &mut Reader<'a>,
 ) -> ParsedOperatorAndReplication<'a> {
-    let replication = app.optional("replication").table().map(|mut reader| {
-        let (lists, place) = (REPLICATION_LIST_KEYS_AND_HELP.map(|(key, _)| reader.optional(key)), reader.place());
+    let replication = app.get(app_records::REPLICATION).table().map(|mut reader| {
+        let (lists, place) = ([WITH, VOTERS, USED_BY].map(|key| reader.get(key)), reader.place());
         let fields = TableValues::read_rejecting_unknown_keys(&APP_DATA_REPLICATION_TOML_TABLE, reader);
         ctx.resolved_toml.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
-        for ((key, _), item) in REPLICATION_LIST_KEYS_AND_HELP.iter().zip(&lists) {
-            ctx.resolved_toml.write_key_if_set(key, item);
+        for (key, item) in [WITH, VOTERS, USED_BY].iter().zip(&lists) {
+            ctx.resolved_toml.write_key_if_set(key.name, item);
         }
         ParsedDataReplicationSettings { values: fields.values, peer_voter_and_client_lists: lists, place }
     });
@@ -51,8 +63,8 @@ pub(crate) fn read_operator_settings<'a>(
         pdb: OperatorPdbPolicy::None,
         pdb_location: InputLocation::Nowhere,
     };
-    let Some(mut reader) = app.optional("operator").table() else { return keys };
-    let entries = reader.optional("fields").entries();
+    let Some(mut reader) = app.get(app_records::OPERATOR).table() else { return keys };
+    let entries = reader.get(FIELDS).entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
     let fields = entries.collect_map();
     keys.pdb_location = reader.place_of(keys::OPERATOR_PDB.key);
@@ -99,10 +111,10 @@ pub(crate) fn read_webhook_evictions_table(
     apps: &[ParsedWorkload<'_>],
 ) -> Option<EvictionHook> {
     let mut reader = item.table()?;
-    let list = reader.required("of");
+    let list = reader.get(OF);
     let fields = TableValues::read_rejecting_unknown_keys(&EVICTION_WEBHOOK_TOML_TABLE, reader);
     ctx.resolved_toml.write_table("[webhook.evictions]", &fields.to_toml_lines());
-    ctx.resolved_toml.write_key_if_set("of", &list);
+    ctx.resolved_toml.write_key_if_set(OF.name, &list);
     if !spec.rules.iter().any(|rule| rule.matches("CREATE", "pods/eviction")) {
         let problem = Diagnostic::error(code::VALUE, "`evictions` needs a rule that matches evictions", item.place());
         ctx.problems.report(problem.help("add \"CREATE pods/eviction\" to the webhook's `rules`"));
@@ -282,23 +294,4 @@ fn replication_setting_conflicts(
         (has_hpa, "the number of members is fixed, so their workloads cannot have an `hpa`"),
     ];
     rules.into_iter().filter(|(is_broken, _)| *is_broken).map(|(_, conflict)| conflict).collect_vec()
-}
-
-fn workload_list_schema(about: &str) -> Json {
-    json!({ "type": "array", "items": { "type": "string" }, "description": about })
-}
-
-pub(crate) fn data_replication_json_schema_fields() -> [(&'static str, Json); 3] {
-    REPLICATION_LIST_KEYS_AND_HELP.map(|(key, about)| (key, workload_list_schema(about)))
-}
-
-/// The JSON Schema of `app.NAME.operator.fields`, which maps workload settings to custom resource fields.
-pub(crate) fn operator_schema_properties() -> [(&'static str, Json); 1] {
-    let about = "For each of the workload's keys that advice may change, the field of `resource` that sets it, such \
-        as replicas = \"spec.instances\".";
-    [("fields", json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": about }))]
-}
-
-pub(crate) fn eviction_hook_schema_properties() -> [(&'static str, Json); 1] {
-    [("of", workload_list_schema("The workloads whose evictions the webhook acts on."))]
 }

@@ -7,18 +7,29 @@ use crate::config::printed::printed_string;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
+use crate::scenario::settings::key::{Shape, keys, optional, required};
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
-/// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
 pub(crate) static PDB_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "pdb",
     "A PodDisruptionBudget (PDB). Set either `min_available` or `max_unavailable`.",
     PDB_SETTINGS,
     &["kubernetes KEP-3017"],
-));
+))
+.with_keys(&[BOUND_KEYS])
+.with_one_of(&[MIN_AVAILABLE.name, MAX_UNAVAILABLE.name]);
+pub(crate) static BUDGET_TABLE: TomlTableDefinition = PDB_TABLE.with_keys(&[BOUND_KEYS, BUDGET_KEYS]);
 
+keys! { static BOUND_KEYS = [
+    MIN_AVAILABLE = optional("min_available", Shape::IntOrPercent),
+    MAX_UNAVAILABLE = optional("max_unavailable", Shape::IntOrPercent),
+]}
+keys! { static BUDGET_KEYS = [
+    NAME = required("name", Shape::Label),
+    APPS = required("apps", Shape::NonEmptyList(&Shape::Text)),
+]}
 settings! { static PDB_SETTINGS = [
     UNHEALTHY_POD_EVICTION: &str = setting(
         "unhealthy_pod_eviction",
@@ -34,12 +45,9 @@ settings! { static PDB_SETTINGS = [
 /// PodDisruptionBudgetSpec.
 pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
     let fields = TableValues::read(&PDB_TABLE, reader);
-    let (key, item) = reader.one_of(&["min_available", "max_unavailable"])?;
+    let (key, item) = reader.one_of(PDB_TABLE.one_of)?;
     let bound: IntOrPercent = item.int_or_percent()?;
-    let rule = match key {
-        "min_available" => PdbRule::MinAvailable(bound),
-        _ => PdbRule::MaxUnavailable(bound),
-    };
+    let rule = if key == MIN_AVAILABLE.name { PdbRule::MinAvailable(bound) } else { PdbRule::MaxUnavailable(bound) };
     let unhealthy = match fields.get(UNHEALTHY_POD_EVICTION) {
         "AlwaysAllow" => UnhealthyEviction::AlwaysAllow,
         _ => UnhealthyEviction::IfHealthyBudget,
@@ -58,9 +66,9 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
     });
     let mut budgets = own.collect_vec();
     for mut reader in item.tables() {
-        let name_item = reader.required("name");
+        let name_item = reader.get(NAME);
         let name = name_item.name().unwrap_or_default().to_owned();
-        let selected = reader.required("apps");
+        let selected = reader.get(APPS);
         let known = apps.iter().map(|app| app.spec.name.as_str());
         let items = selected.items();
         let find = |item, name| find_name_index_or_report(ctx.problems, item, name, "workload", known.clone());
@@ -79,7 +87,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         }
         let Some(pdb) = pdb else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");
-        ctx.resolved_toml.write_string("name", &name);
+        ctx.resolved_toml.write_string(NAME.name, &name);
         let names = chosen.iter().map(|(name, _)| name.as_str()).collect_vec();
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
         ctx.resolved_toml.write_lines(&pdb.toml_lines);

@@ -1,7 +1,6 @@
 //! A workload's role, such as data store or webhook: read from `app.NAME.role`, or inferred from its settings.
 
-use serde_json::{Value as Json, json};
-
+use super::app_records as keys;
 use crate::config::Reader;
 use crate::scenario::context::ReadContext;
 use crate::scenario::{Scenario, WorkloadRole};
@@ -9,7 +8,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::{RolloutKind, Spec};
 
 pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> Option<WorkloadRole> {
-    ctx.read_optional_and_record(reader, "role").choice(&WorkloadRole::roles_with_names())
+    ctx.read_and_record(reader, keys::ROLE).choice(&WorkloadRole::roles_with_names())
 }
 
 impl Scenario {
@@ -32,16 +31,6 @@ fn infer_workload_role(spec: &Spec, id: AppId) -> WorkloadRole {
     } else {
         WorkloadRole::Stateless
     }
-}
-
-pub(crate) fn workload_role_json_schema() -> Json {
-    json!({
-        "enum": WorkloadRole::roles_with_names().map(|(name, _)| name),
-        "description": "What the workload is for. It does not affect the simulation, but advice never adds replicas to \
-            a data-store, quorum-member or singleton. If omitted, a workload with a volume or a one-pod StatefulSet is \
-            a data-store, one pod with the Recreate strategy is a singleton, a webhook's backend is a webhook, a \
-            DaemonSet is an add-on, and any other workload is stateless.",
-    })
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
+use serde_json::{Value as Json, json};
+
 use crate::base::{IntOrPercent, Span};
 use crate::config::constructors::{count_setting, define_table, duration_setting, setting};
 use crate::config::{Setting, SettingKind, settings};
@@ -124,3 +126,10 @@ const ROLLOUT_IMAGE_SETTING: Setting = setting(
     "Image in the workload's first rollout: `good` behaves like the old image; `never-ready` never opens its port.",
     "rollproof's choice: a rollout uses a working image unless the scenario says otherwise",
 );
+
+/// The schema of `rollout`. The workload's `kind` selects one of the alternatives by its index.
+pub(super) fn rollout_schema() -> Json {
+    let tables = [DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE, DAEMON_SET_ROLLOUT_TABLE];
+    let [deployment, stateful_set, daemon_set] = tables.map(|table| table.schema());
+    json!({ "type": "object", "anyOf": [deployment, stateful_set, daemon_set, {}] })
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::network::UnparsedClientDnsKeys;
 use super::parsed::ParsedWorkload;
-use super::traffic_records::{self as keys, CLIENT_GROUP_TABLE, REQUEST_RATE_CYCLE_TABLE};
+use super::traffic_records::{self as keys, CLIENT_GROUP_TABLE};
 use crate::base::{Collect, Id, IdVec, Ratio};
 use crate::config::printed::printed_key;
 use crate::config::quantity::MAX_DURATION;
@@ -12,6 +12,7 @@ use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::pool::ParsedPool;
+use crate::scenario::settings::key::is_off;
 use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
 use crate::world::ids::{AppId, GroupId, PoolId};
 use crate::world::spec::{
@@ -77,12 +78,12 @@ fn read_client_group(
     mut reader: Reader<'_>,
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> ClientGroupSpec {
-    let from = reader.required("from");
-    let via = read_proxy_workload(ctx, &reader.optional("via"), scope);
+    let from = reader.get(keys::FROM);
+    let via = read_proxy_workload(ctx, &reader.get(keys::VIA), scope);
     let place = read_client_location(ctx, &from, via, scope).unwrap_or(ClientPlacement::Outside);
     let fields = TableValues::read(&CLIENT_GROUP_TABLE, &mut reader);
-    let steps = read_request_rate_steps(ctx, &reader.optional("steps"));
-    let wave = reader.optional("wave");
+    let steps = read_request_rate_steps(ctx, &reader.get(keys::STEPS));
+    let wave = reader.get(keys::WAVE);
     reader.finish();
     if via.is_some() && fields.get(keys::CONNECTIONS) == "stream" {
         let message = "`connections = \"stream\"` cannot be combined with `via`: proxied streams are not simulated";
@@ -149,7 +150,7 @@ fn read_proxy_workload(
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> Option<AppId> {
     let name = item.string()?;
-    ctx.resolved_toml.write_string("via", name);
+    ctx.resolved_toml.write_string(keys::VIA.name, name);
     let via = scope.resolve_workload_name(name, item, ctx.problems)?;
     if via == scope.app {
         item.error(code::VALUE, "`via` must name a different workload: a workload cannot proxy its own traffic");
@@ -168,7 +169,7 @@ fn read_client_location(
     scope: &ClientGroupReadContext<'_, '_>,
 ) -> Option<ClientPlacement> {
     let text = item.string()?;
-    ctx.resolved_toml.write_string("from", text);
+    ctx.resolved_toml.write_string(keys::FROM.name, text);
     let problems = ctx.problems;
     match text.split_once(':') {
         Some(("pool", name)) => {
@@ -206,8 +207,8 @@ fn read_client_location(
 fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<RateStep> {
     let mut steps: Vec<RateStep> = Vec::new();
     for mut reader in item.tables() {
-        let at = reader.required("at");
-        let (begin, rate) = (at.span(), reader.required("rps").rate());
+        let at = reader.get(keys::STEP_AT);
+        let (begin, rate) = (at.span(), reader.get(keys::STEP_RPS).rate());
         reader.finish();
         let (Some(begin), Some(rate)) = (begin, rate) else { continue };
         if steps.last().is_some_and(|last| last.at >= begin) {
@@ -218,17 +219,17 @@ fn read_request_rate_steps(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec<Ra
         }
         steps.push(RateStep { at: begin, rate });
     }
-    ctx.resolved_toml.write_key_if_set("steps", item);
+    ctx.resolved_toml.write_key_if_set(keys::STEPS.name, item);
     steps
 }
 
 fn read_request_rate_cycle(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<Wave> {
-    if !item.is_given() || item.is_keyword("none") {
+    if is_off(item) {
         let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
         ctx.resolved_toml.write_line(&format!("wave = \"none\"{comment}"));
         return None;
     }
-    let fields = TableValues::read_or_defaults(&REQUEST_RATE_CYCLE_TABLE, item);
+    let fields = TableValues::read_or_defaults(keys::WAVE.of, item);
     let wave = Wave { period: fields.get(keys::WAVE_PERIOD), amplitude: fields.get(keys::WAVE_AMPLITUDE) };
     ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
     (wave.amplitude > Ratio::ZERO).then_some(wave)

@@ -1,10 +1,14 @@
 //! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
+use serde_json::json;
+
+use super::network_records::{CLIENT_ADDRESS_CACHE_TABLE, DNS_QUERIES_TABLE};
 use crate::base::{Rate, Ratio, Span};
 use crate::config::constructors::{
     bool_setting, count_setting, define_table, duration_setting, interval_setting, setting,
 };
 use crate::config::{SettingKind, settings};
+use crate::scenario::settings::key::{Nested, Shape, keys, optional, required, table_or_none};
 use crate::scenario::settings::section::{Optional, TomlTableDefinition};
 
 /// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps`, `wave`, `dns_queries` and `address_cache`.
@@ -14,8 +18,25 @@ pub(crate) static CLIENT_GROUP_TABLE: TomlTableDefinition = TomlTableDefinition:
     CLIENT_GROUP_SETTINGS,
     &[CLIENT_DEFAULTS_CITATION],
 ))
-.with_optional_keys(&[&RETRY_BUDGET.setting]);
+.with_optional_keys(&[&RETRY_BUDGET.setting])
+.with_keys(&[CLIENT_GROUP_KEYS]);
 const CLIENT_DEFAULTS_CITATION: &str = "rollproof's choice: clients default to the simplest behaviour";
+keys! { pub(super) static CLIENT_GROUP_KEYS = [
+    FROM = required("from", Shape::Pattern("^(outside|(pool|app):[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$")).about(
+        "Where the clients run: on each node of a pool (pool:NAME), in each pod of a workload (app:NAME), or outside \
+         the cluster (outside).",
+    ),
+    VIA = optional("via", Shape::Text)
+        .about("The workload that requests pass through first, such as an ingress controller or a frontend."),
+    STEPS = optional("steps", Shape::Rows(STEP_KEYS)),
+    WAVE: Nested = table_or_none("wave", &REQUEST_RATE_CYCLE_TABLE),
+    DNS_QUERIES: Nested = table_or_none("dns_queries", &DNS_QUERIES_TABLE),
+    ADDRESS_CACHE: Nested = table_or_none("address_cache", &CLIENT_ADDRESS_CACHE_TABLE),
+]}
+keys! { pub(super) static STEP_KEYS = [
+    STEP_AT = required("at", Shape::Duration),
+    STEP_RPS = required("rps", Shape::Schema(|| json!({ "type": "number", "minimum": 0 }))),
+]}
 settings! { pub(super) static CLIENT_GROUP_SETTINGS = [
     CONNECTIONS: &str = setting(
         "connections",

@@ -5,18 +5,28 @@ use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
+use crate::scenario::settings::key::{Shape, keys, optional, required};
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
-/// The settings of `[[webhook]]`, except `name`, `app`, `rules`, `exempt` and `evictions`.
 pub(crate) static WEBHOOK_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "webhook",
     "An admission webhook that is served by the pods of a workload.",
     WEBHOOK_SETTINGS,
     &[WEBHOOK_DEFAULTS_CITATION],
-));
+))
+.with_keys(&[WEBHOOK_KEYS]);
 const WEBHOOK_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
+keys! { static WEBHOOK_KEYS = [
+    NAME = required("name", Shape::Label),
+    APP = required("app", Shape::Text),
+    RULES = required("rules", Shape::NonEmptyList(&Shape::Text))
+        .about("API operations and resources that the webhook intercepts, such as \"CREATE pods\"."),
+    EXEMPT = optional("exempt", Shape::List(&Shape::Text))
+        .about("Workloads that the webhook's namespaceSelector excludes."),
+    EVICTIONS = optional("evictions", Shape::Table(&super::operators::EVICTION_WEBHOOK_TOML_TABLE)),
+]}
 settings! { static WEBHOOK_SETTINGS = [
     TYPE: &str = setting(
         "type",
@@ -71,7 +81,7 @@ pub(crate) fn read_webhooks(
 ) -> (IdVec<WebhookId, WebhookSpec>, Vec<EvictionHook>) {
     let (mut webhooks, mut eviction_hooks) = (Vec::new(), Vec::new());
     for mut reader in item.tables() {
-        let evictions = reader.optional("evictions");
+        let evictions = reader.get(EVICTIONS);
         let Some(webhook) = read_webhook(ctx, reader, apps, &webhooks) else { continue };
         let id = WebhookId::from_index(webhooks.len());
         eviction_hooks.extend(super::operators::read_webhook_evictions_table(ctx, &evictions, id, &webhook, apps));
@@ -86,8 +96,8 @@ fn read_webhook(
     apps: &[ParsedWorkload<'_>],
     earlier_webhooks: &[WebhookSpec],
 ) -> Option<WebhookSpec> {
-    let (name_item, app_item) = (reader.required("name"), reader.required("app"));
-    let (rules_item, exempt_item) = (reader.required("rules"), reader.optional("exempt"));
+    let (name_item, app_item) = (reader.get(NAME), reader.get(APP));
+    let (rules_item, exempt_item) = (reader.get(RULES), reader.get(EXEMPT));
     let fields = TableValues::read_rejecting_unknown_keys(&WEBHOOK_TABLE, reader);
     let rules = rules_item.items().iter().filter_map(|item| parse_webhook_rule(ctx, item)).collect_vec();
     let of = |ctx: &ReadContext<'_>, item: &Item<'_>| {
@@ -102,10 +112,10 @@ fn read_webhook(
     }
     let app = of(ctx, &app_item)?;
     ctx.resolved_toml.write_table_header("[[webhook]]");
-    ctx.resolved_toml.write_string("name", &name);
-    ctx.resolved_toml.write_string("app", app_item.string().unwrap_or_default());
-    ctx.resolved_toml.write_key_if_set("rules", &rules_item);
-    ctx.resolved_toml.write_key_if_set("exempt", &exempt_item);
+    ctx.resolved_toml.write_string(NAME.name, &name);
+    ctx.resolved_toml.write_string(APP.name, app_item.string().unwrap_or_default());
+    ctx.resolved_toml.write_key_if_set(RULES.name, &rules_item);
+    ctx.resolved_toml.write_key_if_set(EXEMPT.name, &exempt_item);
     ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     Some(WebhookSpec {
         name,

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value as Json, json};
-
+use super::app_records as keys;
 use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedWorkload};
 use crate::base::{Id, Span};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
@@ -11,13 +10,13 @@ use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 
-const MAX_TIME_AT_RISK_TOML_KEY: &str = "max_exposed";
+const MAX_TIME_AT_RISK_TOML_KEY: &str = keys::MAX_EXPOSED.name;
 
 pub(crate) fn read_request_loss_risk_time_limit(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
 ) -> Option<MaxTimeAtRiskOfRequestLoss> {
-    let item = ctx.read_optional_and_record(reader, MAX_TIME_AT_RISK_TOML_KEY);
+    let item = ctx.read_and_record(reader, keys::MAX_EXPOSED);
     Some(MaxTimeAtRiskOfRequestLoss { max_duration: item.span()?, place: item.place() })
 }
 
@@ -47,14 +46,6 @@ pub(crate) fn loss_risk_limits_by_workload(
         limits.insert(AppId::from_index(index), limit.max_duration);
     }
     limits
-}
-
-pub(crate) fn request_loss_risk_time_limit_schema() -> Json {
-    json!({
-        "type": "string",
-        "description": "How long this workload may be at risk of dropping requests, such as \"60s\". Within that \
-            time its finding is accepted. Beyond it, all of its harm counts against `[objective]`.",
-    })
 }
 
 impl Scenario {

@@ -8,32 +8,32 @@ mod compile;
 mod nodes;
 mod pods;
 mod quota;
-pub(crate) mod schema;
 mod subnet;
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
 pub(in crate::scenario) use compile::{ParsedSchedulingConfig, compile_cluster_layout};
-pub(in crate::scenario) use nodes::ParsedNodeGroup;
-pub(in crate::scenario) use pods::ParsedPodPlacement;
-pub(in crate::scenario) use quota::read_quotas;
-pub(in crate::scenario) use subnet::read_subnets;
+pub(in crate::scenario) use nodes::{NODE_GROUP_KEYS, ParsedNodeGroup};
+pub(in crate::scenario) use pods::{PLACEMENT_KEYS, ParsedPodPlacement};
+pub(in crate::scenario) use quota::{QUOTA_KEYS, read_quotas};
+pub(in crate::scenario) use subnet::{SUBNET_KEYS, read_subnets};
 
 use crate::base::Collect;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code, nearest};
+use crate::scenario::settings::key::TableKey;
 
-/// A `Reader` that also records each optional key that it finds as a line of TOML.
+/// A `Reader` that also records each key that it finds as a line of TOML.
 struct TomlLineRecordingReader<'r, 'a> {
     reader: &'r mut Reader<'a>,
     toml_lines: Vec<String>,
 }
 
 impl<'a> TomlLineRecordingReader<'_, 'a> {
-    fn read_optional_and_record(&mut self, key: &'static str) -> Item<'a> {
-        let item = self.reader.optional(key);
-        self.toml_lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
+    fn read_and_record<T>(&mut self, key: TableKey<T>) -> Item<'a> {
+        let (name, item) = (key.name, self.reader.get(key));
+        self.toml_lines.extend(item.value().map(|value| format!("{name} = {}", printed_value(value))));
         item
     }
 }

@@ -6,11 +6,41 @@ use super::{NameReference, TomlLineRecordingReader, parse_string_or_array};
 use crate::base::{Collect, Version};
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
+use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
 
 /// The upper limits of one node's allocatable resources. Node pools have the same limits.
-pub(super) const MAX_NODE_CPU_MILLICORES: u64 = 1_000_000;
-pub(super) const MAX_NODE_MEMORY_MIB: u64 = 100_000_000;
-pub(super) const MAX_PODS_PER_NODE: u32 = 10_000;
+const MAX_NODE_CPU_MILLICORES: u64 = 1_000_000;
+const MAX_NODE_MEMORY_MIB: u64 = 100_000_000;
+const MAX_PODS_PER_NODE: u32 = 10_000;
+
+keys! { pub(in crate::scenario) static NODE_GROUP_KEYS = [
+    LABELS = optional("labels", Shape::Map(&Shape::Text)).about("Labels of every node in the group."),
+    TAINTS = optional("taints", Shape::TextOrList)
+        .about("Taints of every node in the group, each written as key=value:Effect."),
+    NODES = optional("nodes", Shape::Rows(NODE_KEYS)).about(
+        "The nodes that exist before the upgrade. If they name their zones, new nodes launch in those zones, with the \
+         labels that the listed nodes of that zone share.",
+    ),
+]}
+keys! { static NODE_KEYS = [
+    NAME = required("name", Shape::Text).about("The node's name, and its kubernetes.io/hostname label."),
+    ZONE = optional("zone", Shape::Text).about("The node's topology.kubernetes.io/zone label."),
+    NODE_LABELS = optional("labels", Shape::Map(&Shape::Text))
+        .about("Labels that the node has in addition to those of its group."),
+    NODE_TAINTS = optional("taints", Shape::TextOrList)
+        .about("Taints that the node has in addition to those of its group."),
+    CPU = optional("cpu", Shape::Quantity(MAX_NODE_CPU_MILLICORES))
+        .about("The node's allocatable CPU, if it differs from its group's."),
+    MEMORY = optional("memory", Shape::Quantity(MAX_NODE_MEMORY_MIB))
+        .about("The node's allocatable memory, if it differs from its group's."),
+    MAX_PODS = optional("max_pods", Shape::AtMost(MAX_PODS_PER_NODE as u64))
+        .about("The node's pod limit, if it differs from its group's."),
+    VERSION = optional("version", Shape::Version)
+        .about("The node's kubelet version, if it differs from cluster.version.from."),
+    CORDONED: bool = flag("cordoned", false).about("Whether the node starts out cordoned."),
+    DO_NOT_DISRUPT: bool = flag("do_not_disrupt", false)
+        .about("Whether Karpenter drift skips the node (karpenter.sh/do-not-disrupt)."),
+]}
 
 pub(super) type Labels = BTreeMap<String, String>;
 
@@ -44,10 +74,10 @@ pub(super) struct ParsedNode {
 impl ParsedNodeGroup {
     pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> ParsedNodeGroup {
         let mut keys = TomlLineRecordingReader { reader, toml_lines: Vec::new() };
-        let labels = read_labels(&keys.read_optional_and_record("labels"));
-        let taints = keys.read_optional_and_record("taints");
+        let labels = read_labels(&keys.read_and_record(LABELS));
+        let taints = keys.read_and_record(TAINTS);
         let taints = taints.is_given().then(|| parse_string_or_array(&taints));
-        let listed = keys.read_optional_and_record("nodes");
+        let listed = keys.read_and_record(NODES);
         let tables = match listed.value().map(|value| &value.kind) {
             Some(ValueKind::Integer(_)) => listed.report_invalid(
                 "this key lists individual nodes; set their number with `count`, or `replicas` for the control plane",
@@ -65,16 +95,15 @@ fn read_labels(item: &Item<'_>) -> Labels {
 }
 
 fn read_node(mut reader: Reader<'_>) -> Option<ParsedNode> {
-    let name = NameReference::read(&reader.required("name"));
-    let zone = reader.optional("zone").string().map(str::to_owned);
-    let (labels, taints) = (read_labels(&reader.optional("labels")), parse_string_or_array(&reader.optional("taints")));
-    let cpu = reader.optional("cpu").resource(Resource::Cpu, 0..=MAX_NODE_CPU_MILLICORES, 0).map(|cpu| cpu as u32);
-    let memory =
-        reader.optional("memory").resource(Resource::Memory, 0..=MAX_NODE_MEMORY_MIB, 0).map(|memory| memory as u32);
-    let max_pods = reader.optional("max_pods").u32(0..=MAX_PODS_PER_NODE);
-    let version = reader.optional("version").version();
-    let cordoned = reader.optional("cordoned").bool().unwrap_or(false);
-    let do_not_disrupt = reader.optional("do_not_disrupt").bool().unwrap_or(false);
+    let name = NameReference::read(&reader.get(NAME));
+    let zone = reader.get(ZONE).string().map(str::to_owned);
+    let (labels, taints) = (read_labels(&reader.get(NODE_LABELS)), parse_string_or_array(&reader.get(NODE_TAINTS)));
+    let cpu = reader.get(CPU).resource(Resource::Cpu, 0..=MAX_NODE_CPU_MILLICORES, 0).map(|cpu| cpu as u32);
+    let memory = reader.get(MEMORY).resource(Resource::Memory, 0..=MAX_NODE_MEMORY_MIB, 0).map(|memory| memory as u32);
+    let max_pods = reader.get(MAX_PODS).u32(0..=MAX_PODS_PER_NODE);
+    let version = reader.get(VERSION).version();
+    let cordoned = reader.flag(CORDONED);
+    let do_not_disrupt = reader.flag(DO_NOT_DISRUPT);
     reader.finish();
     Some(ParsedNode { name: name?, zone, labels, taints, cpu, memory, max_pods, version, cordoned, do_not_disrupt })
 }

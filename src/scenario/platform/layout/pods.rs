@@ -1,14 +1,18 @@
 //! Reads a workload's scheduling constraints and initial pods.
 
+use serde_json::{Map, Value as Json, json};
+
 use super::{NameReference, TomlLineRecordingReader, parse_string_or_array};
 use crate::base::Collect;
 use crate::config::selector::Selector;
 use crate::config::taint::Toleration;
 use crate::config::{InputLocation, Item, Reader, code};
+use crate::scenario::settings::json_schema::object_schema;
+use crate::scenario::settings::key::{Shape, flag, keys, names, optional, required};
 use crate::world::spec::{DoNotDisrupt, PodHealth};
 
 /// The values of a pod's `state`. `None` is a pod that is not scheduled.
-pub(super) const POD_STATES_BY_NAME: [(&str, Option<PodHealth>); 4] = [
+const POD_STATES_BY_NAME: [(&str, Option<PodHealth>); 4] = [
     ("ready", Some(PodHealth::Ready)),
     ("unready", Some(PodHealth::Unready)),
     ("not-starting", Some(PodHealth::NotStarting)),
@@ -16,7 +20,82 @@ pub(super) const POD_STATES_BY_NAME: [(&str, Option<PodHealth>); 4] = [
 ];
 
 /// The values of `node_taints_policy` and `node_affinity_policy`.
-pub(super) const NODE_INCLUSION_POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
+const NODE_INCLUSION_POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
+
+keys! { pub(in crate::scenario) static PLACEMENT_KEYS = [
+    PODS = optional("pods", Shape::List(&Shape::Schema(initial_pod_schema))).about(
+        "The pods that exist before the upgrade, by ordinal for a StatefulSet. A node name stands for a Ready pod on \
+         that node. The scheduler places any remaining replicas.",
+    ),
+    BACKOFF_LIMIT = optional("backoff_limit", Shape::AtLeast(0)).about(
+        "For a Job, how many of its pods may be evicted or fail. After one more, the Job fails and creates no pods. \
+         By default there is no limit.",
+    ),
+    NODE_SELECTOR = optional("node_selector", Shape::TextOrList).about(
+        "Label selectors in kubectl syntax, such as \"disk=ssd,arch in (amd64,arm64)\". A node must match one of them \
+         (nodeSelector and required node affinity).",
+    ),
+    TOLERATIONS = optional("tolerations", Shape::TextOrList).about(
+        "Taints that the pods tolerate, each written as key=value:Effect. Omit the value or the effect to match any; \
+         \"*\" tolerates every taint.",
+    ),
+    HOST_PORTS = optional("host_ports", Shape::List(&Shape::Text))
+        .about("Host ports of the pods, such as \"80/TCP\". Two pods with the same entry cannot share a node."),
+    PREEMPTS: bool = flag("preempts", true)
+        .about("Whether a Pending pod may preempt pods of lower priority. False is preemptionPolicy: Never."),
+    DO_NOT_DISRUPT = optional("do_not_disrupt", BOOL_OR_TEXT).default("false").about(
+        "Keeps Karpenter from evicting the pods (karpenter.sh/do-not-disrupt): true, or a duration that counts from \
+         each pod's creation.",
+    ),
+    SAFE_TO_EVICT = optional("safe_to_evict", Shape::Bool).about(
+        "The annotation cluster-autoscaler.kubernetes.io/safe-to-evict. If false, the cluster autoscaler does not \
+         remove the pods' nodes, and GKE Autopilot keeps a pod for 7 days.",
+    ),
+    POD_AFFINITY = optional("pod_affinity", Shape::Rows(TERM_KEYS))
+        .about("Required pod affinity: the pod needs a domain that has a matching pod."),
+    POD_ANTI_AFFINITY = optional("pod_anti_affinity", Shape::Rows(TERM_KEYS))
+        .about("Required pod anti-affinity: matching pods cannot share the pod's domain."),
+    TOPOLOGY_SPREAD = optional("topology_spread", Shape::List(&Shape::Schema(spread_schema)))
+        .about("Topology spread constraints with DoNotSchedule."),
+]}
+keys! { static TERM_KEYS = [
+    APPS = required("apps", Shape::List(&Shape::Text))
+        .about("The workloads whose pods this affinity rule or topology spread constraint counts."),
+    TOPOLOGY = required("topology", Shape::Text)
+        .about("The node label that defines the topology domains (topologyKey)."),
+]}
+keys! { static SPREAD_KEYS = [
+    MAX_SKEW = optional("max_skew", Shape::AtLeast(1)).default("1")
+        .about("The largest allowed difference in pod count between domains (maxSkew)."),
+    MIN_DOMAINS = optional("min_domains", Shape::AtLeast(1)).default("1").about(
+        "With fewer topology domains than this, the spread constraint treats the minimum pod count as 0 (minDomains).",
+    ),
+    NODE_TAINTS_POLICY = optional("node_taints_policy", POLICY).default("\"Ignore\"").about(
+        "With Honor, the topology spread constraint ignores nodes that have an untolerated taint (nodeTaintsPolicy).",
+    ),
+    NODE_AFFINITY_POLICY = optional("node_affinity_policy", POLICY).default("\"Honor\"").about(
+        "With Honor, the topology spread constraint ignores nodes that node_selector excludes (nodeAffinityPolicy).",
+    ),
+]}
+keys! { static INITIAL_POD_KEYS = [
+    NODE = optional("node", Shape::Text).about("The pod's node. If omitted, the scheduler chooses one."),
+    STATE = optional("state", Shape::Choice(|| names(&POD_STATES_BY_NAME))).default("\"ready\"").about(
+        "The pod's state: unready is Running but never Ready, not-starting is scheduled but never Running, and \
+         pending is not scheduled. The replacement of an unready or not-starting pod is in the same state. A pending \
+         pod that the simulated scheduler could place is treated as not-starting.",
+    ),
+]}
+const POLICY: Shape = Shape::Choice(|| names(&NODE_INCLUSION_POLICIES));
+const BOOL_OR_TEXT: Shape = Shape::Schema(|| json!({ "type": ["boolean", "string"] }));
+
+fn spread_schema() -> Json {
+    object_schema(Map::new(), &[TERM_KEYS, SPREAD_KEYS].concat())
+}
+
+fn initial_pod_schema() -> Json {
+    let keys = &Shape::Keys(INITIAL_POD_KEYS).schema()["properties"];
+    json!({ "type": ["string", "object"], "properties": keys, "additionalProperties": false })
+}
 
 /// A workload's scheduling constraints and initial pods, with names not yet resolved.
 #[derive(Clone, Debug)]
@@ -66,19 +145,19 @@ impl ParsedPodPlacement {
         let mut keys = TomlLineRecordingReader { reader, toml_lines: Vec::new() };
         let terms = |item: Item<'_>| item.tables().into_iter().map(read_affinity_term_table).collect_vec();
         let spreads = |item: Item<'_>| item.tables().into_iter().map(read_spread_constraint).collect_vec();
-        let pods = keys.read_optional_and_record("pods");
-        let backoff_limit = keys.read_optional_and_record("backoff_limit");
+        let pods = keys.read_and_record(PODS);
+        let backoff_limit = keys.read_and_record(BACKOFF_LIMIT);
         ParsedPodPlacement {
-            node_selector: parse_string_or_array(&keys.read_optional_and_record("node_selector")),
-            tolerations: parse_string_or_array(&keys.read_optional_and_record("tolerations")),
-            host_ports: keys.read_optional_and_record("host_ports").owned_strings(),
-            preempts: keys.read_optional_and_record("preempts").bool().unwrap_or(true),
-            do_not_disrupt: read_do_not_disrupt(&keys.read_optional_and_record("do_not_disrupt")),
-            safe_to_evict: keys.read_optional_and_record("safe_to_evict").bool(),
+            node_selector: parse_string_or_array(&keys.read_and_record(NODE_SELECTOR)),
+            tolerations: parse_string_or_array(&keys.read_and_record(TOLERATIONS)),
+            host_ports: keys.read_and_record(HOST_PORTS).owned_strings(),
+            preempts: keys.read_and_record(PREEMPTS).bool().unwrap_or(PREEMPTS.of),
+            do_not_disrupt: read_do_not_disrupt(&keys.read_and_record(DO_NOT_DISRUPT)),
+            safe_to_evict: keys.read_and_record(SAFE_TO_EVICT).bool(),
             backoff_limit: backoff_limit.u32(0..=u32::MAX).map(|limit| (limit, backoff_limit.place())),
-            affinity: terms(keys.read_optional_and_record("pod_affinity")),
-            anti_affinity: terms(keys.read_optional_and_record("pod_anti_affinity")),
-            spreads: spreads(keys.read_optional_and_record("topology_spread")),
+            affinity: terms(keys.read_and_record(POD_AFFINITY)),
+            anti_affinity: terms(keys.read_and_record(POD_ANTI_AFFINITY)),
+            spreads: spreads(keys.read_and_record(TOPOLOGY_SPREAD)),
             pods: pods.items().iter().filter_map(read_initial_pod).collect_vec(),
             pods_location: pods.place(),
             toml_lines: keys.toml_lines,
@@ -95,8 +174,8 @@ fn read_do_not_disrupt(item: &Item<'_>) -> Option<DoNotDisrupt> {
 }
 
 fn read_topology_term(reader: &mut Reader<'_>) -> ParsedTopologyTerm {
-    let apps = reader.required("apps").items().iter().filter_map(NameReference::read).collect_vec();
-    ParsedTopologyTerm { apps, topology: reader.required("topology").string().unwrap_or_default().to_owned() }
+    let apps = reader.get(APPS).items().iter().filter_map(NameReference::read).collect_vec();
+    ParsedTopologyTerm { apps, topology: reader.get(TOPOLOGY).string().unwrap_or_default().to_owned() }
 }
 
 fn read_affinity_term_table(mut reader: Reader<'_>) -> ParsedTopologyTerm {
@@ -109,10 +188,10 @@ fn read_affinity_term_table(mut reader: Reader<'_>) -> ParsedTopologyTerm {
 fn read_spread_constraint(mut reader: Reader<'_>) -> ParsedSpreadConstraint {
     let spread = ParsedSpreadConstraint {
         term: read_topology_term(&mut reader),
-        max_skew: reader.optional("max_skew").u32(1..=u32::MAX).unwrap_or(1),
-        min_domains: reader.optional("min_domains").u32(1..=u32::MAX).unwrap_or(1),
-        honors_taints: reader.optional("node_taints_policy").choice(&NODE_INCLUSION_POLICIES).unwrap_or(false),
-        honors_affinity: reader.optional("node_affinity_policy").choice(&NODE_INCLUSION_POLICIES).unwrap_or(true),
+        max_skew: reader.get(MAX_SKEW).u32(1..=u32::MAX).unwrap_or(1),
+        min_domains: reader.get(MIN_DOMAINS).u32(1..=u32::MAX).unwrap_or(1),
+        honors_taints: reader.get(NODE_TAINTS_POLICY).choice(&NODE_INCLUSION_POLICIES).unwrap_or(false),
+        honors_affinity: reader.get(NODE_AFFINITY_POLICY).choice(&NODE_INCLUSION_POLICIES).unwrap_or(true),
     };
     reader.finish();
     spread
@@ -124,8 +203,8 @@ fn read_initial_pod(item: &Item<'_>) -> Option<ParsedInitialPod> {
         return Some(ParsedInitialPod { node: NameReference::read(item), health: PodHealth::Ready, is_pending: false });
     }
     let mut reader = item.table()?;
-    let state = reader.optional("state").choice(&POD_STATES_BY_NAME).unwrap_or(Some(PodHealth::Ready));
-    let node = reader.optional("node");
+    let state = reader.get(STATE).choice(&POD_STATES_BY_NAME).unwrap_or(Some(PodHealth::Ready));
+    let node = reader.get(NODE);
     if state.is_none() && node.is_given() {
         node.error(code::VALUE, "a pod with `state = \"pending\"` is not scheduled, so it cannot have a `node`");
     }
