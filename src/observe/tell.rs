@@ -316,6 +316,14 @@ pub(crate) fn describe_trace_record(record: &Record, names: &DisplayNames) -> St
     format!("{} {}", record.at, fact(&record.fact, names))
 }
 
+/// Reverses [`describe_trace_record`]: returns a line's time in seconds and its text, or `None` if it has no time. The
+/// released results hold a causal chain only as such lines, and other programs can build them.
+pub(crate) fn split_time(line: &str) -> Option<(f64, &str)> {
+    let (at, text) = line.trim_start().split_once(" s ")?;
+    let seconds = at.parse().ok()?;
+    at.bytes().all(|b| b.is_ascii_digit() || b == b'.').then_some((seconds, text))
+}
+
 /// Returns the causal chain of the first trace event that matches `wanted`, one line per event, root cause first.
 pub fn chain(trace: &Trace, wanted: impl Fn(&Record) -> bool) -> Vec<String> {
     trace.records.iter().position(wanted).map(|last| causal_chain_at(trace, last)).unwrap_or_default()

@@ -33,8 +33,14 @@ pub struct DisplayNames {
 }
 
 impl DisplayNames {
+    /// The name of a client group. The public functions that take only a [`Trace`] have no other way to learn a group's
+    /// workloads, so [`Self::backend_and_proxy_workloads`] must be able to reverse this. All parts are DNS labels.
+    pub(crate) fn group_name(backend: &str, group: &str, proxy: Option<&str>) -> String {
+        proxy.map_or_else(|| format!("{backend}/{group}"), |proxy| format!("{backend}/{group} via {proxy}"))
+    }
+
     /// Returns the workload that answers a client group's requests, and the workload that the clients connect to (such
-    /// as an ingress controller). Parses the group's name: `BACKEND/GROUP` or `BACKEND/GROUP via PROXY`.
+    /// as an ingress controller).
     pub(super) fn backend_and_proxy_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
         let (backend, rest) = self.groups.get(group)?.split_once('/')?;
         let entry = rest.split_once(" via ").map_or(backend, |(_, entry)| entry);
@@ -84,5 +90,20 @@ impl Trace {
         let start = found.map_or(self.records.len(), |found| self.by_event[found] as usize);
         let own = self.records[start..].iter().take_while(move |record| record.event == event);
         own.enumerate().map(move |(offset, record)| (start + offset, record))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_name_identifies_its_backend_and_proxy() {
+        let groups = [None, Some("ingress")].map(|proxy| DisplayNames::group_name("web", "via", proxy));
+        let apps = ["ingress", "web"].map(str::to_owned);
+        let names =
+            DisplayNames { apps: IdVec::from_iter(apps), groups: IdVec::from_iter(groups), ..Default::default() };
+        assert_eq!(names.backend_and_proxy_workloads(GroupId(0)), Some([AppId(1), AppId(1)]));
+        assert_eq!(names.backend_and_proxy_workloads(GroupId(1)), Some([AppId(1), AppId(0)]));
     }
 }

@@ -101,7 +101,7 @@ fn causal_chain(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
 
 fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> CausalStep {
     let record = &trace.records[record_index];
-    let text = format!("{} {}", record.at, tell::fact(&record.fact, &trace.names));
+    let text = tell::describe_trace_record(record, &trace.names);
     CausalStep { depth, text, reference: reference(&record.fact) }
 }
 

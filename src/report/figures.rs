@@ -4,6 +4,7 @@ use crate::base::words::seconds_to_rounded_millis;
 pub use crate::base::words::{
     counted, format_count, format_count as count, format_duration, format_duration as length, listed,
 };
+use crate::observe::tell::split_time;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
 pub use self::{reformat_timestamp as timed, rough_duration as about};
@@ -28,12 +29,8 @@ pub fn instant(seconds: f64) -> String {
 
 /// Reformats the timestamp of a causal chain line: `600.011 s web-1 is evicted` becomes `10:00.011 web-1 is evicted`.
 pub fn reformat_timestamp(line: &str) -> String {
-    let words = line.trim_start();
-    let is_moment = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
-    match words.split_once(" s ").filter(|(at, _)| is_moment(at)).map(|(at, what)| (at.parse::<f64>(), what)) {
-        Some((Ok(at), what)) => format!("{}{} {what}", &line[..line.len() - words.len()], instant(at)),
-        Some((Err(_), _)) | None => line.to_owned(),
-    }
+    let indent = &line[..line.len() - line.trim_start().len()];
+    split_time(line).map_or_else(|| line.to_owned(), |(at, text)| format!("{indent}{} {text}", instant(at)))
 }
 
 /// Formats a duration in at most seven characters: `0.4s`, `12s`, `4m07s`, `2h05m`.

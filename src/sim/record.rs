@@ -111,8 +111,8 @@ fn trace_display_names(world: &World) -> DisplayNames {
     let nodes: IdVec<NodeId, String> = instances.iter().map(|instance| instance.label.clone()).collect();
     let pods: IdVec<PodId, String> = store.pods().ids().map(|pod| store.pod_label(pod, spec)).collect();
     let group = |group: &crate::world::spec::ClientGroupSpec| {
-        let name = format!("{}/{}", spec.apps[group.app].name, group.name);
-        group.via.map_or(name.clone(), |via| format!("{name} via {}", spec.apps[via].name))
+        let proxy = group.via.map(|via| spec.apps[via].name.as_str());
+        DisplayNames::group_name(&spec.apps[group.app].name, &group.name, proxy)
     };
     debug_assert!(pods.len() <= u32::MAX as usize && nodes.len() == instances.ids().count());
     DisplayNames {

@@ -272,5 +272,5 @@ fn trace_lines_around_time(finished: &FinishedRun, time_secs: f64) -> Vec<String
     let (before, after): (Vec<&Record>, Vec<&Record>) = records.partition(|record| record.at.secs_f64() <= time_secs);
     let before = &before[before.len().saturating_sub(TRACE_LINES_BEFORE_VIOLATION)..];
     let shown = before.iter().chain(after.iter().take(TRACE_LINES_AFTER_VIOLATION));
-    shown.map(|record| format!("{} {}", record.at, tell::fact(&record.fact, &trace.names))).collect_vec()
+    shown.map(|record| tell::describe_trace_record(record, &trace.names)).collect_vec()
 }

@@ -11,6 +11,7 @@ use super::super::safe::escaped;
 use super::changes::{self, round_to_microseconds, upgrade_phase_index};
 use super::{events, findings};
 use crate::base::{Collect, DynSort, Id};
+use crate::observe::tell::split_time;
 use crate::observe::trace::Trace;
 use crate::report::charts::palette;
 use crate::report::history::lanes::{LaneKind, TimelineLane, build_timeline_lanes, pool_name, timeline_start_secs};
@@ -182,11 +183,8 @@ pub(super) fn escape_control_chars(text: &str) -> String {
 
 /// Parses lines such as `600.011 s web-1 is evicted`. A line without a timestamp gets the time `fallback`, in seconds.
 pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalChainStepJsonTuple> {
-    let step = |line: &String| match line.split_once(" s ").map(|(at, words)| (at.trim().parse::<f64>(), words)) {
-        Some((Ok(at), words)) => (at, escape_control_chars(words), -1),
-        Some((Err(_), _)) | None => (fallback, escape_control_chars(line), -1),
-    };
-    chain.iter().map(step).collect_vec()
+    let steps = chain.iter().map(|line| split_time(line).unwrap_or((fallback, line)));
+    steps.map(|(at, text)| (at, escape_control_chars(text), -1)).collect_vec()
 }
 
 fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> HtmlReplayVerdictReason {
