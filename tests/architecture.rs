@@ -173,6 +173,20 @@ fn faults_and_strategies_do_not_import_their_catalogue() {
 }
 
 #[test]
+fn settings_are_read_through_their_handles() {
+    let files = read_source_files();
+    for (path, text) in files.iter().filter(|(path, _)| !is_test_file(path, &files) && !path.starts_with("config")) {
+        for line in without_inline_test_module(text).lines().filter(|line| !line.trim_start().starts_with("//")) {
+            for getter in
+                ["span", "count", "int_or_percent", "flag", "text", "names", "choice", "ratio", "rate", "dist"]
+            {
+                assert!(!line.contains(&format!("values.{getter}(\"")), "{}: use `get`: {line}", path.display());
+            }
+        }
+    }
+}
+
+#[test]
 fn functions_stay_within_the_line_limit() {
     let mut wrong = Vec::new();
     for (path, text) in read_source_files() {

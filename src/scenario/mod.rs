@@ -1,8 +1,8 @@
 //! Scenario parsing and validation: turns TOML into a valid [`Scenario`], or into [`ScenarioError`] with every problem.
 //!
-//! The settings of each table are defined once (`*_records.rs`). The table's parser, its part of the JSON Schema and
-//! its part of [`resolved`] are derived from that definition. The other files convert the parsed values into a
-//! [`Spec`](crate::world::spec::Spec) and reject inconsistent settings.
+//! The keys of each table are declared once, with `settings!` and `keys!`. The parser reads them through those
+//! declarations, from which the JSON Schema and [`resolved`] are derived. It converts the values into a
+//! [`Spec`](crate::world::spec::Spec) and rejects inconsistent settings.
 
 mod accepted;
 mod added_workloads;
