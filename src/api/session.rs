@@ -142,7 +142,9 @@ impl Session {
             let mut longer = format!("{text}{}", &input[statement]);
             let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
             for _ in 0..MAX_TIMEOUT_FLAGS_ADDED_PER_STATEMENT {
-                let Some((at, flag)) = trial.where_to_insert_timeout_flag() else { break };
+                // A function that was defined earlier must stay as it is, because it may have run.
+                let place = trial.where_to_insert_timeout_flag().filter(|(at, _)| *at >= text.len());
+                let Some((at, flag)) = place else { break };
                 longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
                 (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);
             }
@@ -186,7 +188,7 @@ impl Session {
     /// Records that the session's runbook has changed in any other way.
     fn restart(&mut self) {
         self.checkpoint = Checkpoint::default();
-        self.accept(&Runbook::parse(&self.runbook()));
+        self.accept(&Runbook::parse_for(&self.runbook(), Some((&self.cluster.spec, &self.cluster.ext.layout))));
     }
 
     /// The commands so far, as a runbook.

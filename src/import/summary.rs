@@ -131,6 +131,14 @@ impl Imported {
         })
     }
 
+    /// Whether neither the input nor an option gives the current or the target version.
+    #[cfg(feature = "cli")]
+    pub(crate) fn assumes_versions(&self) -> bool {
+        let cluster = self.tables.iter().find(|table| matches!(table.header, super::output::tables::Header::Cluster));
+        let origin = |key| Some(&cluster?.find_line_by_key(key)?.origin);
+        ["version.from", "version.to"].into_iter().all(|key| matches!(origin(key), Some(Origin::Guessed(_))))
+    }
+
     fn line_with(&self, values: &str) -> String {
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
         let skipped = match self.skipped.len() {

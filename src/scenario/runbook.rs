@@ -115,7 +115,7 @@ pub(in crate::scenario) fn parse_runbook_and_add_faults(
     }
     let file = parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
     let text = parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
-    let runbook = Runbook::parse(text);
+    let runbook = Runbook::parse_for(text, (!problems.has_errors()).then_some((&parts.spec, &parts.ext.layout)));
     let syntax = runbook.errors.iter().map(|error| {
         (error.line, Diagnostic::error(code::VALUE, &error.message, InputLocation::Nowhere).help(&error.help))
     });

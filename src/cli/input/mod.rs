@@ -2,6 +2,7 @@
 
 pub(super) mod lab_folder;
 pub(super) mod manifests;
+pub(super) mod markdown;
 pub(super) mod runbook;
 pub(super) mod source;
 pub(super) mod stdin;

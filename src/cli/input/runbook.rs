@@ -7,6 +7,7 @@ use rollproof::lab::LAB_ID_FILE;
 use rollproof::scenario::{RunbookFile, Scenario, shipped};
 use rollproof::strategy::runbook::Runbook;
 
+use super::markdown;
 use crate::cli::exit::Failure;
 
 /// Words that start a line of a runbook, and no unindented line of a data file.
@@ -24,8 +25,13 @@ pub(crate) fn read_runbook_from_file_or_builtin(path: &Path) -> Result<RunbookFi
         let text = render_wrapped(&sources, &problems);
         return Err(Failure::InvalidScenario { text, problems: records(&sources, &problems) });
     };
-    let file = RunbookFile { name: path.to_string_lossy().into_owned(), text: sources.text(id).to_owned() };
-    if !looks_like_script(path, &file.text) && !Runbook::parse(&file.text).errors.is_empty() {
+    let mut file = RunbookFile { name: path.to_string_lossy().into_owned(), text: sources.text(id).to_owned() };
+    if markdown::is_markdown(path) {
+        file.text = markdown::commands(&file.text).map_err(|line| {
+            let message = format!("{}:{line}: this command would not be simulated", escaped(&file.name));
+            Failure::with_help(&message, "move it into a ```sh block, after `$ ` if that has prompts, or reword it")
+        })?;
+    } else if !looks_like_script(path, &file.text) && !Runbook::parse(&file.text).errors.is_empty() {
         let message = format!("{} is not a runbook: it has no command such as `kubectl`", escaped(&file.name));
         return Err(Failure::with_help(&message, "pass a shell script; see `rollproof guide runbooks`"));
     }

@@ -182,12 +182,24 @@ impl ScenarioSource {
                 Failure::InvalidScenario { text, problems: refused.records() }
             })
         };
-        let scenario = read(&overrides)?;
+        let mut scenario = read(&overrides)?;
+        if self.keeps_version(&scenario, scenario_args) {
+            overrides.push(format!("cluster.version.to=\"{}\"", scenario.spec.control_plane.from));
+            scenario = read(&overrides)?;
+        }
         runbook.iter().try_for_each(|file| super::runbook::check_not_empty(file, &scenario))?;
         match scenario_args.load {
             Some(times) => read(&[overrides, scenario::scaled_load_overrides(&scenario, times)].concat()),
             None => Ok(scenario),
         }
+    }
+
+    /// Whether the target version is only an assumption, which the scenario's runbook contradicts.
+    fn keeps_version(&self, scenario: &Scenario, scenario_args: &ScenarioArgs) -> bool {
+        let sets_version = |setting: &String| setting.starts_with("cluster") && setting.contains("version");
+        self.as_manifests().is_some_and(|manifests| manifests.imported.assumes_versions())
+            && !scenario_args.overrides.iter().any(sets_version)
+            && scenario.runbook().is_some_and(|runbook| !runbook.upgrades())
     }
 
     /// A `help:` line for a scenario path that is missing or is a directory. Empty otherwise.

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::base::{Id, Version};
-use crate::world::ids::{MasterId, NodeId};
+use crate::world::ids::{MasterId, NodeId, PoolId};
 use crate::world::messages::{ControlPlaneProcess, ReportedState};
+use crate::world::spec::{ClusterLayout, Spec};
 
 /// The namespace of a command without `-n`, and of a workload that was not imported from Kubernetes manifests.
 pub(super) const DEFAULT_NAMESPACE: &str = "default";
@@ -47,10 +48,11 @@ impl NodeNameIndex {
 /// Whether `kubectl get nodes` lists this node. It omits the nodes of a managed control plane, and node pools that
 /// exist only to host the simulation's load generators.
 pub(super) fn is_listed_by_kubectl(node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
-    match cluster_view.instance(node).pool {
-        Some(pool) => cluster_view.store().layout().is_visible_to_scheduler(cluster_view.spec, Some(pool)),
-        None => !cluster_view.spec.control_plane.managed,
-    }
+    is_listed_group(cluster_view.instance(node).pool, cluster_view.spec, cluster_view.store().layout())
+}
+
+pub(super) fn is_listed_group(pool: Option<PoolId>, spec: &Spec, layout: &ClusterLayout) -> bool {
+    if pool.is_some() { layout.is_visible_to_scheduler(spec, pool) } else { !spec.control_plane.managed }
 }
 
 pub(super) fn node_name<'r>(node: NodeId, cluster_view: &ReportedState<'r>) -> &'r str {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::cluster::{DEFAULT_NAMESPACE, WorkloadName, node_name};
 use super::side_effects::RunbookCommandSideEffects;
+use super::tools::filters::{self, Filter};
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
 use crate::engine::Dist;
 use crate::strategy::drain::DrainSettings;
@@ -130,6 +131,16 @@ pub(super) fn running_command_as_start_result(running_command: impl RunningComma
     Ok(Some(Box::new(running_command)))
 }
 
+/// Aligns the columns as kubectl does.
+pub(super) fn format_table(rows: &[Vec<String>]) -> impl Iterator<Item = String> {
+    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
+    let widths = (0..).map_while(width).map(|width| width + TABLE_COLUMN_GAP_SPACES).collect_vec();
+    rows.iter().map(move |row| {
+        let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
+        cells.trim_end().to_owned()
+    })
+}
+
 /// The inputs and outputs of one call to a running runbook command.
 pub(super) struct CommandContext<'c, 'a, 'r> {
     pub(super) turn: &'c mut ActorTurn<'a, 'r>,
@@ -149,12 +160,23 @@ impl CommandContext<'_, '_, '_> {
     }
 
     pub(super) fn print_table(&mut self, rows: &[Vec<String>]) {
-        let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-        let widths = (0..).map_while(width).map(|width| width + TABLE_COLUMN_GAP_SPACES).collect_vec();
-        for row in rows {
-            let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
-            self.print(cells.trim_end());
+        format_table(rows).for_each(|line| self.print(line));
+    }
+
+    /// Pipes the output of a command that has succeeded through `filters`.
+    pub(super) fn filter_output(&mut self, filters: &[Filter]) -> CommandExitResult {
+        if filters.iter().all(Filter::is_tee) {
+            return Ok(());
         }
+        if self.output.len() > MAX_COMMAND_OUTPUT_BYTES {
+            let error = CommandError::not_simulated("the output is too long to filter");
+            return Err(error.with_suggested_fix("select fewer objects, or remove the pipe"));
+        }
+        let filtered = filters::apply(filters, self.output);
+        *self.output = Arc::new(filtered.text);
+        let no_match =
+            || CommandError::new("grep: no line matches").with_suggested_fix("append `|| true` if that is fine");
+        if filtered.has_failed { Err(no_match()) } else { Ok(()) }
     }
 
     /// Fails as kubectl does if the API server does not respond.

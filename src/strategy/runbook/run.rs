@@ -205,7 +205,7 @@ impl RunbookRun {
         let entry = &mut self.log[log_index];
         let mut context =
             CommandContext { turn, config: &self.config, state: &mut self.state, log_index, output: &mut entry.output };
-        let exit = self.step_progress.advance(step, &mut context)?;
+        let exit = self.step_progress.advance(step, &mut context)?.and_then(|()| context.filter_output(&step.filters));
         context.leave_phase();
         if let Err(failure) = &exit {
             context.print(&failure.message);

@@ -217,7 +217,6 @@ impl World {
     fn initial_instance(&self, pool: Option<PoolId>, slot: u32) -> Instance {
         let layout = self.store.layout();
         let listed = layout.initial_node_at(pool, slot);
-        let group = pool.map_or("master", |pool| &self.spec.pools[pool].name);
         Instance {
             pool,
             master: None,
@@ -226,7 +225,10 @@ impl World {
             version: listed.and_then(|node| node.version).unwrap_or(self.spec.control_plane.from),
             detached: false,
             running: true,
-            label: listed.map_or_else(|| format!("{group}-{}", slot + 1), |node| node.name.clone()),
+            label: listed.map_or_else(
+                || crate::world::spec::default_node_name(&self.spec, pool, slot),
+                |node| node.name.clone(),
+            ),
         }
     }
 

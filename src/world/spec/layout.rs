@@ -1,7 +1,9 @@
 //! Individual nodes, scheduling constraints and the initial state of a cluster.
 //!
 //! The default layout describes a healthy cluster whose nodes differ only by node pool and zone. Labels, selectors and
-//! taints are resolved when the scenario is read, so the simulation compares no strings.
+//! taints are resolved when the scenario is read, so the scheduler compares no strings.
+
+use std::collections::BTreeMap;
 
 use super::{AppSpec, MASTER_MAX_PODS, PodSchedulingRules, Spec, WorkloadKind};
 use crate::base::{Id, Span, Version};
@@ -28,6 +30,8 @@ pub(crate) struct ClusterLayout {
 pub(crate) struct NodeGroupLayout {
     /// The id of the node group's first node. The other initial nodes have consecutive ids.
     pub(crate) first_node: u32,
+    /// The labels of every node in the group, for the selectors in a runbook.
+    pub(crate) labels: BTreeMap<String, String>,
     /// The nodes that the scenario file declares individually. The node group may start with more.
     pub(crate) nodes: Vec<InitialNode>,
     /// The node group's zones, each with the capacity, labels and taints of a new node in that zone.
@@ -43,6 +47,8 @@ pub(crate) struct NodeGroupLayout {
 #[derive(Clone, Debug)]
 pub(crate) struct InitialNode {
     pub(crate) name: String,
+    /// The labels that the scenario gives the node and its group, for the selectors in a runbook.
+    pub(crate) labels: BTreeMap<String, String>,
     pub(crate) zone: ZoneId,
     /// The kubelet's version, if it is not the cluster's.
     pub(crate) version: Option<Version>,
@@ -50,6 +56,11 @@ pub(crate) struct InitialNode {
     /// The node has the annotation `karpenter.sh/do-not-disrupt`.
     pub(crate) do_not_disrupt: bool,
     pub(crate) profile: NodeSchedulingProfile,
+}
+
+/// The name of an initial node that the scenario does not declare individually.
+pub(crate) fn default_node_name(spec: &Spec, pool: Option<PoolId>, slot: u32) -> String {
+    format!("{}-{}", pool.map_or("master", |pool| &spec.pools[pool].name), slot + 1)
 }
 
 /// A node's capacity and topology domains, and whether its labels and taints allow each class of workloads.
@@ -201,7 +212,7 @@ impl ClusterLayout {
             && self.workload_layout(app).pods.iter().all(|pod| pod.node.is_none())
     }
 
-    fn node_group(&self, pool: Option<PoolId>) -> Option<&NodeGroupLayout> {
+    pub(crate) fn node_group(&self, pool: Option<PoolId>) -> Option<&NodeGroupLayout> {
         pool.map_or(Some(&self.control_plane), |pool| self.pools.get(pool.index()))
     }
 

@@ -201,9 +201,9 @@ impl Shell<'_> {
             SessionError::Invalid(refused) => refused.into(),
             other => self.session_error_to_failure(other),
         })?;
-        // Forget the runbook's path if it names a built-in runbook instead of a file, so that `save` does not write
+        // Forget the runbook's path if it names a built-in runbook or a Markdown file, so that `save` does not write
         // there.
-        self.file.take_if(|path| !path.exists());
+        self.file.take_if(|path| !path.exists() || crate::cli::input::markdown::is_markdown(path));
         self.file.iter().for_each(|path| self.runbooks.remember(path));
         Ok(())
     }

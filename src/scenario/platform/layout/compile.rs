@@ -136,7 +136,15 @@ impl<'k> LayoutCompiler<'k> {
             let profile =
                 self.compile_node_scheduling_profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
             let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
-            nodes.push(InitialNode { name, zone, version, cordoned, do_not_disrupt: node.do_not_disrupt, profile });
+            nodes.push(InitialNode {
+                name,
+                labels: declared_labels(group, node),
+                zone,
+                version,
+                cordoned,
+                do_not_disrupt: node.do_not_disrupt,
+                profile,
+            });
             labels.push((zone, own_labels));
         }
         let zones: BTreeSet<ZoneId> = match group.nodes.iter().any(|node| node.zone.is_some()) {
@@ -157,7 +165,14 @@ impl<'k> LayoutCompiler<'k> {
             .replacement_name
             .as_ref()
             .map(|name| (NodeId(first_node.saturating_add(count)), profiles(Some(name))));
-        NodeGroupLayout { first_node, zones: initial, replacements, nodes, hidden_from_scheduler: false }
+        NodeGroupLayout {
+            first_node,
+            labels: group.labels.clone(),
+            zones: initial,
+            replacements,
+            nodes,
+            hidden_from_scheduler: false,
+        }
     }
 
     fn register_node_name(&mut self, node: &'k ParsedNode, id: NodeId) {
@@ -312,6 +327,10 @@ fn selectors_and_tolerations(app: &ParsedPodPlacement) -> SelectorsAndToleration
 /// name and zone.
 fn effective_node_labels(group: &ParsedNodeGroup, node: &ParsedNode) -> Labels {
     let names = [HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY].map(|key| (key.to_owned(), node.name.name.clone()));
+    names.into_iter().chain(declared_labels(group, node)).collect_map()
+}
+
+fn declared_labels(group: &ParsedNodeGroup, node: &ParsedNode) -> Labels {
     let zone = node.zone.clone().map(|zone| (ZONE_LABEL.to_owned(), zone));
-    names.into_iter().chain(zone).chain(group.labels.clone()).chain(node.labels.clone()).collect_map()
+    zone.into_iter().chain(group.labels.clone()).chain(node.labels.clone()).collect_map()
 }

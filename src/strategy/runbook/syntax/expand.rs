@@ -1,20 +1,23 @@
-//! Expands variables, loops and `ssh` commands into the steps of a [`Runbook`].
+//! Expands statements, loops, function calls and `ssh` commands into the steps of a [`Runbook`].
 
-use std::collections::BTreeMap;
-
-use super::lexer::{LINE_CONTINUATION, ShellWord, WordPart, is_variable_name};
+use super::lexer::LINE_CONTINUATION;
 use super::parser::{ForLoop, ShellCommand, Statement, parse_script};
-use super::{FaultCommand, Runbook, RunbookStep, SyntaxError};
+use super::shell::{Scope, Shell};
+use super::word::{ShellWord, is_variable_name};
+use super::{FaultCommand, MAX_DEPTH, Runbook, RunbookStep, SyntaxError};
 use crate::base::{Collect, DynSort, Id};
 use crate::config::escape::shell_quote;
-use crate::strategy::runbook::tools::{self, RunbookCommandKind, UsageError};
+use crate::strategy::runbook::tools::filters::{self, Filter};
+use crate::strategy::runbook::tools::{self, RunbookCommandKind, UsageError, harmless, node_list};
 use crate::world::ids::FaultId;
+use crate::world::spec::{ClusterLayout, Spec};
 
 /// The most text that expanding a runbook's loops and variables may produce, in bytes. A kubeadm upgrade of 5,000 nodes
 /// needs about a fifth of it.
 const MAX_EXPANDED_RUNBOOK_BYTES: usize = 32 << 20;
-/// Bytes that each command and loop iteration counts towards the runbook size limit, so that empty loops hit it too.
-const EXPANSION_OVERHEAD_BYTES_PER_COMMAND: usize = 64;
+/// Bytes that each command, loop iteration and list element counts towards the runbook size limit, so that empty ones
+/// hit it too.
+pub(super) const OVERHEAD_BYTES: usize = 64;
 /// The deepest nesting of `ssh` commands, which bounds the recursion when a runbook is expanded.
 const MAX_SSH_DEPTH: usize = 3;
 
@@ -23,40 +26,40 @@ const IGNORED_SSH_FLAGS_WITH_VALUE: [&str; 5] = ["-i", "-l", "-p", "-o", "-J"];
 /// The arguments of `sudo` that only open a root shell or keep the environment.
 const IGNORED_SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
 
-/// The state of one shell: the operator's, or one that `ssh` starts for a command.
 #[derive(Default)]
-struct ShellState {
-    /// Shell variables by name. The value is `None` if the assignment had an error; using it reports no further error.
-    variables: BTreeMap<String, Option<String>>,
-    /// The node on which this shell's commands run, or `None` for the operator's own machine.
-    host: Option<String>,
-    /// The byte offset in the runbook's text at which the outermost `ssh` command ends. `None` outside `ssh`.
-    outermost_ssh_end_offset: Option<usize>,
-    ssh_depth: usize,
-    /// The number of root shells that `sudo -i` has opened on the node. Each needs its own `exit`.
-    root_shells: usize,
-}
-
-#[derive(Default)]
-struct RunbookExpander {
-    runbook: Runbook,
+pub(super) struct Expander<'c> {
+    pub(super) runbook: Runbook,
+    pub(super) cluster: Option<(&'c Spec, &'c ClusterLayout)>,
     /// Bytes of expanded text so far, including a per-command overhead. Limited to [`MAX_EXPANDED_RUNBOOK_BYTES`].
-    expanded_bytes: usize,
+    pub(super) expanded_bytes: usize,
+    /// The number of function calls in progress, in all shells.
+    call_depth: usize,
+    /// The latest `kubectl config use-context` command.
+    context: Option<String>,
 }
 
+/// Where a command is in the runbook's text.
 #[derive(Clone, Copy)]
-struct ShellCommandSourceLocation {
-    first_line: usize,
+pub(super) struct Location {
+    pub(super) first_line: usize,
     /// The line on which the command's last word starts.
     last_line: usize,
-    /// The byte offset in the runbook's text at which the shell command ends.
     end_byte_offset: usize,
 }
 
-pub(super) fn expand_runbook(text: &str) -> Runbook {
-    let (mut expander, mut shell) = (RunbookExpander::default(), ShellState::default());
+impl Location {
+    pub(super) fn of(words: &[ShellWord], shell: &Shell) -> Option<Location> {
+        let (first, last) = words.first().zip(words.last())?;
+        let end_byte_offset = shell.outermost_ssh_end_offset.unwrap_or(last.byte_range.end);
+        Some(Location { first_line: first.line, last_line: last.line, end_byte_offset })
+    }
+}
+
+pub(super) fn expand_runbook(text: &str, cluster: Option<(&Spec, &ClusterLayout)>) -> Runbook {
+    let (mut expander, mut shell) = (Expander { cluster, ..Expander::default() }, Shell::default());
     let statements = parse_script(text, 1, &mut expander.runbook.errors);
     expander.expand_statements(&statements, &mut shell, false);
+    expander.reject_tested_pipes();
     let mut runbook = Runbook { open_ssh_host: shell.host, ..expander.runbook };
     // An error in the body of a `for` loop is found once per iteration, so sort the errors and keep one per line.
     runbook.errors.dyn_sort_by_key(|error| error.line);
@@ -64,24 +67,36 @@ pub(super) fn expand_runbook(text: &str) -> Runbook {
     runbook
 }
 
-impl RunbookExpander {
-    fn add_step(
+impl Expander<'_> {
+    pub(super) fn add_step(
         &mut self,
-        at: ShellCommandSourceLocation,
+        at: Location,
         name: String,
-        text: String,
+        words: &[String],
         host: Option<String>,
         action: RunbookCommandKind,
     ) {
-        let ShellCommandSourceLocation { first_line: line, end_byte_offset: end_offset, .. } = at;
-        self.runbook.steps.push(RunbookStep { line, end_offset, name, text, host, action, next_step_on_failure: None });
+        let prefix = host.iter().flat_map(|host| ["ssh", host]);
+        let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec().join(" ");
+        self.runbook.steps.push(RunbookStep {
+            line: at.first_line,
+            end_offset: at.end_byte_offset,
+            name,
+            text,
+            host,
+            action,
+            filters: Vec::new(),
+            next_step_on_failure: None,
+            failure_ends: None,
+        });
     }
-    fn report_error(&mut self, line: usize, usage: UsageError) {
+
+    pub(super) fn report_error(&mut self, line: usize, usage: UsageError) {
         self.runbook.errors.push(SyntaxError::new(line, usage.message, &usage.help));
     }
 
-    /// Adds `bytes` to the expanded size of the runbook. Returns whether the total is still within the limit.
-    fn add_expanded_bytes_and_check_limit(&mut self, bytes: usize, line: usize) -> bool {
+    /// Adds `bytes` to the expanded size of the runbook. Returns `None` once the total is over the limit.
+    pub(super) fn charge(&mut self, bytes: usize, line: usize) -> Option<()> {
         let was_within = self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES;
         self.expanded_bytes = self.expanded_bytes.saturating_add(bytes);
         if was_within && self.expanded_bytes > MAX_EXPANDED_RUNBOOK_BYTES {
@@ -89,42 +104,117 @@ impl RunbookExpander {
                 format!("the runbook's loops and variables expand to over {} MiB", MAX_EXPANDED_RUNBOOK_BYTES >> 20);
             self.report_error(line, UsageError::new(message, "use shorter lists or fewer nested loops"));
         }
-        self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES
+        (self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES).then_some(())
     }
 
-    /// Implements `|| true` for the commands added since index `first_step_index`: if one of them fails, the runbook
-    /// skips the rest of them and continues.
-    fn ignore_failures_from_step_onward(&mut self, first_step_index: usize) {
+    /// The steps from index `first` on for which nothing handles a failure yet.
+    fn unhandled(&mut self, first: usize) -> impl Iterator<Item = &mut RunbookStep> {
+        let steps = self.runbook.steps[first..].iter_mut();
+        steps.filter(|step| step.next_step_on_failure.is_none() && step.failure_ends.is_none())
+    }
+
+    /// Implements `|| true` for the steps from index `first` on: if one of them fails, the runbook skips the rest of
+    /// them and continues.
+    fn ignore_failures(&mut self, first: usize) {
         let next = self.runbook.steps.len();
-        for step in &mut self.runbook.steps[first_step_index..] {
-            step.next_step_on_failure.get_or_insert(next);
+        self.unhandled(first).for_each(|step| step.next_step_on_failure = Some(next));
+    }
+
+    /// Ends a function call or a remote shell. A failure that would leave it becomes a failure of the call.
+    fn close(&mut self, scope: Scope, first: usize) {
+        self.runbook.steps[first..].iter_mut().for_each(|step| _ = step.failure_ends.take_if(|ends| *ends <= scope));
+    }
+
+    /// The exit status of a pipe depends on `pipefail` and on columns that are not simulated, so it must not decide
+    /// which commands run.
+    fn reject_tested_pipes(&mut self) {
+        for (index, step) in self.runbook.steps.iter().enumerate() {
+            if !step.filters.is_empty() && step.next_step_on_failure.is_some_and(|next| next != index + 1) {
+                let message = "the result of a pipe cannot decide which commands run".to_owned();
+                self.runbook.errors.push(SyntaxError::new(step.line, message, "put the pipe on its own line"));
+            }
         }
     }
 
-    /// Expands shell statements into runbook steps. `may_fail` means that an enclosing statement ends with `|| true`.
-    /// Then, as in bash, only the exit status of the last of `statements` counts.
-    fn expand_statements(&mut self, statements: &[Statement], shell: &mut ShellState, may_fail: bool) {
+    /// Expands shell statements into runbook steps. `may_fail` means that an enclosing statement has a `||`. Then, as
+    /// in bash, only the exit status of the last of `statements` counts.
+    fn expand_statements(&mut self, statements: &[Statement], shell: &mut Shell, may_fail: bool) {
         for (index, statement) in statements.iter().enumerate() {
             let first = self.runbook.steps.len();
-            let tolerates_failure = may_fail || statement.may_fail;
+            let tolerates_failure = may_fail || statement.handler.is_some();
+            self.check_files(&statement.files, shell);
             for (position, command) in statement.commands.iter().enumerate() {
-                let may_be_skipped = position > 0 && tolerates_failure;
-                match command {
-                    ShellCommand::Simple(words) if may_be_skipped && is_assignment(words) => {
-                        let message = "an assignment cannot depend on a command that may fail";
-                        self.report_error(words[0].line, UsageError::new(message, "put it on its own line"));
-                    }
-                    ShellCommand::Simple(words) => self.expand_simple_command(words, shell, tolerates_failure),
-                    ShellCommand::Loop(repeated) => self.unroll_loop(repeated, shell, tolerates_failure),
+                let (changes, is_loop) = (shell.changes, matches!(command, ShellCommand::Loop(_)));
+                self.expand_command(command, shell, tolerates_failure);
+                if position > 0 && tolerates_failure && shell.changes != changes && !is_loop {
+                    let message = "an assignment cannot depend on a command that may fail";
+                    self.report_error(command.line(), UsageError::new(message, "put it on its own line"));
                 }
             }
-            if statement.may_fail || may_fail && index + 1 < statements.len() {
-                self.ignore_failures_from_step_onward(first);
+            match statement.handler.as_ref().map(|handler| self.expand_handler(handler, shell)) {
+                Some(Some(scope)) => self.unhandled(first).for_each(|step| step.failure_ends = Some(scope)),
+                None if !may_fail || index + 1 == statements.len() => {}
+                Some(None) | None => self.ignore_failures(first),
             }
         }
     }
 
-    fn unroll_loop(&mut self, for_loop: &ForLoop, shell: &mut ShellState, may_fail: bool) {
+    pub(super) fn check_files(&mut self, files: &[ShellWord], shell: &Shell) {
+        for word in files {
+            let names = self.expand_words(std::slice::from_ref(word), shell).unwrap_or_default();
+            if let Err(usage) = names.iter().try_for_each(|name| filters::check_log_file(name)) {
+                self.report_error(word.line, usage);
+            }
+        }
+    }
+
+    /// Checks the command after `||`, and returns what it ends with a failure. It adds no steps: either it only prints,
+    /// or the runbook has failed by then.
+    fn expand_handler(&mut self, handler: &ShellCommand, shell: &mut Shell) -> Option<Scope> {
+        let (steps, faults, changes) = (self.runbook.steps.len(), self.runbook.faults.len(), shell.changes);
+        let session = (shell.host.clone(), shell.root_shells);
+        let outer = (std::mem::replace(&mut shell.is_handling, true), shell.ending.take());
+        self.expand_command(handler, shell, false);
+        let ending = shell.ending.take();
+        (shell.is_handling, shell.ending) = outer;
+        // Without a number, `exit` and `return` pass on the status of the previous command.
+        let is_direct = matches!(handler, ShellCommand::Simple { words, .. }
+            if words.iter().any(|word| word.is_keyword("exit") || word.is_keyword("return")));
+        let ends = ending.filter(|it| it.status.map_or(is_direct, |status| status != 0)).map(|it| it.scope);
+        let stops_runbook = ends == Some(Scope::Shell) && shell.outermost_ssh_end_offset.is_none();
+        let only_prints = self.runbook.steps[steps..].iter().all(|it| it.action.only_prints() && it.host == shell.host);
+        self.runbook.steps.truncate(steps);
+        self.runbook.faults.truncate(faults);
+        let keeps_state = shell.changes == changes && session == (shell.host.clone(), shell.root_shells);
+        if !(keeps_state && ends.is_some() == ending.is_some() && (only_prints || stops_runbook)) {
+            let message = "the commands after `||` must only print, or end with `exit 1`";
+            let help = "a failing command already stops the runbook; use `|| true` to continue instead";
+            self.report_error(handler.line(), UsageError::new(message, help));
+        }
+        ends
+    }
+
+    fn expand_command(&mut self, command: &ShellCommand, shell: &mut Shell, may_fail: bool) {
+        if self.charge(OVERHEAD_BYTES, command.line()).is_none() {
+            return;
+        }
+        if let Some(ending) = shell.ending {
+            let message = format!("this command follows the `exit` or `return` on line {}", ending.line);
+            return self.report_error(command.line(), UsageError::new(message, "remove one of the two"));
+        }
+        match command {
+            ShellCommand::Simple { words, filters } if filters.is_empty() => self.expand_simple(words, shell, may_fail),
+            ShellCommand::Simple { words, filters } => _ = self.expand_pipe(words, filters, shell),
+            ShellCommand::Loop(repeated) => self.unroll_loop(repeated, shell, may_fail),
+            ShellCommand::Group { body, .. } => self.expand_statements(body, shell, may_fail),
+            ShellCommand::Function { name, body, .. } => {
+                shell.functions.insert(name.clone(), body.clone());
+                shell.changes += 1;
+            }
+        }
+    }
+
+    fn unroll_loop(&mut self, for_loop: &ForLoop, shell: &mut Shell, may_fail: bool) {
         let mut items = for_loop.items.as_ref().and_then(|items| self.expand_words(items, shell));
         if items.take_if(|items| items.is_empty()).is_some() {
             let error = UsageError::new("the loop's list is empty", "list at least one item after `in`");
@@ -134,103 +224,128 @@ impl RunbookExpander {
         let items: Vec<Option<String>> = items.map_or(vec![None], |items| items.into_iter().map(Some).collect_vec());
         let count = items.len();
         for (index, item) in items.into_iter().enumerate() {
-            if !self.add_expanded_bytes_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, for_loop.line) {
+            if self.charge(OVERHEAD_BYTES, for_loop.line).is_none() {
                 return;
             }
             let first = self.runbook.steps.len();
-            shell.variables.insert(for_loop.variable.clone(), item);
+            if let Err(usage) = shell.set_first(&for_loop.variable, item) {
+                self.report_error(for_loop.line, usage);
+            }
             self.expand_statements(&for_loop.body, shell, may_fail);
             if may_fail && index + 1 < count {
-                self.ignore_failures_from_step_onward(first);
+                self.ignore_failures(first);
             }
         }
     }
 
-    /// Returns the text of one segment of a shell word, with a variable replaced by its value. Returns `None` if the
-    /// variable has no value or the expanded runbook is too large.
-    fn expand_word_part<'t>(&mut self, part: &'t WordPart, line: usize, shell: &'t ShellState) -> Option<&'t str> {
-        let text = match part {
-            WordPart::Text { text, .. } => text,
-            WordPart::Variable { name, .. } => {
-                let value = shell.variables.get(name);
-                if value.is_none() {
-                    let help = match shell.outermost_ssh_end_offset {
-                        Some(_) => "the node does not know your variables; use double quotes around the command",
-                        None => "assign it on an earlier line; a runbook does not read the environment",
-                    };
-                    self.report_error(line, UsageError::new(format!("the variable `{name}` is not set"), help));
+    /// Parses the commands after `|`. Also returns them as text.
+    pub(super) fn parse_filters(
+        &mut self,
+        stages: &[Vec<ShellWord>],
+        shell: &Shell,
+        line: usize,
+    ) -> Option<(Vec<Filter>, String)> {
+        let (mut filters, mut text) = (Vec::new(), String::new());
+        for stage in stages {
+            let words = self.expand_words(stage, shell)?;
+            text += &format!(" | {}", words.iter().map(|word| shell_quote(word)).collect_vec().join(" "));
+            let filter = match words.first().filter(|name| shell.functions.contains_key(*name)) {
+                Some(name) => {
+                    Err(UsageError::new(format!("the function `{name}` cannot read a pipe"), "remove the pipe"))
                 }
-                value?.as_ref()?
+                None if filters.len() == MAX_DEPTH => {
+                    Err(UsageError::new(format!("the pipe has more than {MAX_DEPTH} filters"), "shorten it"))
+                }
+                None => Filter::parse(&words),
+            };
+            filters.push(filter.map_err(|usage| self.report_error(line, usage)).ok()?);
+        }
+        Some((filters, text))
+    }
+
+    fn expand_pipe(&mut self, words: &[ShellWord], stages: &[Vec<ShellWord>], shell: &mut Shell) -> Option<()> {
+        let at = Location::of(words, shell)?;
+        let (fields, (filters, text)) =
+            (self.expand_words(words, shell)?, self.parse_filters(stages, shell, at.first_line)?);
+        let (first, errors) = (self.runbook.steps.len(), self.runbook.errors.len());
+        let state = (shell.changes, shell.host.clone());
+        self.run_fields(&fields, at, shell, false);
+        // Any other filter may close the pipe early, which would kill a command that changes the cluster.
+        let only_copies = filters.iter().all(Filter::is_tee);
+        let keeps_state = shell.ending.is_none() && state == (shell.changes, shell.host.clone());
+        match &mut self.runbook.steps[first..] {
+            [step] if keeps_state && step.filters.is_empty() && (only_copies || harmless::is_reader(&step.name)) => {
+                step.text += &text;
+                step.filters = filters;
             }
+            _ if self.runbook.errors.len() > errors => {}
+            _ => {
+                let help = "pipe one command into `tee FILE.log`, or filter one that only reads, such as `kubectl get`";
+                self.report_error(at.first_line, UsageError::new("the output of this command cannot be piped", help));
+            }
+        }
+        Some(())
+    }
+
+    fn expand_simple(&mut self, words: &[ShellWord], shell: &mut Shell, may_fail: bool) {
+        let Some(at) = Location::of(words, shell) else { return };
+        if words.first().is_some_and(ShellWord::is_declaration) || words.iter().all(|it| it.assigned_name().is_some()) {
+            if let Err(usage) = self.declare(words, shell) {
+                self.report_error(at.first_line, usage);
+            }
+        } else if let Some(fields) = self.expand_words(words, shell) {
+            self.run_fields(&fields, at, shell, may_fail);
+        }
+    }
+
+    fn run_fields(&mut self, fields: &[String], at: Location, shell: &mut Shell, may_fail: bool) {
+        let command = strip_sudo_and_env(fields);
+        let has_sudo = fields[..fields.len() - command.len()].iter().any(|word| word == "sudo");
+        shell.root_shells += usize::from(has_sudo && command.is_empty() && shell.host.is_some());
+        let result = match command.first().and_then(|name| shell.functions.get(name)).filter(|_| !has_sudo).cloned() {
+            Some(_) if command.len() < fields.len() => {
+                Err(UsageError::new("a function call cannot start with an assignment", "put it on its own line"))
+            }
+            Some(body) => self.call(&body, &command[1..], shell, may_fail),
+            None => self.add_command(command, at, shell, may_fail),
         };
-        self.add_expanded_bytes_and_check_limit(text.len(), line).then_some(text)
-    }
-
-    /// Substitutes shell variables in `words`, splitting unquoted values at white space as bash does. `None` on error.
-    fn expand_words(&mut self, words: &[ShellWord], shell: &ShellState) -> Option<Vec<String>> {
-        let mut fields = Vec::new();
-        for word in words {
-            let mut field: Option<String> = None;
-            for part in &word.is_valid.then_some(word)?.parts {
-                let text = self.expand_word_part(part, word.line, shell)?;
-                if !matches!(part, WordPart::Variable { is_quoted: false, .. }) {
-                    field.get_or_insert_default().push_str(text);
-                    continue;
-                }
-                for (index, piece) in text.replace(LINE_CONTINUATION, "").split(char::is_whitespace).enumerate() {
-                    fields.extend(field.take_if(|_| index > 0));
-                    if !piece.is_empty() {
-                        field.get_or_insert_default().push_str(piece);
-                    }
-                }
-            }
-            fields.extend(field);
-        }
-        Some(fields)
-    }
-
-    fn assign_variable(&mut self, word: &ShellWord, shell: &mut ShellState) {
-        let Some(name) = assigned_variable_name(word) else { return };
-        let parts = word.parts.iter().map(|part| self.expand_word_part(part, word.line, shell));
-        let text = parts.collect::<Option<String>>().filter(|_| word.is_valid);
-        shell.variables.insert(name.to_owned(), text.map(|text| text[name.len() + 1..].to_owned()));
-    }
-
-    fn expand_simple_command(&mut self, words: &[ShellWord], shell: &mut ShellState, may_fail: bool) {
-        let (Some(first), Some(last)) = (words.first(), words.last()) else { return };
-        if !self.add_expanded_bytes_and_check_limit(EXPANSION_OVERHEAD_BYTES_PER_COMMAND, first.line) {
-            return;
-        }
-        let assignments = if first.is_keyword("export") { &words[1..] } else { words };
-        let is_exported =
-            |word: &ShellWord| first.is_keyword("export") && word.as_unquoted_literal().is_some_and(is_variable_name);
-        if assignments.iter().all(|word| assigned_variable_name(word).is_some() || is_exported(word)) {
-            return assignments.iter().for_each(|word| self.assign_variable(word, shell));
-        }
-        let Some(fields) = self.expand_words(words, shell) else { return };
-        let opens_root_shell = strip_sudo_and_env(&fields).is_empty() && fields.iter().any(|word| word == "sudo");
-        shell.root_shells += usize::from(opens_root_shell && shell.host.is_some());
-        let at = ShellCommandSourceLocation {
-            first_line: first.line,
-            last_line: last.line,
-            end_byte_offset: shell.outermost_ssh_end_offset.unwrap_or(last.byte_range.end),
-        };
-        if let Err(usage) = self.add_command(strip_sudo_and_env(&fields), at, shell, may_fail) {
+        if let Err(usage) = result {
             self.report_error(at.first_line, usage);
         }
+    }
+
+    fn call(
+        &mut self,
+        body: &[Statement],
+        arguments: &[String],
+        shell: &mut Shell,
+        may_fail: bool,
+    ) -> Result<(), UsageError> {
+        if self.call_depth == MAX_DEPTH {
+            let message = format!("function calls are nested more than {MAX_DEPTH} deep");
+            return Err(UsageError::new(message, "use a `for` loop instead of recursion"));
+        }
+        let first = self.runbook.steps.len();
+        self.call_depth += 1;
+        shell.enter_function(arguments);
+        self.expand_statements(body, shell, may_fail);
+        self.call_depth -= 1;
+        self.close(Scope::Function, first);
+        shell.leave_function()
     }
 
     fn add_command(
         &mut self,
         words: &[String],
-        at: ShellCommandSourceLocation,
-        shell: &mut ShellState,
+        at: Location,
+        shell: &mut Shell,
         may_fail: bool,
     ) -> Result<(), UsageError> {
         let Some((program, arguments)) = words.split_first() else { return Ok(()) };
         let words = words.iter().map(|word| word.replace(LINE_CONTINUATION, "")).collect_vec();
         let (name, action) = match program.as_str() {
-            "set" => return check_shell_options(arguments),
+            "set" => return shell.set_options(arguments),
+            "shift" => return shell.shift(arguments),
             "ssh" => return self.expand_ssh(arguments, at, shell, may_fail),
             "exit" | "logout" if arguments.is_empty() && shell.root_shells > 0 => {
                 shell.root_shells -= 1;
@@ -242,6 +357,14 @@ impl RunbookExpander {
                 shell.host = None;
                 return Ok(());
             }
+            "exit" | "return" => return shell.end(program, arguments, at.first_line, may_fail),
+            "if" | "then" | "elif" | "else" | "fi" | "case" | "esac" | "[" | "[[" | "test" | "break" | "continue" => {
+                let help = "keep only the commands that run in the case that you want to test";
+                return Err(UsageError::new(
+                    format!("`{program}` is not supported: a runbook has no conditions"),
+                    help,
+                ));
+            }
             "fault" => {
                 let key_values = parse_fault_arguments(&words[1..])?;
                 self.runbook.faults.push(FaultCommand { line: at.first_line, key_values });
@@ -249,23 +372,39 @@ impl RunbookExpander {
             }
             _ => tools::parse_command(&words, shell.host.is_some())?,
         };
+        if let Some((selector, (spec, layout))) = action.node_selector().zip(self.cluster) {
+            let nodes = node_list::initial_nodes(spec, layout);
+            self.charge(nodes.len() * OVERHEAD_BYTES, at.first_line);
+            node_list::select(nodes, selector)?;
+        }
+        if name == harmless::USE_CONTEXT {
+            self.use_context(words.join(" "))?;
+        }
         let ends_session = action.closes_ssh_session() && shell.outermost_ssh_end_offset.is_none();
         // A `fault` command is a simulator directive, so it does not run on the node of an open `ssh` session.
         let host = shell.host.clone().filter(|_| !matches!(action, RunbookCommandKind::Fault(_)));
-        let prefix = host.iter().flat_map(|host| ["ssh", host]);
-        let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec();
-        self.add_step(at, name, text.join(" "), host, action);
+        self.add_step(at, name, &words, host, action);
         if ends_session {
             (shell.host, shell.root_shells) = (None, 0);
         }
         Ok(())
     }
 
+    /// Refuses to switch to what may be another cluster, whose commands would all reach the simulated one.
+    fn use_context(&mut self, command: String) -> Result<(), UsageError> {
+        let is_same = match self.context.replace(command.clone()) {
+            Some(previous) => previous == command,
+            None => self.runbook.steps.iter().all(RunbookStep::only_reads),
+        };
+        let help = "select one context before the first change, and write one runbook per cluster";
+        if is_same { Ok(()) } else { Err(UsageError::new("the runbook switches to another context", help)) }
+    }
+
     fn expand_ssh(
         &mut self,
         arguments: &[String],
-        at: ShellCommandSourceLocation,
-        shell: &mut ShellState,
+        at: Location,
+        shell: &mut Shell,
         may_fail: bool,
     ) -> Result<(), UsageError> {
         let (destination, command) = split_ssh_arguments(arguments)?;
@@ -274,34 +413,24 @@ impl RunbookExpander {
             return Err(UsageError::new("an `ssh` session is already open", "close it with `exit` first"));
         }
         if command.is_empty() {
-            let text = format!("ssh {}", shell_quote(&host));
             shell.host = Some(host);
-            self.add_step(at, "ssh".to_owned(), text, shell.host.clone(), RunbookCommandKind::Nothing);
+            self.add_step(at, "ssh".to_owned(), &[], shell.host.clone(), RunbookCommandKind::Nothing);
             return Ok(());
         }
         // Like real ssh, join the arguments into one command line, which the node's shell parses again.
         let command = command.join(" ");
         let first_line = if command.contains('\n') { at.last_line } else { at.first_line };
         let statements = parse_script(&command, first_line, &mut self.runbook.errors);
-        let mut remote = ShellState {
-            host: Some(host),
-            outermost_ssh_end_offset: Some(at.end_byte_offset),
-            ssh_depth: shell.ssh_depth + 1,
-            ..ShellState::default()
-        };
+        let first = self.runbook.steps.len();
+        let mut remote = shell.remote(host, at.end_byte_offset);
         self.expand_statements(&statements, &mut remote, may_fail);
+        // `ssh NODE exit` tests the connection.
+        if remote.ending.is_some() && self.runbook.steps.len() == first {
+            self.add_step(at, "ssh".to_owned(), &["exit".to_owned()], remote.host, RunbookCommandKind::Nothing);
+        }
+        self.close(Scope::Shell, first);
         Ok(())
     }
-}
-
-/// The variable that a word such as `NAME=value` assigns.
-pub(super) fn assigned_variable_name(word: &ShellWord) -> Option<&str> {
-    let WordPart::Text { text, is_quoted: false } = word.parts.first()? else { return None };
-    text.split_once('=').map(|(name, _)| name).filter(|name| is_variable_name(name))
-}
-
-fn is_assignment(words: &[ShellWord]) -> bool {
-    !words.is_empty() && words.iter().all(|word| word.is_keyword("export") || assigned_variable_name(word).is_some())
 }
 
 /// Strips `sudo` and environment variables from the front of a command. Neither affects the simulation.
@@ -313,18 +442,6 @@ fn strip_sudo_and_env(words: &[String]) -> &[String] {
         sets_variable || *word == "sudo" || is_after_sudo && IGNORED_SUDO_ARGUMENTS.contains(&word.as_str())
     });
     &words[prefixes.count()..]
-}
-
-/// Accepts only the `set` options that do not change how a runbook runs, such as `-e`, `-u` and `-o pipefail`.
-fn check_shell_options(arguments: &[String]) -> Result<(), UsageError> {
-    let is_implied = |word: &&String| match word.strip_prefix('-') {
-        Some(letters) => letters.chars().all(|letter| "euxo".contains(letter)),
-        None => ["pipefail", "errexit", "nounset", "xtrace"].contains(&word.as_str()),
-    };
-    arguments.iter().find(|word| !is_implied(word)).map_or(Ok(()), |word| {
-        let help = "a failing command always stops a runbook; append `|| true` to the commands that may fail";
-        Err(UsageError::new(format!("`set {word}` is not supported"), help))
-    })
 }
 
 /// The destination of `ssh`, and the words of the command to run there.

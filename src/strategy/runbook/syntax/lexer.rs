@@ -2,30 +2,23 @@
 //!
 //! Libraries that split shell words drop the quoting, which variable expansion needs, and the line numbers.
 
-use super::SyntaxError;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum WordPart {
-    Text { text: String, is_quoted: bool },
-    Variable { name: String, is_quoted: bool },
-}
-
-/// A shell word before its variables are expanded.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ShellWord {
-    pub(super) parts: Vec<WordPart>,
-    /// The 1-based line on which the word starts.
-    pub(super) line: usize,
-    pub(super) byte_range: std::ops::Range<usize>,
-    /// False if the word contains an error, which has been reported.
-    pub(super) is_valid: bool,
-}
+use super::word::{Form, ShellWord, WordPart, is_name_char};
+use super::{MAX_DEPTH, SyntaxError};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     Word(ShellWord),
     And,
     Or,
+    Pipe,
+    /// The `()` after a function's name.
+    Parentheses,
+    /// `target` is a file name or a file descriptor, and its `byte_range` includes the operator.
+    Redirection {
+        target: ShellWord,
+        is_file: bool,
+        is_stdout: bool,
+    },
     /// A newline or `;`.
     Separator,
 }
@@ -34,38 +27,11 @@ pub(super) enum Token {
 /// `ssh` command get the right line number.
 pub(super) const LINE_CONTINUATION: &str = "\\\n";
 
-impl ShellWord {
-    /// Whether the word is exactly this unquoted text.
-    pub(super) fn is_keyword(&self, keyword: &str) -> bool {
-        self.as_unquoted_literal() == Some(keyword)
-    }
-
-    /// The word's text, if it has no quotes and no variables.
-    pub(super) fn as_unquoted_literal(&self) -> Option<&str> {
-        if let [WordPart::Text { text, is_quoted: false }] = &self.parts[..] { Some(text) } else { None }
-    }
-
-    fn push_text(&mut self, more: &str, quoted: bool) {
-        match self.parts.last_mut() {
-            Some(WordPart::Text { text, is_quoted }) if *is_quoted == quoted => text.push_str(more),
-            Some(WordPart::Text { .. } | WordPart::Variable { .. }) | None => {
-                self.parts.push(WordPart::Text { text: more.to_owned(), is_quoted: quoted });
-            }
-        }
-    }
-}
-
-pub(super) fn is_variable_name(name: &str) -> bool {
-    name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(is_name_char)
-}
-
-fn is_name_char(c: char) -> bool {
-    c.is_ascii_alphanumeric() || c == '_'
-}
+const PLAIN_COMMANDS_HELP: &str = "a runbook is simulated, never executed; write plain commands with literal values";
 
 /// Splits runbook `text` into shell tokens, each with its line number, counted from `first_line`.
 pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<(Token, usize)> {
-    let mut lexer = Lexer { text, byte_offset: 0, line: first_line, errors };
+    let mut lexer = Lexer { text, byte_offset: 0, line: first_line, depth: 0, errors };
     let mut tokens = Vec::new();
     while lexer.byte_offset < text.len() {
         let line = lexer.line;
@@ -78,6 +44,8 @@ struct Lexer<'t> {
     text: &'t str,
     byte_offset: usize,
     line: usize,
+    /// The number of open `$(` and `=(`.
+    depth: usize,
     errors: &'t mut Vec<SyntaxError>,
 }
 
@@ -127,24 +95,60 @@ impl<'t> Lexer<'t> {
             Some(Token::And)
         } else if self.eat("||") {
             Some(Token::Or)
+        } else if self.eat("|") {
+            Some(Token::Pipe)
+        } else if self.eat("()") {
+            Some(Token::Parentheses)
         } else {
-            Some(Token::Word(self.lex_word()))
+            self.lex_redirection().or_else(|| Some(Token::Word(self.lex_word())))
         }
+    }
+
+    /// Consumes an output redirection or `</dev/null`, if one follows.
+    fn lex_redirection(&mut self) -> Option<Token> {
+        let (start, rest) = (self.byte_offset, self.rest());
+        let after_digits = rest.trim_start_matches(|c: char| c.is_ascii_digit());
+        let descriptor = &rest[..rest.len() - after_digits.len()];
+        let reads_nothing = ["</dev/null", "< /dev/null"].iter().any(|text| rest.starts_with(text));
+        // In a POSIX shell, `&>` starts a background job.
+        let is_posix = ["#!/bin/sh", "#!/usr/bin/env sh"].iter().any(|line| self.text.starts_with(line));
+        let operator = ["&>>", "&>", ">>", ">&", ">", "<"].into_iter().find(|it| after_digits.starts_with(it))?;
+        if operator == "<" && !reads_nothing || operator.starts_with('&') && (is_posix || !descriptor.is_empty()) {
+            return None;
+        }
+        self.advance(descriptor.len() + operator.len());
+        self.take_while(|c| c == ' ' || c == '\t');
+        let mut target = self.lex_word();
+        if target.parts.is_empty() {
+            self.reject(&mut target, "a redirection without a file", "write `>/dev/null`");
+        }
+        target.byte_range.start = start;
+        let is_file = operator != ">&" || !(target.is_keyword("1") || target.is_keyword("2"));
+        Some(Token::Redirection { target, is_file, is_stdout: descriptor != "2" && !reads_nothing })
     }
 
     fn lex_word(&mut self) -> ShellWord {
         let byte_range = self.byte_offset..self.byte_offset;
         let mut word = ShellWord { parts: Vec::new(), line: self.line, byte_range, is_valid: true };
         while let Some(next) = self.rest().chars().next() {
-            let rest = self.rest();
+            let (rest, has_begun) = (self.rest(), self.byte_offset > word.byte_range.start);
+            let is_assigning = || word.as_unquoted_literal().and_then(|it| it.strip_suffix('=')).is_some();
             match next {
-                ' ' | '\t' | '\r' | '\n' | ';' => break,
-                '&' | '|' if rest.starts_with("&&") || rest.starts_with("||") => break,
-                '|' => self.reject_operator(&mut word, "a pipe"),
-                '&' => self.reject_operator(&mut word, "a background job (`&`)"),
-                '<' | '>' => self.reject_operator(&mut word, "a redirection or here-document"),
-                '(' | ')' => self.reject_operator(&mut word, "a subshell, function or array"),
-                '{' | '}' => self.reject_operator(&mut word, "brace expansion or grouping"),
+                ' ' | '\t' | '\r' | '\n' | ';' | '|' | '>' => break,
+                '&' if rest.starts_with("&&") || has_begun => break,
+                ')' if self.depth > 0 => break,
+                '(' if is_assigning() && word.assigned_name().is_some() => self.lex_array(&mut word),
+                '(' if rest.starts_with("()") => break,
+                '&' => {
+                    let help = "commands run one at a time; remove the `&`, or write `&>FILE` as `>FILE 2>&1`";
+                    self.reject_operator(&mut word, "a background job (`&`)", help);
+                }
+                '<' => {
+                    let help = "write `ssh NODE 'COMMANDS'`, and replace a <placeholder> with its value";
+                    self.reject_operator(&mut word, "an input redirection or here-document", help);
+                }
+                '(' | ')' => self.reject_operator(&mut word, "a subshell or arithmetic", PLAIN_COMMANDS_HELP),
+                '{' => self.lex_braces(&mut word),
                 '\'' => self.lex_single_quoted(&mut word),
                 '"' => self.lex_double_quoted(&mut word),
                 '$' | '`' => self.lex_expansion(&mut word, false),
@@ -160,16 +164,68 @@ impl<'t> Lexer<'t> {
         word
     }
 
-    fn reject_operator(&mut self, word: &mut ShellWord, feature: &str) {
-        self.report_unsupported(word, feature);
+    fn reject_operator(&mut self, word: &mut ShellWord, feature: &str, help: &str) {
+        self.reject(word, feature, help);
         self.next_char();
     }
 
     /// Reports an unsupported shell feature, unless the word already has an error.
-    fn report_unsupported(&mut self, word: &mut ShellWord, feature: &str) {
+    fn reject(&mut self, word: &mut ShellWord, feature: &str, help: &str) {
         if std::mem::take(&mut word.is_valid) {
-            let help = "a runbook is simulated, never executed; write plain commands with literal values";
             self.errors.push(SyntaxError::new(self.line, format!("{feature} is not supported in a runbook"), help));
+        }
+    }
+
+    /// Consumes a `(`, and the tokens up to the matching `)`.
+    fn lex_parenthesized(&mut self, word: &mut ShellWord) -> Vec<(Token, usize)> {
+        let (opened, errors, mut tokens) = (self.line, self.errors.len(), Vec::new());
+        self.next_char();
+        if self.depth == MAX_DEPTH {
+            self.reject(word, &format!("nesting more than {MAX_DEPTH} deep"), PLAIN_COMMANDS_HELP);
+            return tokens;
+        }
+        self.depth += 1;
+        while !self.eat(")") {
+            if self.rest().is_empty() {
+                self.errors.push(SyntaxError::incomplete(opened, "the `(` is never closed"));
+                break;
+            }
+            let line = self.line;
+            tokens.extend(self.lex_token().map(|token| (token, line)));
+        }
+        self.depth -= 1;
+        word.is_valid &= self.errors.len() == errors;
+        tokens
+    }
+
+    fn lex_array(&mut self, word: &mut ShellWord) {
+        let mut elements = Vec::new();
+        for (token, _) in self.lex_parenthesized(word) {
+            if let Token::Word(element) = token {
+                elements.push(element);
+            } else if token != Token::Separator {
+                self.reject(word, "an operator in an array", "write `NAME=(A B C)`");
+            }
+        }
+        word.parts.push(WordPart::Array(elements));
+    }
+
+    /// Consumes a brace expansion, or a `{` that is plain text, as in `jsonpath={.items[*].metadata.name}`.
+    fn lex_braces(&mut self, word: &mut ShellWord) {
+        // bash expands braces first, so `$a{1,2}` would read the variables `a1` and `a2`.
+        let extends_name = matches!(word.parts.last(), Some(WordPart::Variable { .. }))
+            && self.text[..self.byte_offset].ends_with(is_name_char);
+        self.next_char();
+        let inside = self.take_while(|c| !c.is_whitespace() && !"{}$`'\"\\;&|<>()".contains(c));
+        let (is_closed, is_list) = (self.eat("}"), inside.contains(',') || inside.contains(".."));
+        if is_closed && is_list && !extends_name {
+            word.parts.push(WordPart::Braces(inside.to_owned()));
+        } else if is_closed && !is_list {
+            word.push_text(&format!("{{{inside}}}"), false);
+        } else if !is_closed && inside.is_empty() && self.rest().chars().next().is_none_or(char::is_whitespace) {
+            word.push_text("{", false);
+        } else {
+            self.reject(word, "this brace expansion", "write {1..3} or {a,b} without variables, or quote the brace");
         }
     }
 
@@ -190,8 +246,13 @@ impl<'t> Lexer<'t> {
     fn lex_double_quoted(&mut self, word: &mut ShellWord) {
         let opened = self.line;
         self.next_char();
+        // `""` is a word, but `"$@"` without arguments is none.
+        let is_empty = self.rest().starts_with('"');
         loop {
-            word.push_text(self.take_while(|c| !matches!(c, '"' | '$' | '`' | '\\')), true);
+            let text = self.take_while(|c| !matches!(c, '"' | '$' | '`' | '\\'));
+            if is_empty || !text.is_empty() {
+                word.push_text(text, true);
+            }
             if self.rest().starts_with(['$', '`']) {
                 self.lex_expansion(word, true);
             } else if self.skip_line_continuation() {
@@ -207,20 +268,31 @@ impl<'t> Lexer<'t> {
 
     /// Consumes an expansion that starts with `$` or a backtick.
     fn lex_expansion(&mut self, word: &mut ShellWord, is_quoted: bool) {
-        let closing = if self.eat("$(") { Some(')') } else { self.eat("`").then_some('`') };
-        if let Some(closing) = closing {
-            self.report_unsupported(word, "command substitution");
-            self.take_while(|c| c != closing && c != '\n');
-            self.eat(closing.encode_utf8(&mut [0; 4]));
+        if self.eat("`") {
+            let help = "write $(COMMAND); the name of a Markdown file must end in .md";
+            self.reject(word, "a backtick", help);
+            self.take_while(|c| c != '`' && c != '\n');
+            self.eat("`");
             return;
         }
         self.next_char();
-        let is_braced = self.eat("{");
-        let name = self.take_while(is_name_char);
-        if is_variable_name(name) && (!is_braced || self.eat("}")) {
-            word.parts.push(WordPart::Variable { name: name.to_owned(), is_quoted });
+        if self.rest().starts_with('(') {
+            let tokens = self.lex_parenthesized(word);
+            return word.parts.push(WordPart::Substitution { tokens, is_quoted });
+        }
+        let text = if self.eat("{") {
+            Some(self.take_while(|c| c != '}' && c != '\n')).filter(|_| self.eat("}"))
+        } else if self.rest().starts_with(|c: char| c.is_ascii_digit() || "@*#".contains(c)) {
+            Some(self.next_char())
         } else {
-            self.report_unsupported(word, "an expansion other than $NAME or ${NAME}");
+            Some(self.take_while(is_name_char))
+        };
+        match text.and_then(Form::parse) {
+            Some((name, form)) => word.parts.push(WordPart::Variable { name: name.to_owned(), form, is_quoted }),
+            None => {
+                let help = "supported: $NAME, $1, $@, ${NAME:-TEXT}, ${NAME#TEXT}, ${NAME%TEXT} and ${NAME[@]}";
+                self.reject(word, "this kind of expansion", help);
+            }
         }
     }
 }

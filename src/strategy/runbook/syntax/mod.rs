@@ -1,19 +1,26 @@
-//! Turns the text of a runbook into a flat list of steps. Variables are expanded and loops are unrolled here, so every
-//! mistake is found before the simulation starts.
+//! Turns the text of a runbook into a flat list of steps. Variables, loops, functions and node lists are expanded
+//! here, so every mistake is found before the simulation starts.
 
 mod expand;
+mod fields;
 mod lexer;
 mod parser;
 mod redact;
+mod shell;
+mod word;
 
 use std::ops::Range;
 
 pub(crate) use redact::without_unused_values;
 
-use super::tools::RunbookCommandKind;
+use super::tools::filters::Filter;
+use super::tools::{RunbookCommandKind, harmless};
 use crate::base::Collect;
+use crate::world::spec::{ClusterLayout, Spec};
 
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
+/// The deepest nesting of loops and groups, of `$(...)`, and of function calls. It bounds all recursion.
+const MAX_DEPTH: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Runbook {
@@ -41,8 +48,19 @@ pub(crate) struct RunbookStep {
     /// The node on which `ssh` runs the command.
     pub(crate) host: Option<String>,
     pub(crate) action: RunbookCommandKind,
+    /// The commands that the output is piped through.
+    pub(super) filters: Vec<Filter>,
     /// The index of the step with which the runbook continues if this one fails. `None` stops the runbook.
     pub(crate) next_step_on_failure: Option<usize>,
+    /// What a failure ends through `|| exit 1` or `|| return 1`, while that is still being expanded.
+    failure_ends: Option<shell::Scope>,
+}
+
+impl RunbookStep {
+    /// Whether the command is known to leave the cluster as it is.
+    pub(crate) fn only_reads(&self) -> bool {
+        self.action.only_prints() || harmless::is_reader(&self.name)
+    }
 }
 
 /// A `fault` line in a runbook, which injects a failure into the simulation at that point. The scenario loader
@@ -77,7 +95,13 @@ impl SyntaxError {
 }
 
 impl Runbook {
+    /// Parses a runbook without a cluster. Commands that depend on a node list are left out, and the list itself fails
+    /// if it is simulated.
     pub(crate) fn parse(text: &str) -> Runbook {
+        Runbook::parse_for(text, None)
+    }
+
+    pub(crate) fn parse_for(text: &str, cluster: Option<(&Spec, &ClusterLayout)>) -> Runbook {
         if text.len() > MAX_RUNBOOK_BYTES {
             let message = format!("the runbook is larger than {} MiB", MAX_RUNBOOK_BYTES >> 20);
             let errors = vec![SyntaxError::new(1, message, "use `for` loops for repeated commands")];
@@ -88,7 +112,13 @@ impl Runbook {
             let errors = vec![SyntaxError::new(index + 1, message, "save the file with LF line endings")];
             return Runbook { errors, ..Runbook::default() };
         }
-        expand::expand_runbook(text)
+        expand::expand_runbook(text, cluster)
+    }
+
+    /// Whether a command sets or installs a Kubernetes version.
+    #[cfg(feature = "cli")]
+    pub(crate) fn upgrades(&self) -> bool {
+        self.steps.iter().any(|step| step.action.upgrades())
     }
 }
 

@@ -1,29 +1,52 @@
-//! Groups a runbook's tokens into statements: commands joined by `&&`, and `for` loops.
+//! Groups a runbook's tokens into statements: commands joined by `&&`, `for` loops and functions.
 
 use std::iter::Peekable;
 use std::ops::Range;
+use std::rc::Rc;
 
-use super::SyntaxError;
-use super::lexer::{ShellWord, Token, is_variable_name, tokenize};
-
-/// The deepest nesting of `for` loops, which bounds the parser's recursion.
-const MAX_SHELL_LOOP_DEPTH: usize = 8;
+use super::lexer::{Token, tokenize};
+use super::word::{ShellWord, is_variable_name};
+use super::{MAX_DEPTH, SyntaxError};
 
 /// A shell statement of a runbook: commands joined by `&&`.
 #[derive(Clone, Debug)]
 pub(super) struct Statement {
     pub(super) commands: Vec<ShellCommand>,
-    /// Whether the statement ends with `|| true`.
-    pub(super) may_fail: bool,
+    /// The command after `||`.
+    pub(super) handler: Option<ShellCommand>,
+    /// The files to which the commands redirect their output.
+    pub(super) files: Vec<ShellWord>,
     pub(super) range: Range<usize>,
 }
 
 /// One command of a shell statement in a runbook.
 #[derive(Clone, Debug)]
 pub(super) enum ShellCommand {
-    /// A program and its arguments. Never empty.
-    Simple(Vec<ShellWord>),
+    /// A program and its arguments, which are never empty, and the commands that its output is piped through.
+    Simple {
+        words: Vec<ShellWord>,
+        filters: Vec<Vec<ShellWord>>,
+    },
     Loop(ForLoop),
+    /// `{ ...; }`.
+    Group {
+        line: usize,
+        body: Vec<Statement>,
+    },
+    Function {
+        line: usize,
+        name: String,
+        body: Rc<[Statement]>,
+    },
+}
+
+impl ShellCommand {
+    pub(super) fn line(&self) -> usize {
+        match self {
+            Self::Simple { words, .. } => words.first().map_or(1, |word| word.line),
+            Self::Loop(ForLoop { line, .. }) | Self::Group { line, .. } | Self::Function { line, .. } => *line,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -37,8 +60,12 @@ pub(super) struct ForLoop {
 
 /// Parses runbook `text` into shell statements. Its first line has the number `first_line`.
 pub(super) fn parse_script(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
-    let tokens = tokenize(text, first_line, errors).into_iter().peekable();
-    Parser { tokens, line: first_line, end_offset: 0, loop_depth: 0, errors }.parse_statements()
+    parse_tokens(tokenize(text, first_line, errors), first_line, errors)
+}
+
+pub(super) fn parse_tokens(tokens: Vec<(Token, usize)>, line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
+    let tokens = tokens.into_iter().peekable();
+    Parser { tokens, line, end_offset: 0, depth: 0, files: Vec::new(), errors }.parse_statements(None)
 }
 
 struct Parser<'e> {
@@ -46,7 +73,10 @@ struct Parser<'e> {
     line: usize,
     /// The byte offset in the runbook's text at which the most recently parsed word ends.
     end_offset: usize,
-    loop_depth: usize,
+    /// The number of open loops and groups.
+    depth: usize,
+    /// The redirection targets of the statements that are still open.
+    files: Vec<ShellWord>,
     errors: &'e mut Vec<SyntaxError>,
 }
 
@@ -54,7 +84,7 @@ impl Parser<'_> {
     fn next_if(&mut self, is_wanted: impl Fn(&Token) -> bool) -> Option<Token> {
         let (token, line) = self.tokens.next_if(|(token, _)| is_wanted(token))?;
         self.line = line;
-        if let Token::Word(word) = &token {
+        if let Token::Word(word) | Token::Redirection { target: word, .. } = &token {
             self.end_offset = word.byte_range.end;
         }
         Some(token)
@@ -65,17 +95,32 @@ impl Parser<'_> {
     }
 
     fn peek_word(&mut self) -> Option<&ShellWord> {
-        if let (Token::Word(word), _) = self.tokens.peek()? { Some(word) } else { None }
+        let (Token::Word(word) | Token::Redirection { target: word, .. }, _) = self.tokens.peek()? else { return None };
+        Some(word)
     }
 
     fn eat_keyword(&mut self, keyword: &str) -> bool {
         self.next_if(|next| matches!(next, Token::Word(word) if word.is_keyword(keyword))).is_some()
     }
 
+    /// Takes the words and redirections of one command.
     fn take_words(&mut self) -> Vec<ShellWord> {
-        let mut words = Vec::new();
-        while let Some(Token::Word(word)) = self.next_if(|next| matches!(next, Token::Word(_))) {
-            words.push(word);
+        let (mut words, mut redirects_stdout) = (Vec::new(), false);
+        while let Some(token) = self.next_if(|next| matches!(next, Token::Word(_) | Token::Redirection { .. })) {
+            if let Token::Redirection { target, is_file, is_stdout } = token {
+                self.files.extend(is_file.then_some(target));
+                redirects_stdout |= is_stdout;
+            } else if let Token::Word(word) = token {
+                // `function NAME {` ends at the brace.
+                let names_function = words.first().is_some_and(|first: &ShellWord| first.is_keyword("function"));
+                words.push(word);
+                if names_function {
+                    break;
+                }
+            }
+        }
+        if redirects_stdout && matches!(self.tokens.peek(), Some((Token::Pipe, _))) {
+            self.report_error(self.line, "the output is both redirected and piped", "remove the redirection");
         }
         words
     }
@@ -90,33 +135,55 @@ impl Parser<'_> {
         self.errors.push(SyntaxError::new(line, message.to_owned(), help));
     }
 
-    /// Parses statements up to the end of the text or, inside a loop, up to its `done`.
-    fn parse_statements(&mut self) -> Vec<Statement> {
+    /// Parses statements up to the keyword `closing`, or the end of the text.
+    fn parse_statements(&mut self, closing: Option<&str>) -> Vec<Statement> {
         let mut statements = Vec::new();
-        while self.skip_separators()
-            && !(self.loop_depth > 0 && self.peek_word().is_some_and(|word| word.is_keyword("done")))
-        {
+        while self.skip_separators() && !self.peek_word().zip(closing).is_some_and(|(word, end)| word.is_keyword(end)) {
             statements.push(self.parse_statement());
         }
         statements
     }
 
+    /// Parses the body of a loop or group that starts on `line`, with its keyword `closing` and any redirections.
+    fn parse_body(&mut self, line: usize, what: &str, closing: &str) -> Option<Vec<Statement>> {
+        if self.depth == MAX_DEPTH {
+            let message = format!("loops and groups are nested more than {MAX_DEPTH} deep");
+            self.report_error(line, &message, "write the commands one after another");
+            return None;
+        }
+        self.depth += 1;
+        let body = self.parse_statements(Some(closing));
+        self.depth -= 1;
+        if !self.eat_keyword(closing) {
+            self.errors.push(SyntaxError::incomplete(line, &format!("the {what} has no `{closing}`")));
+        }
+        if !self.take_words().is_empty() || matches!(self.tokens.peek(), Some((Token::Pipe, _))) {
+            self.report_error(self.line, "expected the end of the command", "start the next command on a new line");
+        }
+        Some(body)
+    }
+
     fn parse_statement(&mut self) -> Statement {
         let start = self.peek_word().map(|word| word.byte_range.start).unwrap_or(self.end_offset);
+        let outer_files = self.files.len();
         let mut commands = Vec::from_iter(self.parse_command());
         while self.eat(&Token::And) && self.expect_command_after("&&") {
             commands.extend(self.parse_command());
         }
-        let may_fail = self.eat(&Token::Or) && self.expect_command_after("||");
-        if may_fail && !matches!(&self.take_words()[..], [word] if word.is_keyword("true") || word.is_keyword(":")) {
-            let help = "a failing command already stops the runbook; use `|| true` to continue instead";
-            self.report_error(self.line, "`||` must be followed by `true`", help);
+        let mut handler = None;
+        while self.eat(&Token::Or) && self.expect_command_after("||") {
+            // A handler succeeds or exits, so a further `|| true` changes nothing.
+            if handler.is_none() {
+                handler = self.parse_command();
+            } else if !self.eat_keyword("true") {
+                self.report_error(self.line, "a second `||` must be followed by `true`", "use one `||` per command");
+            }
         }
         if self.next_if(|next| *next != Token::Separator).is_some() {
             self.report_error(self.line, "expected the end of the command", "start the next command on a new line");
             while self.next_if(|next| *next != Token::Separator).is_some() {}
         }
-        Statement { commands, may_fail, range: start..self.end_offset }
+        Statement { commands, handler, files: self.files.split_off(outer_files), range: start..self.end_offset }
     }
 
     /// Whether more text follows the shell operator that was just consumed. Reports an error if not.
@@ -130,15 +197,48 @@ impl Parser<'_> {
     }
 
     fn parse_command(&mut self) -> Option<ShellCommand> {
+        if self.eat_keyword("{") {
+            let line = self.line;
+            return Some(ShellCommand::Group { line, body: self.parse_body(line, "group", "}")? });
+        }
         let words = self.take_words();
         let Some(first) = words.first() else {
             let line = self.tokens.peek().map_or(self.line, |(_, line)| *line);
             let help = "put the operator at the end of a command";
-            self.report_error(line, "expected a command before `&&` or `||`", help);
+            self.report_error(line, "expected a command before the operator", help);
             return None;
         };
-        let is_loop = ["for", "while", "until"].iter().any(|keyword| first.is_keyword(keyword));
-        if is_loop { self.parse_loop(&words).map(ShellCommand::Loop) } else { Some(ShellCommand::Simple(words)) }
+        if ["for", "while", "until"].iter().any(|keyword| first.is_keyword(keyword)) {
+            return self.parse_loop(&words).map(ShellCommand::Loop);
+        }
+        if self.eat(&Token::Parentheses) || first.is_keyword("function") {
+            return self.parse_function(&words);
+        }
+        let mut filters = Vec::new();
+        while self.eat(&Token::Pipe) && self.expect_command_after("|") {
+            filters.push(self.take_words());
+        }
+        Some(ShellCommand::Simple { words, filters })
+    }
+
+    /// Parses the body of the function that `header` names.
+    fn parse_function(&mut self, header: &[ShellWord]) -> Option<ShellCommand> {
+        let line = self.line;
+        let name = match header {
+            [keyword, name] if keyword.is_keyword("function") => name.as_unquoted_literal(),
+            [name] if !name.is_keyword("function") => name.as_unquoted_literal(),
+            _ => None,
+        };
+        if name.is_some() && !self.skip_separators() {
+            self.errors.push(SyntaxError::incomplete(line, "the function has no `{`"));
+            return None;
+        }
+        let Some(name) = name.filter(|_| self.eat_keyword("{")) else {
+            self.report_error(line, "invalid function", "write `NAME() { COMMANDS; }`");
+            return None;
+        };
+        let body = self.parse_body(line, "function", "}")?.into();
+        Some(ShellCommand::Function { line, name: name.to_owned(), body })
     }
 
     /// Parses the body of the loop whose first words are `header`.
@@ -153,26 +253,17 @@ impl Parser<'_> {
             _ => None,
         };
         if items.is_none() {
-            self.report_error(line, "only `for` loops over a literal list are supported", FOR_LOOP_USAGE_HELP);
+            let help = format!("{FOR_LOOP_USAGE_HELP}, and wait with `kubectl wait`");
+            self.report_error(line, "only `for` loops over a list are supported", &help);
         }
         if !self.skip_separators() {
             self.errors.push(SyntaxError::incomplete(line, "the loop has no `do`"));
             return None;
         }
-        if self.loop_depth == MAX_SHELL_LOOP_DEPTH {
-            let message = format!("loops are nested more than {MAX_SHELL_LOOP_DEPTH} deep");
-            self.report_error(line, &message, FOR_LOOP_USAGE_HELP);
-            return None;
-        }
         if !self.eat_keyword("do") {
             self.report_error(line, "the loop has no `do`", FOR_LOOP_USAGE_HELP);
         }
-        self.loop_depth += 1;
-        let body = self.parse_statements();
-        self.loop_depth -= 1;
-        if !self.eat_keyword("done") {
-            self.errors.push(SyntaxError::incomplete(line, "the loop has no `done`"));
-        }
+        let body = self.parse_body(line, "loop", "done")?;
         let variable = variable.unwrap_or_default().to_owned();
         Some(ForLoop { line, variable, items: items.map(<[ShellWord]>::to_vec), body })
     }

@@ -2,24 +2,32 @@
 
 use std::collections::BTreeMap;
 
-use super::Runbook;
-use super::expand::assigned_variable_name;
-use super::lexer::{ShellWord, WordPart};
+use super::lexer::Token;
 use super::parser::{ShellCommand, Statement, parse_script};
+use super::word::{ShellWord, WordPart};
+use super::{MAX_RUNBOOK_BYTES, Runbook};
 use crate::base::{Collect, DynSort};
 
 /// Gives each variable that no command expands the value `''`. The commands and their line numbers stay the same. A
-/// runbook with errors is returned as it is, because the errors may be in those values.
+/// value stays if an error may be in it.
 pub(crate) fn without_unused_values(text: &str) -> String {
-    if !text.contains('=') || !Runbook::parse(text).errors.is_empty() {
+    if !text.contains('=') || text.len() > MAX_RUNBOOK_BYTES {
         return text.to_owned();
     }
-    let (statements, mut variables) = (parse_script(text, 1, &mut Vec::new()), Variables::default());
+    let (mut errors, mut variables) = (Vec::new(), Variables::default());
+    let statements = parse_script(text, 1, &mut errors);
+    if !errors.is_empty() {
+        return text.to_owned();
+    }
     variables.add(&statements);
+    let error_lines = Runbook::parse(text).errors.iter().map(|error| error.line).collect_set();
     let (mut redacted, mut copied) = (String::new(), 0);
     for word in variables.unused_assignments() {
         let Some((name, value)) = text[word.byte_range.clone()].split_once('=') else { continue };
         let line_breaks = "\n".repeat(value.matches('\n').count());
+        if error_lines.range(word.line..=word.line + line_breaks.len()).next().is_some() {
+            continue;
+        }
         redacted.extend([&text[copied..word.byte_range.start], name, "='", &line_breaks, "'"]);
         copied = word.byte_range.end;
     }
@@ -35,26 +43,38 @@ struct Variables<'s> {
 
 impl<'s> Variables<'s> {
     fn add(&mut self, statements: &'s [Statement]) {
-        for command in statements.iter().flat_map(|statement| &statement.commands) {
-            match command {
-                ShellCommand::Simple(words) => self.add_command(words),
-                ShellCommand::Loop(repeated) => {
-                    self.used_words.extend(repeated.items.iter().flatten());
-                    self.add(&repeated.body);
+        for statement in statements {
+            self.used_words.extend(&statement.files);
+            for command in statement.commands.iter().chain(&statement.handler) {
+                match command {
+                    ShellCommand::Simple { words, filters } => {
+                        self.add_command(words);
+                        self.used_words.extend(filters.iter().flatten());
+                    }
+                    ShellCommand::Loop(repeated) => {
+                        self.used_words.extend(repeated.items.iter().flatten());
+                        self.add(&repeated.body);
+                    }
+                    ShellCommand::Group { body, .. } => self.add(body),
+                    ShellCommand::Function { body, .. } => self.add(body),
                 }
             }
         }
     }
 
-    /// Only words before the program, or after `export`, are assignments.
+    /// Only words before the program, or after a builtin such as `export`, are assignments.
     fn add_command(&mut self, words: &'s [ShellWord]) {
-        let is_export = words.first().is_some_and(|word| word.is_keyword("export"));
+        let is_export = words.first().is_some_and(ShellWord::is_declaration);
         let is_sudo =
             |word: &ShellWord| word.as_unquoted_literal().is_some_and(|it| it == "sudo" || it.starts_with('-'));
-        let is_prefix = |word: &&ShellWord| is_export || is_sudo(word) || assigned_variable_name(word).is_some();
+        let is_prefix = |word: &&ShellWord| is_export || is_sudo(word) || word.assigned_name().is_some();
         let (prefix, command) = words.split_at(words.iter().take_while(is_prefix).count());
-        for (name, word) in prefix.iter().filter_map(|word| Some((assigned_variable_name(word)?, word))) {
-            self.assignments.entry(name).or_default().push(word);
+        for (name, word) in prefix.iter().filter_map(|word| Some((word.assigned_name()?, word))) {
+            if runs_command(word) {
+                self.used_words.push(word);
+            } else {
+                self.assignments.entry(name).or_default().push(word);
+            }
         }
         self.used_words.extend(command);
     }
@@ -63,8 +83,13 @@ impl<'s> Variables<'s> {
     fn unused_assignments(mut self) -> Vec<&'s ShellWord> {
         while let Some(word) = self.used_words.pop() {
             for part in &word.parts {
-                if let WordPart::Variable { name, .. } = part {
-                    self.used_words.extend(self.assignments.remove(name.as_str()).into_iter().flatten());
+                match part {
+                    WordPart::Variable { name, .. } => {
+                        self.used_words.extend(self.assignments.remove(name.as_str()).into_iter().flatten());
+                    }
+                    WordPart::Substitution { tokens, .. } => self.used_words.extend(words_of(tokens)),
+                    WordPart::Array(elements) => self.used_words.extend(elements),
+                    WordPart::Text { .. } | WordPart::Braces(_) => {}
                 }
             }
         }
@@ -72,4 +97,22 @@ impl<'s> Variables<'s> {
         unused.dyn_sort_by_key(|word| word.byte_range.start);
         unused
     }
+}
+
+fn words_of(tokens: &[(Token, usize)]) -> impl Iterator<Item = &ShellWord> {
+    tokens.iter().filter_map(|(token, _)| {
+        let (Token::Word(word) | Token::Redirection { target: word, .. }) = token else { return None };
+        Some(word)
+    })
+}
+
+/// Whether the word substitutes a command other than `echo`. Removing it could remove a step.
+fn runs_command(word: &ShellWord) -> bool {
+    word.parts.iter().any(|part| match part {
+        WordPart::Substitution { tokens, .. } => {
+            !words_of(tokens).take(1).any(|it| it.is_keyword("echo")) || words_of(tokens).any(runs_command)
+        }
+        WordPart::Array(elements) => elements.iter().any(runs_command),
+        WordPart::Text { .. } | WordPart::Variable { .. } | WordPart::Braces(_) => false,
+    })
 }

@@ -1,4 +1,4 @@
-//! `apt-get`, `apt-mark` and `apt-cache` for the Kubernetes packages. The repository offers every version.
+//! apt, yum and dnf for the Kubernetes packages. The repository offers every version.
 
 use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::ssh;
@@ -85,6 +85,7 @@ pub(crate) struct AptInstallCommand {
     /// the operator is assumed to agree.
     refuses_held: bool,
     refuses_downgrade: bool,
+    is_yum: bool,
 }
 
 pub(super) fn parse_apt(arguments: &mut CommandArguments) -> Result<AptCommand, UsageError> {
@@ -110,8 +111,27 @@ pub(super) fn parse_apt(arguments: &mut CommandArguments) -> Result<AptCommand, 
     }
     let refuses_held = !arguments.take_bool_flag(&["--allow-change-held-packages"])? && assumes_yes;
     let refuses_downgrade = !arguments.take_bool_flag(&["--allow-downgrades"])? && assumes_yes;
+    let packages = take_packages(arguments, '=')?;
+    Ok(AptCommand::Install(AptInstallCommand { packages, refuses_held, refuses_downgrade, is_yum: false }))
+}
+
+pub(super) fn parse_yum(arguments: &mut CommandArguments) -> Result<AptCommand, UsageError> {
+    arguments.skip_flags_with_values(&["--disableexcludes", "--setopt"])?;
+    arguments.take_bool_flag(&["--quiet", "-q", "-y", "--assumeyes"])?;
+    if arguments.take_subcommand(&["install", "upgrade", "update", "makecache"])? == "makecache" {
+        return arguments.expect_end().map(|()| AptCommand::Update);
+    }
+    let packages = take_packages(arguments, '-')?;
+    Ok(AptCommand::Install(AptInstallCommand { packages, refuses_held: false, refuses_downgrade: false, is_yum: true }))
+}
+
+/// Takes the packages to install. `separator` is what stands between a name and a version.
+fn take_packages(
+    arguments: &mut CommandArguments,
+    separator: char,
+) -> Result<Vec<(Package, RequestedAptVersion)>, UsageError> {
     let wanted = |word: &String| {
-        let Some((name, text)) = word.split_once('=') else {
+        let Some((name, text)) = word.split_once(separator) else {
             return Ok((Package::parse(word)?, RequestedAptVersion::Newest));
         };
         let wanted = match text.strip_suffix(".*").filter(|minor| minor.matches('.').count() == 1) {
@@ -120,8 +140,7 @@ pub(super) fn parse_apt(arguments: &mut CommandArguments) -> Result<AptCommand, 
         };
         Ok::<_, UsageError>((Package::parse(name)?, wanted))
     };
-    let packages = arguments.take_operands(1.., "packages")?.iter().map(wanted).collect::<Result<_, _>>()?;
-    Ok(AptCommand::Install(AptInstallCommand { packages, refuses_held, refuses_downgrade }))
+    arguments.take_operands(1.., "packages")?.iter().map(wanted).collect()
 }
 
 impl AptCommand {
@@ -166,6 +185,11 @@ impl AptInstallCommand {
             } else if self.refuses_held && installed.is_held[*package as usize] {
                 let message = "E: Held packages were changed and -y was used without --allow-change-held-packages.";
                 return refuse(message, format!("run `apt-mark unhold {name}` first"));
+            } else if self.is_yum && version < current {
+                let error = CommandError::not_simulated("a downgrade with yum or dnf is not simulated");
+                return Err(
+                    error.with_suggested_fix(format!("install a version of {name} that is newer than {current}"))
+                );
             } else if self.refuses_downgrade && version < current {
                 let message = "E: Packages were downgraded and -y was used without --allow-downgrades.";
                 return refuse(message, format!("install a version of {name} that is newer than {current}"));

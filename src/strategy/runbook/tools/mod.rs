@@ -3,9 +3,12 @@
 mod apt;
 mod arguments;
 mod etcdctl;
+pub(super) mod filters;
+pub(super) mod harmless;
 mod kops;
 mod kubeadm;
 mod kubectl;
+pub(super) mod node_list;
 pub(super) mod ssh;
 mod systemd;
 
@@ -49,6 +52,8 @@ pub(crate) enum RunbookCommandKind {
     Sleep(Span),
     Fault(FaultId),
     Kubectl(kubectl::KubectlCommand),
+    /// `$(kubectl get nodes ...)`.
+    NodeList(node_list::NodeList),
     Kops(kops::KopsCommand),
     /// A command that must run on a node through `ssh`, such as `kubeadm` or `systemctl`.
     OnNode(NodeAction),
@@ -65,7 +70,10 @@ pub(crate) enum NodeAction {
 /// Parses one runbook command. Returns its name, such as `kubectl drain`, and the action to simulate. `has_host` is
 /// whether the command runs on a node through `ssh`.
 pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookCommandKind), UsageError> {
-    let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program.as_str(), rest));
+    let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program_name(program), rest));
+    if let Some(name) = harmless::parse(program, rest)? {
+        return Ok((name.to_owned(), Nothing));
+    }
     let mut arguments = CommandArguments::new(program, rest);
     let action = match program {
         "true" | ":" => Nothing,
@@ -75,12 +83,9 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         "kops" => Kops(kops::parse_kops(&mut arguments)?),
         "kubeadm" => OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
         "apt" | "apt-get" | "apt-mark" | "apt-cache" => OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?)),
+        "yum" | "dnf" => OnNode(NodeAction::Apt(apt::parse_yum(&mut arguments)?)),
         "systemctl" | "reboot" => OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
         "etcdctl" | "etcdutl" => OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
-        "exit" | "logout" => {
-            let help = "a runbook ends after its last line";
-            return Err(UsageError::new("`exit` can only close an `ssh NODE` session", help));
-        }
         other => return Err(UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
     };
     if !has_host && matches!(action, OnNode(_)) {
@@ -88,6 +93,12 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         return Err(UsageError::new(format!("`{program}` must run on a node"), help));
     }
     Ok((arguments.command_name, action))
+}
+
+/// The program without its directory, if that is a standard one.
+pub(super) fn program_name(path: &str) -> &str {
+    const DIRECTORIES: [&str; 5] = ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/", "/usr/local/bin/"];
+    DIRECTORIES.iter().find_map(|directory| path.strip_prefix(directory)).unwrap_or(path)
 }
 
 fn parse_sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageError> {
@@ -115,6 +126,7 @@ impl RunbookCommandKind {
                 map_api_error: CommandError::from_api_error,
             }),
             Kubectl(command) => command.start(context),
+            NodeList(list) => list.check(context).map(|()| None),
             Kops(command) => command.start(context),
             OnNode(command) => {
                 let node = host.ok_or_else(|| CommandError::new("the command must run on a node"))?;
@@ -131,7 +143,7 @@ impl RunbookCommandKind {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     pub(crate) fn is_disruptive(&self) -> bool {
         match self {
-            Nothing | Echo(_) | Sleep(_) | OnNode(NodeAction::Apt(_)) => false,
+            Nothing | Echo(_) | Sleep(_) | NodeList(_) | OnNode(NodeAction::Apt(_)) => false,
             Fault(_) => true,
             Kubectl(command) => command.is_disruptive(),
             Kops(command) => command.replaces_nodes(),
@@ -160,8 +172,33 @@ impl RunbookCommandKind {
         match self {
             Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
             Kops(command) => matches!(command, kops::KopsCommand::RollingUpdate { .. }).then_some("--drain-timeout"),
-            Nothing | Echo(_) | Sleep(_) | Fault(_) | OnNode(_) => None,
+            Nothing | Echo(_) | Sleep(_) | Fault(_) | NodeList(_) | OnNode(_) => None,
         }
+    }
+
+    pub(super) fn only_prints(&self) -> bool {
+        matches!(self, Nothing | Echo(_))
+    }
+
+    /// The `-l` of a `kubectl cordon`, `uncordon` or `drain`.
+    pub(super) fn node_selector(&self) -> Option<&crate::config::selector::Selector> {
+        if let Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self {
+            command.selector.as_ref()
+        } else {
+            None
+        }
+    }
+
+    #[cfg(feature = "cli")]
+    pub(super) fn upgrades(&self) -> bool {
+        matches!(
+            self,
+            Kops(kops::KopsCommand::SetVersion(_) | kops::KopsCommand::Upgrade { .. })
+                | OnNode(
+                    NodeAction::Apt(apt::AptCommand::Install(_))
+                        | NodeAction::Kubeadm(kubeadm::KubeadmCommand::Upgrade(_))
+                )
+        ) || matches!(self, Kops(command) if command.replaces_nodes())
     }
 
     pub(super) fn closes_ssh_session(&self) -> bool {

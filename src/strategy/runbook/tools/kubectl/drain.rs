@@ -4,6 +4,7 @@
 
 use super::selection::find_nodes;
 use crate::base::{Collect, Span};
+use crate::config::selector::Selector;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb, drain_continues};
 use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
 use crate::strategy::runbook::context::{
@@ -11,6 +12,7 @@ use crate::strategy::runbook::context::{
     running_command_as_start_result,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::runbook::tools::node_list;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
@@ -33,6 +35,8 @@ const KUBECTL_DRAIN_WARNINGS: [(WorkloadPredicate, &str); 3] = [
 #[derive(Debug)]
 pub(crate) struct CordonOrDrainCommand {
     pub(crate) nodes: Vec<String>,
+    /// Selects the nodes in place of `nodes`.
+    pub(crate) selector: Option<Selector>,
     verb: Verb,
     has_local_data_flag: bool,
 }
@@ -44,9 +48,11 @@ pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Resul
         "uncordon" => Verb::Uncordon,
         _ => Verb::Cordon,
     };
-    let operands = arguments.take_operands(1.., "the names of nodes")?;
+    let selector = node_list::take_selector(arguments)?.filter(|selector| !selector.is_empty());
+    let count = if selector.is_some() { 0..=0 } else { 1..=usize::MAX };
+    let operands = arguments.take_operands(count, "either the names of nodes or a selector")?;
     let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect_vec();
-    Ok(CordonOrDrainCommand { nodes, verb, has_local_data_flag: local_data.is_some() })
+    Ok(CordonOrDrainCommand { nodes, selector, verb, has_local_data_flag: local_data.is_some() })
 }
 
 /// Converts a kubectl flag's value in seconds to a duration. `None` if the flag is absent or negative.
@@ -88,7 +94,8 @@ impl CordonOrDrainCommand {
             );
             return Err(CommandError::new(format!("error: unknown flag: {LOCAL_DATA_FLAG}")).with_suggested_fix(fix));
         }
-        let command = DrainCommand::new(self.verb, find_nodes(&self.nodes, context)?);
+        let selected = self.selector.as_ref().map(|selector| node_list::select_now(selector, context)).transpose()?;
+        let command = DrainCommand::new(self.verb, find_nodes(selected.as_ref().unwrap_or(&self.nodes), context)?);
         running_command_as_start_result(Running { verb: self.verb, command, output: None, failure: None })
     }
 }

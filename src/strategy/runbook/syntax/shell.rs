@@ -1,0 +1,184 @@
+//! The state of a shell while a runbook is expanded, and the builtins that change it.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use super::parser::Statement;
+use super::word::ARGUMENTS;
+use crate::strategy::runbook::tools::UsageError;
+
+/// The operator's shell, or one that `ssh` starts for a command.
+#[derive(Default)]
+pub(super) struct Shell {
+    pub(super) variables: BTreeMap<String, Variable>,
+    pub(super) functions: BTreeMap<String, Rc<[Statement]>>,
+    calls: Vec<Call>,
+    /// Counts the assignments and definitions, except those to the local variables of calls that have returned.
+    pub(super) changes: usize,
+    /// The `exit` or `return` after which no command runs.
+    pub(super) ending: Option<Ending>,
+    /// Whether the command after a `||` is being expanded.
+    pub(super) is_handling: bool,
+    /// The node on which this shell's commands run, or `None` for the operator's own machine.
+    pub(super) host: Option<String>,
+    /// The byte offset in the runbook's text at which the outermost `ssh` command ends. `None` outside `ssh`.
+    pub(super) outermost_ssh_end_offset: Option<usize>,
+    pub(super) ssh_depth: usize,
+    /// The number of root shells that `sudo -i` has opened on the node. Each needs its own `exit`.
+    pub(super) root_shells: usize,
+}
+
+pub(super) struct Variable {
+    /// `None` if the assignment had an error, or needs a cluster. Using the variable then reports no further error.
+    pub(super) elements: Option<Vec<String>>,
+    is_readonly: bool,
+}
+
+#[derive(Default)]
+struct Call {
+    /// The variables that the call's local ones hide.
+    hidden: BTreeMap<String, Option<Variable>>,
+    local_changes: usize,
+}
+
+/// What `return` and `exit` end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Scope {
+    Function,
+    Shell,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Ending {
+    pub(super) line: usize,
+    pub(super) scope: Scope,
+    pub(super) status: Option<u8>,
+}
+
+impl Shell {
+    /// The shell that an `ssh` command, which ends at `end_offset`, starts on `host`.
+    pub(super) fn remote(&self, host: String, end_offset: usize) -> Shell {
+        let (host, outermost_ssh_end_offset) = (Some(host), Some(end_offset));
+        Shell { host, outermost_ssh_end_offset, ssh_depth: self.ssh_depth + 1, ..Shell::default() }
+    }
+
+    /// Counts a change to a variable, and returns its elements.
+    fn change(&mut self, name: &str) -> Result<&mut Option<Vec<String>>, UsageError> {
+        self.changes += 1;
+        if let Some(call) = self.calls.last_mut().filter(|call| call.hidden.contains_key(name)) {
+            call.local_changes += 1;
+        }
+        let empty = Variable { elements: Some(Vec::new()), is_readonly: false };
+        let variable = self.variables.entry(name.to_owned()).or_insert(empty);
+        if variable.is_readonly {
+            return Err(UsageError::new(format!("the variable `{name}` is read-only"), "use another name"));
+        }
+        Ok(&mut variable.elements)
+    }
+
+    pub(super) fn set_array(&mut self, name: &str, elements: Option<Vec<String>>) -> Result<(), UsageError> {
+        self.change(name).map(|old| *old = elements)
+    }
+
+    /// `NAME=value`, which keeps the other elements of an array.
+    pub(super) fn set_first(&mut self, name: &str, value: Option<String>) -> Result<(), UsageError> {
+        let elements = self.change(name)?;
+        match (elements.as_mut().and_then(|elements| elements.first_mut()), value) {
+            (Some(first), Some(value)) => *first = value,
+            (_, value) => *elements = value.map(|value| vec![value]),
+        }
+        Ok(())
+    }
+
+    pub(super) fn make_readonly(&mut self, name: &str) {
+        self.variables.get_mut(name).into_iter().for_each(|variable| variable.is_readonly = true);
+    }
+
+    pub(super) fn is_in_function(&self) -> bool {
+        !self.calls.is_empty()
+    }
+
+    pub(super) fn make_local(&mut self, name: &str) -> Result<(), UsageError> {
+        let outside = || UsageError::new("`local` is only valid in a function", "remove `local`");
+        let call = self.calls.last_mut().ok_or_else(outside)?;
+        if self.variables.get(name).is_none_or(|variable| !variable.is_readonly) {
+            call.hidden.entry(name.to_owned()).or_insert_with(|| self.variables.remove(name));
+        }
+        self.change(name).map(drop)
+    }
+
+    pub(super) fn enter_function(&mut self, arguments: &[String]) {
+        let own = Variable { elements: Some(arguments.to_vec()), is_readonly: false };
+        let mut call = Call::default();
+        call.hidden.insert(ARGUMENTS.to_owned(), self.variables.insert(ARGUMENTS.to_owned(), own));
+        self.calls.push(call);
+    }
+
+    pub(super) fn leave_function(&mut self) -> Result<(), UsageError> {
+        let call = self.calls.pop().unwrap_or_default();
+        self.changes -= call.local_changes;
+        for (name, hidden) in call.hidden {
+            self.variables.remove(&name);
+            self.variables.extend(hidden.map(|variable| (name, variable)));
+        }
+        match self.ending.take_if(|ending| ending.scope == Scope::Function) {
+            Some(Ending { status: Some(1..), line, .. }) => Err(always_fails(line)),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// `exit` or `return`. `may_fail` is whether an enclosing statement has a `||`.
+    pub(super) fn end(
+        &mut self,
+        program: &str,
+        arguments: &[String],
+        line: usize,
+        may_fail: bool,
+    ) -> Result<(), UsageError> {
+        let scope = if program == "return" { Scope::Function } else { Scope::Shell };
+        let refuse = |message: &str, help: &str| Err(UsageError::new(format!("`{program}` {message}"), help));
+        let status = match (arguments, arguments.concat().parse()) {
+            ([], _) if !may_fail => None,
+            ([_], Ok(status)) => Some(status),
+            _ => return refuse("needs a status from 0 to 255 here", &format!("write `{program} 0`")),
+        };
+        if scope == Scope::Function && !self.is_in_function() {
+            return refuse("is only valid in a function", "use `exit`");
+        }
+        if scope == Scope::Shell && self.host.is_some() && self.outermost_ssh_end_offset.is_none() {
+            return refuse("cannot have a status in an `ssh NODE` session", "write `ssh NODE 'COMMANDS'`");
+        }
+        if !self.is_handling && matches!(status, Some(1..)) {
+            return Err(always_fails(line));
+        }
+        self.ending = Some(Ending { line, scope, status });
+        Ok(())
+    }
+
+    pub(super) fn shift(&mut self, arguments: &[String]) -> Result<(), UsageError> {
+        let count = if arguments.is_empty() { Some(1) } else { arguments.join(" ").parse().ok() };
+        let Some(elements) = self.change(ARGUMENTS)? else { return Ok(()) };
+        let invalid = || UsageError::new("`shift` has too few arguments to remove", "pass them, or remove `shift`");
+        elements.drain(..count.filter(|count| *count <= elements.len()).ok_or_else(invalid)?);
+        Ok(())
+    }
+
+    /// Accepts `set -- ARGUMENTS`, and the options that do not change how a runbook runs, such as `-e` and `-u`.
+    pub(super) fn set_options(&mut self, arguments: &[String]) -> Result<(), UsageError> {
+        if let Some((_, values)) = arguments.split_first().filter(|(first, _)| *first == "--") {
+            return self.set_array(ARGUMENTS, Some(values.to_vec()));
+        }
+        let is_implied = |word: &&String| match word.strip_prefix('-') {
+            Some(letters) => letters.chars().all(|letter| "Eeuvxo".contains(letter)),
+            None => ["pipefail", "errexit", "errtrace", "nounset", "xtrace", "+x"].contains(&word.as_str()),
+        };
+        arguments.iter().find(|word| !is_implied(word)).map_or(Ok(()), |word| {
+            let help = "a failing command always stops a runbook; append `|| true` to the commands that may fail";
+            Err(UsageError::new(format!("`set {word}` is not supported"), help))
+        })
+    }
+}
+
+fn always_fails(line: usize) -> UsageError {
+    UsageError::new(format!("line {line} always fails"), "use a status other than 0 only directly after `||`")
+}

@@ -1,0 +1,228 @@
+//! The commands that may follow a `|`, in the forms that are commonly applied to kubectl's output.
+
+use super::arguments::UsageError;
+use crate::base::Collect;
+
+/// The longest `grep` pattern, in bytes. It bounds the time that a search takes.
+const MAX_PATTERN_BYTES: usize = 256;
+/// The characters of a regular expression that have a meaning in some dialect, and are not simulated.
+const REGEX_OPERATORS: &str = "\\*+?[](){}^$|\n";
+
+const USAGE: [(&str, &str); 10] = [
+    ("grep", "grep [-viwEF] PATTERN, with no operators but `.`, `^`, `$` and, with -E, `|`"),
+    ("awk", "awk '{print $N}' or awk 'NR>1 {print $N}'"),
+    ("cut", "cut -d CHARACTER -f N"),
+    ("sed", "sed 1d or sed 's/TEXT//'"),
+    ("head", "head -n N"),
+    ("tail", "tail -n N or tail -n +N"),
+    ("tr", "tr CHARACTER CHARACTER"),
+    ("wc", "wc -l"),
+    ("xargs", "xargs without a command; run commands in `for node in $(kubectl get nodes -o name)`"),
+    ("tee", "tee [-a] FILE.log"),
+];
+
+#[derive(Debug)]
+pub(crate) enum Filter {
+    Grep(Grep),
+    /// `awk`, with a field number from 1.
+    Field {
+        number: usize,
+        skips_header: bool,
+    },
+    Cut {
+        delimiter: char,
+        number: usize,
+    },
+    /// `sed`, which removes the first match in each line.
+    Remove(Pattern),
+    Head(usize),
+    Tail(usize),
+    Skip(usize),
+    Translate(char, char),
+    CountLines,
+    /// `xargs`.
+    Join,
+    Tee,
+}
+
+#[derive(Debug)]
+pub(crate) struct Grep {
+    patterns: Vec<Pattern>,
+    inverts: bool,
+    ignores_case: bool,
+    whole_words: bool,
+}
+
+/// ASCII text in which `None` matches any character.
+#[derive(Debug)]
+pub(crate) struct Pattern {
+    bytes: Vec<Option<u8>>,
+    at_start: bool,
+    at_end: bool,
+}
+
+pub(crate) struct Filtered {
+    pub(crate) text: String,
+    /// Whether a `grep` selected no line, and so exited 1.
+    pub(crate) has_failed: bool,
+}
+
+/// Refuses a file whose content could matter, such as a kubeconfig or a static pod manifest.
+pub(crate) fn check_log_file(path: &str) -> Result<(), UsageError> {
+    let is_log = [".log", ".txt"].iter().any(|ending| path.ends_with(ending));
+    if is_log || ["/dev/null", "/dev/stdout", "/dev/stderr"].contains(&path) {
+        return Ok(());
+    }
+    let help = "files are not simulated; write only to /dev/null, or to a file whose name ends in .log or .txt";
+    Err(UsageError::new(format!("writing to `{path}` could affect the cluster"), help))
+}
+
+pub(crate) fn apply(filters: &[Filter], input: &str) -> Filtered {
+    let mut filtered = Filtered { text: input.to_owned(), has_failed: false };
+    for filter in filters {
+        filtered.text = filter.apply(&filtered.text);
+        filtered.has_failed |= matches!(filter, Filter::Grep(_)) && filtered.text.is_empty();
+    }
+    filtered
+}
+
+impl Filter {
+    pub(crate) fn parse(words: &[String]) -> Result<Filter, UsageError> {
+        let words = words.iter().map(String::as_str).collect_vec();
+        let (program, arguments) = words.split_first().map_or(("", &[][..]), |(program, rest)| (*program, rest));
+        if let ("tee", ["-a", file] | [file]) = (program, arguments) {
+            return check_log_file(file).map(|()| Filter::Tee);
+        }
+        Filter::parse_form(program, arguments).ok_or_else(|| match USAGE.iter().find(|(name, _)| *name == program) {
+            Some((_, usage)) => UsageError::new(
+                format!("this form of `{program}` is not supported in a runbook"),
+                format!("use {usage}"),
+            ),
+            None => UsageError::unsupported_argument(&format!("| {program}"), program, &USAGE.map(|(name, _)| name)),
+        })
+    }
+
+    fn parse_form(program: &str, arguments: &[&str]) -> Option<Filter> {
+        let positive = |text: &str| text.parse().ok().filter(|number| *number > 0 && !text.starts_with('+'));
+        let joined = arguments.concat();
+        let lines = || joined.strip_prefix("-n").or(joined.strip_prefix('-').filter(|_| arguments.len() == 1));
+        Some(match (program, arguments) {
+            ("grep", [flags @ .., pattern]) => Filter::Grep(Grep::parse(flags, pattern)?),
+            ("awk", [script]) => {
+                let script = script.replace(' ', "");
+                let action = script.strip_prefix("NR>1").unwrap_or(&script);
+                let number = positive(action.strip_prefix("{print$")?.strip_suffix('}')?)?;
+                Filter::Field { number, skips_header: action.len() < script.len() }
+            }
+            ("cut", _) => {
+                let (delimiter, number) = match joined.strip_prefix("-d") {
+                    Some(rest) => rest.rsplit_once("-f")?,
+                    None => joined.strip_prefix("-f")?.split_once("-d").map(|(number, text)| (text, number))?,
+                };
+                Filter::Cut { delimiter: delimiter.parse().ok()?, number: positive(number)? }
+            }
+            ("sed", ["1d"]) => Filter::Skip(1),
+            ("sed", [script]) => {
+                let delimiter = script.strip_prefix('s')?.chars().next().filter(|c| "/|#,@:".contains(*c))?;
+                let text = script[2..].strip_suffix(delimiter)?.strip_suffix(delimiter)?;
+                // An escaped delimiter is plain text.
+                let pieces = text.split(&format!("\\{delimiter}")).collect_vec();
+                pieces.iter().all(|piece| !piece.contains(delimiter)).then_some(())?;
+                Filter::Remove(Pattern::parse(&pieces.join(&delimiter.to_string()), false)?)
+            }
+            ("head", _) => Filter::Head(positive(lines()?)?),
+            ("tail", _) => match lines()?.strip_prefix('+') {
+                Some(first) => Filter::Skip(positive(first)? - 1),
+                None => Filter::Tail(positive(lines()?)?),
+            },
+            ("tr", [from, to]) => {
+                let [from, to] = [from, to].map(|text| text.replace("\\n", "\n").parse().ok());
+                Filter::Translate(from?, to?)
+            }
+            ("wc", ["-l"]) => Filter::CountLines,
+            ("xargs", [] | ["echo"]) => Filter::Join,
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn is_tee(&self) -> bool {
+        matches!(self, Filter::Tee)
+    }
+
+    fn apply(&self, input: &str) -> String {
+        let lines = input.lines();
+        let kept: Vec<String> = match self {
+            Filter::Tee => return input.to_owned(),
+            Filter::Translate(from, to) => return input.replace(*from, &to.to_string()),
+            Filter::CountLines => vec![input.matches('\n').count().to_string()],
+            Filter::Join => vec![input.split_whitespace().collect_vec().join(" ")],
+            Filter::Grep(grep) => lines.filter(|line| grep.selects(line)).map(str::to_owned).collect_vec(),
+            Filter::Field { number, skips_header } => {
+                let field = |line: &str| line.split_whitespace().nth(number - 1).unwrap_or_default().to_owned();
+                lines.skip(usize::from(*skips_header)).map(field).collect_vec()
+            }
+            Filter::Cut { delimiter, number } => {
+                let index = |line: &str| if line.contains(*delimiter) { number - 1 } else { 0 };
+                lines.map(|line| line.split(*delimiter).nth(index(line)).unwrap_or_default().to_owned()).collect_vec()
+            }
+            Filter::Remove(pattern) => lines.map(|line| pattern.remove_from(line)).collect_vec(),
+            Filter::Head(count) => lines.take(*count).map(str::to_owned).collect_vec(),
+            Filter::Skip(count) => lines.skip(*count).map(str::to_owned).collect_vec(),
+            Filter::Tail(count) => {
+                lines.clone().skip(lines.count().saturating_sub(*count)).map(str::to_owned).collect_vec()
+            }
+        };
+        kept.iter().flat_map(|line| [line, "\n"]).collect()
+    }
+}
+
+impl Grep {
+    fn parse(flags: &[&str], pattern: &str) -> Option<Grep> {
+        let letters = flags.iter().map(|flag| flag.strip_prefix('-').filter(|it| !it.is_empty()));
+        let letters = letters.collect::<Option<String>>()?;
+        let has = |letter| letters.contains(letter);
+        let is_known = letters.chars().all(|letter| "viwEF".contains(letter)) && !(has('E') && has('F'));
+        (is_known && !pattern.starts_with('-') && pattern.len() <= MAX_PATTERN_BYTES).then_some(())?;
+        let pattern = if has('i') { pattern.to_ascii_lowercase() } else { pattern.to_owned() };
+        let patterns = pattern.split(|c| c == '|' && has('E')).map(|text| Pattern::parse(text, has('F')));
+        let patterns = patterns.collect::<Option<_>>()?;
+        Some(Grep { patterns, inverts: has('v'), ignores_case: has('i'), whole_words: has('w') })
+    }
+
+    fn selects(&self, line: &str) -> bool {
+        let line = if self.ignores_case { line.to_ascii_lowercase() } else { line.to_owned() };
+        let is_word = |at: usize| line.as_bytes().get(at).is_some_and(|c| c.is_ascii_alphanumeric() || *c == b'_');
+        let stands_alone = |start: usize, end: usize| !(start > 0 && is_word(start - 1) || is_word(end));
+        let is_found = |pattern: &Pattern| {
+            pattern.matches(&line).any(|start| !self.whole_words || stands_alone(start, start + pattern.bytes.len()))
+        };
+        self.patterns.iter().any(is_found) != self.inverts
+    }
+}
+
+impl Pattern {
+    fn parse(text: &str, is_fixed: bool) -> Option<Pattern> {
+        let (at_start, at_end) = (!is_fixed && text.starts_with('^'), !is_fixed && text.ends_with('$'));
+        let text = text.get(usize::from(at_start)..text.len() - usize::from(at_end))?;
+        let is_plain = !text.contains(|c| if is_fixed { c == '\n' } else { REGEX_OPERATORS.contains(c) });
+        let bytes = text.bytes().map(|byte| (is_fixed || byte != b'.').then_some(byte)).collect_vec();
+        let is_valid = is_plain && text.is_ascii() && (1..=MAX_PATTERN_BYTES).contains(&text.len());
+        is_valid.then_some(Pattern { bytes, at_start, at_end })
+    }
+
+    /// The offsets at which the pattern matches.
+    fn matches<'t>(&'t self, line: &'t str) -> impl Iterator<Item = usize> + 't {
+        let windows = line.as_bytes().windows(self.bytes.len()).enumerate();
+        let found = windows.filter(|(start, window)| {
+            (!self.at_start || *start == 0)
+                && (!self.at_end || start + window.len() == line.len())
+                && window.iter().zip(&self.bytes).all(|(byte, wanted)| wanted.map_or(byte.is_ascii(), |it| it == *byte))
+        });
+        found.map(|(start, _)| start)
+    }
+
+    fn remove_from(&self, line: &str) -> String {
+        let removed = |start: usize| [&line[..start], &line[start + self.bytes.len()..]].concat();
+        self.matches(line).next().map_or_else(|| line.to_owned(), removed)
+    }
+}

@@ -1,0 +1,53 @@
+//! Commands that cannot affect the cluster. They succeed, and their output is not simulated.
+
+use super::arguments::UsageError;
+use crate::base::Collect;
+
+pub(crate) const USE_CONTEXT: &str = "kubectl config use-context";
+
+/// Commands that are harmless with any arguments.
+const COMMANDS: [&str; 11] = [
+    "cd",
+    "pwd",
+    "whoami",
+    "uname",
+    "uptime",
+    "logger",
+    "systemctl status",
+    "kubectl cluster-info",
+    "kubectl config current-context",
+    "kubectl config get-contexts",
+    USE_CONTEXT,
+];
+
+/// The commands that only read, and whose output is simulated.
+const READERS: [&str; 8] = [
+    "echo",
+    "kubectl get",
+    "kubectl describe",
+    "kubectl version",
+    "apt-cache madison",
+    "kubeadm version",
+    "kubeadm upgrade plan",
+    "etcdctl member list",
+];
+
+/// The name of the command, if it is harmless.
+pub(super) fn parse(program: &str, arguments: &[String]) -> Result<Option<&'static str>, UsageError> {
+    let words = std::iter::once(program).chain(arguments.iter().map(String::as_str)).collect_vec();
+    let only_formats = |word: &&str| word.starts_with('+') || ["-u", "--utc", "-R", "-I", "-Iseconds"].contains(word);
+    match words[..] {
+        ["date", ref rest @ ..] if rest.iter().all(only_formats) => Ok(Some("date")),
+        ["date", ..] => Err(UsageError::new("this form of `date` could set the clock", "use `date [-u] [+FORMAT]`")),
+        ["printf", first, ..] if first.starts_with("-v") => {
+            Err(UsageError::new("`printf -v` is not supported in a runbook", "write NAME=VALUE"))
+        }
+        ["printf", ..] => Ok(Some("printf")),
+        ["hostname"] => Ok(Some("hostname")),
+        _ => Ok(COMMANDS.into_iter().find(|name| words.starts_with(&name.split(' ').collect_vec()))),
+    }
+}
+
+pub(crate) fn is_reader(name: &str) -> bool {
+    READERS.contains(&name)
+}
