@@ -105,6 +105,7 @@ fn import_with_objects_callback(
     let request = upgrade_plan::parse_upgrade_options(options.to.as_deref(), options.strategy.as_deref());
     let mut request = request.map_err(|message| UnusableInput { messages: vec![message] })?;
     request.start_version = files.start_version;
+    request.runbook_labels = &files.runbook_labels;
     request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     let facts = files.facts.for_filter(&options.wanted);
     request.facts = Some(&facts);

@@ -20,6 +20,8 @@ pub(super) struct UpgradeRequest<'o> {
     /// The API server's version. Known only for a live cluster.
     pub(super) server_version: Option<ServerVersion>,
     pub(super) facts: Option<&'o FactsFile>,
+    /// The node labels that a runbook selects by.
+    pub(super) runbook_labels: &'o [String],
 }
 
 /// Validates the `--to` and `--strategy` options.
@@ -45,6 +47,7 @@ pub(super) fn parse_upgrade_options<'o>(
         strategy,
         server_version: None,
         facts: None,
+        runbook_labels: &[],
     })
 }
 

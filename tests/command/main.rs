@@ -45,6 +45,7 @@ mod rare;
 mod released;
 mod reports;
 mod rules;
+mod runbook_syntax;
 mod runbooks;
 mod safe_fixes;
 mod sarif;

@@ -59,6 +59,13 @@ pub(crate) fn check_not_empty(file: &RunbookFile, scenario: &Scenario) -> Result
     Ok(())
 }
 
+/// The node labels that the runbooks select by. Errors are reported when a runbook is read again, and a pipe is skipped
+/// because it can be read only once.
+pub(super) fn node_labels(paths: &[std::path::PathBuf]) -> Vec<String> {
+    let files = paths.iter().filter(|path| path.is_file()).filter_map(|it| read_runbook_from_file_or_builtin(it).ok());
+    files.flat_map(|file| Runbook::parse(&file.text).node_labels()).collect()
+}
+
 /// Reads the runbook that `--runbook` names, if any. Fails if the option was given more than once.
 pub(crate) fn read_at_most_one_runbook(paths: &[std::path::PathBuf]) -> Result<Option<RunbookFile>, Failure> {
     let help = "only `rollproof compare` takes several runbooks";

@@ -111,7 +111,8 @@ impl ScenarioSource {
         let mut input = manifests::manifest_import_input_from_args(paths, &scenario_args.sources);
         input.from = parse_version("--from", scenario_args.from.as_deref())?;
         input.to.clone_from(&options.to);
-        let files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
+        let mut files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
+        files.runbook_labels = super::runbook::node_labels(&scenario_args.runbook);
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
         words.extend(input_selection_cli_args(scenario_args));

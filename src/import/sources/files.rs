@@ -28,6 +28,8 @@ pub struct InputFiles {
     pub(in crate::import) facts: FactsFile,
     /// The value of `--from`.
     pub(in crate::import) start_version: Option<Version>,
+    /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
+    pub(crate) runbook_labels: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,
     /// The facts files that were met in input directories.
     pub(super) nested_facts: Vec<PathBuf>,

@@ -25,7 +25,7 @@ pub(crate) struct NodeInventory {
     pub(crate) names: BTreeSet<String>,
     /// Every taint that prevents pods from being scheduled on some node.
     pub(crate) taints: BTreeSet<Taint>,
-    /// The label keys that some workload's constraints refer to. Only these labels are written to the scenario.
+    /// The label keys that a workload or a runbook refers to. Only these labels are written to the scenario.
     used_keys: BTreeSet<String>,
     pools: Vec<NodePoolLabelsAndTaints>,
     /// The control plane's version before the upgrade.
@@ -38,7 +38,13 @@ struct NodePoolLabelsAndTaints {
 }
 
 impl NodeInventory {
-    pub(crate) fn from_cluster(cluster: &Cluster, apps: &[App<'_>], version: Version) -> NodeInventory {
+    /// `kept_keys` are the label keys to keep even if no workload refers to them.
+    pub(crate) fn from_cluster(
+        cluster: &Cluster,
+        apps: &[App<'_>],
+        version: Version,
+        kept_keys: &[String],
+    ) -> NodeInventory {
         let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
         let mut taints = nodes().flat_map(|node| &node.taints).cloned().collect_set();
@@ -48,7 +54,7 @@ impl NodeInventory {
             taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
         taints.retain(Taint::blocks_scheduling);
-        let mut used_keys = BTreeSet::new();
+        let mut used_keys = kept_keys.iter().cloned().collect_set();
         for app in apps {
             used_keys.extend(workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));

@@ -107,16 +107,17 @@ impl Expander<'_> {
         (self.expanded_bytes <= MAX_EXPANDED_RUNBOOK_BYTES).then_some(())
     }
 
-    /// The steps from index `first` on for which nothing handles a failure yet.
     fn unhandled(&mut self, first: usize) -> impl Iterator<Item = &mut RunbookStep> {
-        let steps = self.runbook.steps[first..].iter_mut();
-        steps.filter(|step| step.next_step_on_failure.is_none() && step.failure_ends.is_none())
+        self.runbook.steps[first..].iter_mut().filter(|step| is_unhandled(step))
     }
 
     /// Implements `|| true` for the steps from index `first` on: if one of them fails, the runbook skips the rest of
     /// them and continues.
-    fn ignore_failures(&mut self, first: usize) {
+    fn ignore_failures(&mut self, first: usize, shell: &mut Shell) {
         let next = self.runbook.steps.len();
+        if let Some(offset) = self.runbook.steps[first..].iter().position(is_unhandled) {
+            shell.doubt(shell.assignment_after(first + offset));
+        }
         self.unhandled(first).for_each(|step| step.next_step_on_failure = Some(next));
     }
 
@@ -143,18 +144,11 @@ impl Expander<'_> {
             let first = self.runbook.steps.len();
             let tolerates_failure = may_fail || statement.handler.is_some();
             self.check_files(&statement.files, shell);
-            for (position, command) in statement.commands.iter().enumerate() {
-                let (changes, is_loop) = (shell.changes, matches!(command, ShellCommand::Loop(_)));
-                self.expand_command(command, shell, tolerates_failure);
-                if position > 0 && tolerates_failure && shell.changes != changes && !is_loop {
-                    let message = "an assignment cannot depend on a command that may fail";
-                    self.report_error(command.line(), UsageError::new(message, "put it on its own line"));
-                }
-            }
+            statement.commands.iter().for_each(|command| self.expand_command(command, shell, tolerates_failure));
             match statement.handler.as_ref().map(|handler| self.expand_handler(handler, shell)) {
                 Some(Some(scope)) => self.unhandled(first).for_each(|step| step.failure_ends = Some(scope)),
                 None if !may_fail || index + 1 == statements.len() => {}
-                Some(None) | None => self.ignore_failures(first),
+                Some(None) | None => self.ignore_failures(first, shell),
             }
         }
     }
@@ -171,10 +165,12 @@ impl Expander<'_> {
     /// Checks the command after `||`, and returns what it ends with a failure. It adds no steps: either it only prints,
     /// or the runbook has failed by then.
     fn expand_handler(&mut self, handler: &ShellCommand, shell: &mut Shell) -> Option<Scope> {
-        let (steps, faults, changes) = (self.runbook.steps.len(), self.runbook.faults.len(), shell.changes);
+        let (steps, faults, assignment) =
+            (self.runbook.steps.len(), self.runbook.faults.len(), shell.next_assignment());
         let session = (shell.host.clone(), shell.root_shells);
         let outer = (std::mem::replace(&mut shell.is_handling, true), shell.ending.take());
         self.expand_command(handler, shell, false);
+        shell.doubt(assignment);
         let ending = shell.ending.take();
         (shell.is_handling, shell.ending) = outer;
         // Without a number, `exit` and `return` pass on the status of the previous command.
@@ -185,8 +181,8 @@ impl Expander<'_> {
         let only_prints = self.runbook.steps[steps..].iter().all(|it| it.action.only_prints() && it.host == shell.host);
         self.runbook.steps.truncate(steps);
         self.runbook.faults.truncate(faults);
-        let keeps_state = shell.changes == changes && session == (shell.host.clone(), shell.root_shells);
-        if !(keeps_state && ends.is_some() == ending.is_some() && (only_prints || stops_runbook)) {
+        let keeps_session = session == (shell.host.clone(), shell.root_shells);
+        if !(keeps_session && ends.is_some() == ending.is_some() && (only_prints || stops_runbook)) {
             let message = "the commands after `||` must only print, or end with `exit 1`";
             let help = "a failing command already stops the runbook; use `|| true` to continue instead";
             self.report_error(handler.line(), UsageError::new(message, help));
@@ -207,10 +203,11 @@ impl Expander<'_> {
             ShellCommand::Simple { words, filters } => _ = self.expand_pipe(words, filters, shell),
             ShellCommand::Loop(repeated) => self.unroll_loop(repeated, shell, may_fail),
             ShellCommand::Group { body, .. } => self.expand_statements(body, shell, may_fail),
-            ShellCommand::Function { name, body, .. } => {
-                shell.functions.insert(name.clone(), body.clone());
-                shell.changes += 1;
+            ShellCommand::Function { line, .. } if may_fail || shell.is_handling || shell.is_in_function() => {
+                let error = UsageError::new("a function cannot be defined here", "define it at the top level");
+                self.report_error(*line, error);
             }
+            ShellCommand::Function { name, body, .. } => _ = shell.functions.insert(name.clone(), body.clone()),
         }
     }
 
@@ -228,12 +225,13 @@ impl Expander<'_> {
                 return;
             }
             let first = self.runbook.steps.len();
+            shell.step = first;
             if let Err(usage) = shell.set_first(&for_loop.variable, item) {
                 self.report_error(for_loop.line, usage);
             }
             self.expand_statements(&for_loop.body, shell, may_fail);
             if may_fail && index + 1 < count {
-                self.ignore_failures(first);
+                self.ignore_failures(first, shell);
             }
         }
     }
@@ -268,11 +266,13 @@ impl Expander<'_> {
         let (fields, (filters, text)) =
             (self.expand_words(words, shell)?, self.parse_filters(stages, shell, at.first_line)?);
         let (first, errors) = (self.runbook.steps.len(), self.runbook.errors.len());
-        let state = (shell.changes, shell.host.clone());
+        let (assignment, host) = (shell.next_assignment(), shell.host.clone());
         self.run_fields(&fields, at, shell, false);
+        // The command runs in a subshell.
+        shell.doubt(assignment);
         // Any other filter may close the pipe early, which would kill a command that changes the cluster.
         let only_copies = filters.iter().all(Filter::is_tee);
-        let keeps_state = shell.ending.is_none() && state == (shell.changes, shell.host.clone());
+        let keeps_state = shell.ending.is_none() && host == shell.host;
         match &mut self.runbook.steps[first..] {
             [step] if keeps_state && step.filters.is_empty() && (only_copies || harmless::is_reader(&step.name)) => {
                 step.text += &text;
@@ -299,6 +299,7 @@ impl Expander<'_> {
     }
 
     fn run_fields(&mut self, fields: &[String], at: Location, shell: &mut Shell, may_fail: bool) {
+        shell.step = self.runbook.steps.len();
         let command = strip_sudo_and_env(fields);
         let has_sudo = fields[..fields.len() - command.len()].iter().any(|word| word == "sudo");
         shell.root_shells += usize::from(has_sudo && command.is_empty() && shell.host.is_some());
@@ -431,6 +432,12 @@ impl Expander<'_> {
         self.close(Scope::Shell, first);
         Ok(())
     }
+}
+
+/// Whether a `||` can still handle the step's failure. A node list that fails always stops the runbook.
+fn is_unhandled(step: &RunbookStep) -> bool {
+    let is_list = matches!(step.action, RunbookCommandKind::NodeList(_));
+    step.next_step_on_failure.is_none() && step.failure_ends.is_none() && !is_list
 }
 
 /// Strips `sudo` and environment variables from the front of a command. Neither affects the simulation.

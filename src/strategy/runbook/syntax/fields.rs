@@ -117,6 +117,7 @@ impl Expander<'_> {
                 return Err(UsageError::new(message, "write NAME=VALUE"));
             };
             let value = word.assigned_name().map(|_| self.expand_value(word, name, shell));
+            shell.step = self.runbook.steps.len();
             // These builtins expand all their arguments before they assign the first.
             match value {
                 Some(value) if matches!(builtin, None | Some("export")) => value.assign(name, shell)?,
@@ -228,6 +229,10 @@ impl Value {
 
 /// `Ok(None)` if the variable's value is unknown.
 fn read_variable(name: &str, form: &Form, shell: &Shell) -> Result<Option<Vec<String>>, UsageError> {
+    if shell.variables.get(name).is_some_and(|variable| variable.is_uncertain) {
+        let message = format!("the value of `${name}` depends on whether a command fails");
+        return Err(UsageError::new(message, "assign it on its own line, before the command that may fail"));
+    }
     let elements = match shell.variables.get(name).map(|variable| variable.elements.as_deref()) {
         Some(None) => return Ok(None),
         Some(elements) => elements,

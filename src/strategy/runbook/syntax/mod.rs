@@ -115,6 +115,13 @@ impl Runbook {
         expand::expand_runbook(text, cluster)
     }
 
+    /// The keys in the runbook's node selectors.
+    #[cfg(feature = "cli")]
+    pub(crate) fn node_labels(&self) -> Vec<String> {
+        let selectors = self.steps.iter().filter_map(|step| step.action.node_selector());
+        selectors.flat_map(|selector| selector.keys().map(str::to_owned)).collect_vec()
+    }
+
     /// Whether a command sets or installs a Kubernetes version.
     #[cfg(feature = "cli")]
     pub(crate) fn upgrades(&self) -> bool {

@@ -12,9 +12,12 @@ use crate::strategy::runbook::tools::UsageError;
 pub(super) struct Shell {
     pub(super) variables: BTreeMap<String, Variable>,
     pub(super) functions: BTreeMap<String, Rc<[Statement]>>,
-    calls: Vec<Call>,
-    /// Counts the assignments and definitions, except those to the local variables of calls that have returned.
-    pub(super) changes: usize,
+    /// For each function call in progress, the variables that its local ones hide.
+    calls: Vec<BTreeMap<String, Option<Variable>>>,
+    /// Every assignment that is known to run, in order: the number of steps before it, and the variable.
+    assignments: Vec<(usize, String)>,
+    /// The number of steps before the command that is being expanded.
+    pub(super) step: usize,
     /// The `exit` or `return` after which no command runs.
     pub(super) ending: Option<Ending>,
     /// Whether the command after a `||` is being expanded.
@@ -28,17 +31,15 @@ pub(super) struct Shell {
     pub(super) root_shells: usize,
 }
 
+#[derive(Default)]
 pub(super) struct Variable {
     /// `None` if the assignment had an error, or needs a cluster. Using the variable then reports no further error.
     pub(super) elements: Option<Vec<String>>,
     is_readonly: bool,
-}
-
-#[derive(Default)]
-struct Call {
-    /// The variables that the call's local ones hide.
-    hidden: BTreeMap<String, Option<Variable>>,
-    local_changes: usize,
+    /// Whether the latest assignment may have been skipped.
+    pub(super) is_uncertain: bool,
+    /// The index of the latest assignment in [`Shell::assignments`].
+    assignment: usize,
 }
 
 /// What `return` and `exit` end.
@@ -62,30 +63,48 @@ impl Shell {
         Shell { host, outermost_ssh_end_offset, ssh_depth: self.ssh_depth + 1, ..Shell::default() }
     }
 
-    /// Counts a change to a variable, and returns its elements.
-    fn change(&mut self, name: &str) -> Result<&mut Option<Vec<String>>, UsageError> {
-        self.changes += 1;
-        if let Some(call) = self.calls.last_mut().filter(|call| call.hidden.contains_key(name)) {
-            call.local_changes += 1;
-        }
-        let empty = Variable { elements: Some(Vec::new()), is_readonly: false };
+    /// Records an assignment, and returns the variable.
+    fn change(&mut self, name: &str) -> Result<&mut Variable, UsageError> {
+        let empty = Variable { elements: Some(Vec::new()), ..Variable::default() };
         let variable = self.variables.entry(name.to_owned()).or_insert(empty);
         if variable.is_readonly {
             return Err(UsageError::new(format!("the variable `{name}` is read-only"), "use another name"));
         }
-        Ok(&mut variable.elements)
+        variable.assignment = self.assignments.len();
+        self.assignments.push((self.step, name.to_owned()));
+        Ok(variable)
+    }
+
+    /// The index that the next assignment will have.
+    pub(super) fn next_assignment(&self) -> usize {
+        self.assignments.len()
+    }
+
+    /// The index of the first assignment after the step with index `step`.
+    pub(super) fn assignment_after(&self, step: usize) -> usize {
+        self.assignments.partition_point(|(steps_before, _)| *steps_before <= step)
+    }
+
+    /// Records that the assignments from index `first` on may not run, so that their variables must not be read.
+    pub(super) fn doubt(&mut self, first: usize) {
+        for (_, name) in self.assignments.drain(first.min(self.assignments.len())..) {
+            // The assignment may have been to a local variable of the same name.
+            if let Some(variable) = self.variables.get_mut(&name).filter(|variable| variable.assignment >= first) {
+                variable.is_uncertain = true;
+            }
+        }
     }
 
     pub(super) fn set_array(&mut self, name: &str, elements: Option<Vec<String>>) -> Result<(), UsageError> {
-        self.change(name).map(|old| *old = elements)
+        self.change(name).map(|variable| (variable.elements, variable.is_uncertain) = (elements, false))
     }
 
     /// `NAME=value`, which keeps the other elements of an array.
     pub(super) fn set_first(&mut self, name: &str, value: Option<String>) -> Result<(), UsageError> {
-        let elements = self.change(name)?;
-        match (elements.as_mut().and_then(|elements| elements.first_mut()), value) {
-            (Some(first), Some(value)) => *first = value,
-            (_, value) => *elements = value.map(|value| vec![value]),
+        let variable = self.change(name)?;
+        match (variable.elements.as_deref_mut(), value) {
+            (Some([first, _, ..]), Some(value)) => *first = value,
+            (_, value) => (variable.elements, variable.is_uncertain) = (value.map(|value| vec![value]), false),
         }
         Ok(())
     }
@@ -102,22 +121,19 @@ impl Shell {
         let outside = || UsageError::new("`local` is only valid in a function", "remove `local`");
         let call = self.calls.last_mut().ok_or_else(outside)?;
         if self.variables.get(name).is_none_or(|variable| !variable.is_readonly) {
-            call.hidden.entry(name.to_owned()).or_insert_with(|| self.variables.remove(name));
+            call.entry(name.to_owned()).or_insert_with(|| self.variables.remove(name));
         }
         self.change(name).map(drop)
     }
 
     pub(super) fn enter_function(&mut self, arguments: &[String]) {
-        let own = Variable { elements: Some(arguments.to_vec()), is_readonly: false };
-        let mut call = Call::default();
-        call.hidden.insert(ARGUMENTS.to_owned(), self.variables.insert(ARGUMENTS.to_owned(), own));
-        self.calls.push(call);
+        let own = Variable { elements: Some(arguments.to_vec()), ..Variable::default() };
+        let hidden = self.variables.insert(ARGUMENTS.to_owned(), own);
+        self.calls.push(BTreeMap::from([(ARGUMENTS.to_owned(), hidden)]));
     }
 
     pub(super) fn leave_function(&mut self) -> Result<(), UsageError> {
-        let call = self.calls.pop().unwrap_or_default();
-        self.changes -= call.local_changes;
-        for (name, hidden) in call.hidden {
+        for (name, hidden) in self.calls.pop().unwrap_or_default() {
             self.variables.remove(&name);
             self.variables.extend(hidden.map(|variable| (name, variable)));
         }
@@ -157,7 +173,7 @@ impl Shell {
 
     pub(super) fn shift(&mut self, arguments: &[String]) -> Result<(), UsageError> {
         let count = if arguments.is_empty() { Some(1) } else { arguments.join(" ").parse().ok() };
-        let Some(elements) = self.change(ARGUMENTS)? else { return Ok(()) };
+        let Some(elements) = &mut self.change(ARGUMENTS)?.elements else { return Ok(()) };
         let invalid = || UsageError::new("`shift` has too few arguments to remove", "pass them, or remove `shift`");
         elements.drain(..count.filter(|count| *count <= elements.len()).ok_or_else(invalid)?);
         Ok(())

@@ -21,6 +21,7 @@ use super::context::{
 };
 use crate::base::{Span, Time};
 use crate::config::quantity;
+use crate::config::selector::Selector;
 use crate::world::ids::{FaultId, NodeId};
 use crate::world::messages::{Command, StepPhase, UpgradeUnit};
 use RunbookCommandKind::*;
@@ -180,12 +181,12 @@ impl RunbookCommandKind {
         matches!(self, Nothing | Echo(_))
     }
 
-    /// The `-l` of a `kubectl cordon`, `uncordon` or `drain`.
-    pub(super) fn node_selector(&self) -> Option<&crate::config::selector::Selector> {
-        if let Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) = self {
-            command.selector.as_ref()
-        } else {
-            None
+    /// The `-l` of a node list, or of a `kubectl cordon`, `uncordon` or `drain`.
+    pub(super) fn node_selector(&self) -> Option<&Selector> {
+        match self {
+            NodeList(list) => Some(&list.selector),
+            Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) => command.selector.as_ref(),
+            Nothing | Echo(_) | Sleep(_) | Fault(_) | Kubectl(_) | Kops(_) | OnNode(_) => None,
         }
     }
 

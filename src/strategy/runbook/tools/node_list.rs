@@ -110,7 +110,7 @@ pub(crate) fn select<'c>(
         };
         if !is_known {
             let help = format!(
-                "add it to `labels` of the node pools, select by name, or use -l '!{CONTROL_PLANE_LABEL}' for workers"
+                "give the Nodes as input, add it to `labels` of the node pools, or use -l '!{CONTROL_PLANE_LABEL}' for workers"
             );
             return Err(UsageError::new(format!("the scenario does not give the values of the label `{key}`"), help));
         }
@@ -188,7 +188,7 @@ impl Format {
 
 #[derive(Debug)]
 pub(crate) struct NodeList {
-    selector: Selector,
+    pub(super) selector: Selector,
     format: Format,
     filters: Vec<Filter>,
     /// The output with which the runbook was expanded. `None` if it was parsed without a cluster.
