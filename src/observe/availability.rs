@@ -12,19 +12,36 @@ pub use self::{min_healthy_pods as needed, unavailable_workloads as down};
 /// A Deployment may be missing up to `maxUnavailable` pods (kubernetes `pkg/controller/deployment/sync.go`,
 /// `calculateStatus`). Other kinds and autoscaled workloads need one pod.
 pub fn min_healthy_pods(app: &AppSpec) -> u32 {
+    min_healthy_of(app, app.replicas)
+}
+
+fn min_healthy_of(app: &AppSpec, replicas: u32) -> u32 {
     match app.kind {
         WorkloadKind::Deployment if app.hpa.is_none() => {
-            app.replicas.saturating_sub(app.rollout.max_unavailable.of_rounding_down(app.replicas)).max(1)
+            replicas.saturating_sub(app.rollout.max_unavailable.of_rounding_down(replicas)).max(1)
         }
         WorkloadKind::Deployment | WorkloadKind::StatefulSet { .. } | WorkloadKind::DaemonSet { .. } => 1,
     }
 }
 
-/// Returns the workloads that are currently unavailable, each with the time that it last lost a healthy pod.
+/// The replica count that `kubectl scale` has given the workload, and when.
+pub(crate) fn scaled_by_hand(figures: &RunStatistics, spec: &Spec, app: AppId) -> Option<(u32, Occurrence)> {
+    figures.apps[app].scaled.filter(|_| spec.apps[app].hpa.is_none())
+}
+
+/// Returns the workloads that are currently unavailable, each with the time that it last lost a healthy pod or, if it
+/// never did, was scaled up. A workload that is left at zero replicas is unavailable, unless it began with zero.
 pub fn unavailable_workloads<'a>(
     figures: &'a RunStatistics,
     spec: &'a Spec,
 ) -> impl Iterator<Item = (AppId, Occurrence)> + 'a {
-    let apps = figures.apps.entries().filter(|(app, pods)| pods.healthy < min_healthy_pods(&spec.apps[*app]));
-    apps.filter_map(|(app, pods)| Some((app, pods.fell?)))
+    figures.apps.entries().filter_map(|(app, pods)| {
+        let workload = &spec.apps[app];
+        let (needed, since) = match scaled_by_hand(figures, spec, app) {
+            Some((0, _)) if workload.replicas == 0 => return None,
+            Some((replicas, at)) => (min_healthy_of(workload, replicas), pods.fell.unwrap_or(at)),
+            None => (min_healthy_pods(workload), pods.fell?),
+        };
+        (pods.healthy < needed).then_some((app, since))
+    })
 }

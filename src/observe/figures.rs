@@ -102,6 +102,8 @@ pub struct AppPods {
     pub healthy_min: u32,
     /// The most recent time that a pod stopped being healthy.
     pub fell: Option<Occurrence>,
+    /// The current `spec.replicas` and when it was set, if the run has scaled the workload.
+    pub(crate) scaled: Option<(u32, Occurrence)>,
     max_healthy_since_progress: u32,
     /// Pods created since the run began.
     pub created: u64,
@@ -252,7 +254,8 @@ impl RunStatistics {
         match heard.fact {
             Fact::QuorumIs { up, voters } => self.record_etcd_quorum(up, voters, first),
             Fact::MemberLeads { term, .. } => self.quorum.record_leader(term, heard.at),
-            Fact::Restored { .. } => self.restores.push((heard.at, heard.fact)),
+            Fact::Restored { .. } => self.on_restore(heard, store),
+            Fact::AppScaled { app, replicas } => self.apps[app].scaled = Some((replicas, first)),
             Fact::MemberYields { .. } => self.quorum.leaderless.set(true, heard.at),
             Fact::ApiServes { answering, in_rotation } => {
                 self.api_gone.set(answering == 0, heard.at);
@@ -306,6 +309,15 @@ impl RunStatistics {
             }
             Fact::FaultStruck { fault } => self.pod_removals.injections.push((fault, first)),
             fact => self.failovers.observe(fact, heard.at),
+        }
+    }
+
+    fn on_restore(&mut self, heard: &ObservedEvent, store: &Store) {
+        self.restores.push((heard.at, heard.fact));
+        for app in self.apps.ids() {
+            if let Some((replicas, _)) = &mut self.apps[app].scaled {
+                *replicas = store.deployments().now(app).replicas;
+            }
         }
     }
 

@@ -418,8 +418,11 @@ fn check_app_availability(evidence: &RunEvidence<'_>, _: &Objective) -> Option<I
         1 => "; 1 other workload is also unavailable".to_owned(),
         n => format!("; {n} other workloads are also unavailable"),
     };
-    let (name, replicas) = (&workload.name, workload.replicas);
-    let message = format!("workload {name} has only {healthy} of {replicas} pods ready after the upgrade{others}");
+    let (name, scaled) = (&workload.name, availability::scaled_by_hand(evidence.figures, evidence.spec, app));
+    let message = match scaled.map_or(workload.replicas, |(replicas, _)| replicas) {
+        0 => format!("workload {name} is still scaled to zero after the upgrade{others}"),
+        replicas => format!("workload {name} has only {healthy} of {replicas} pods ready after the upgrade{others}"),
+    };
     Some(InvariantViolation { first, message })
 }
 

@@ -8,7 +8,7 @@ use super::actors::{ToolAndControllerRunners, append_blocker_root_causes};
 use super::faults::FaultInjector;
 use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
-use crate::base::{IdVec, Name, Ratio, Span, Time};
+use crate::base::{IdVec, IntOrPercent, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::digest::{Digest, StableNames};
 use crate::observe::figures::{PdbDemand, RunStatistics};
@@ -23,7 +23,7 @@ use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
 use crate::world::messages::Fact;
-use crate::world::spec::{AppSpec, ClientGroupSpec, MachineSpec, NodeGroupSpec, PdbSpec, Spec};
+use crate::world::spec::{AppSpec, ClientGroupSpec, MachineSpec, NodeGroupSpec, PdbRule, PdbSpec, Spec};
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.
 const MAX_EVENTS_PER_INSTANT: u64 = 1_000_000;
@@ -181,7 +181,7 @@ impl Simulation {
             probes: spec.probes.iter().map(|probe| Name::new(&probe.name)).collect(),
         };
         let mut simulation = Simulation {
-            pdb_requirements: pdb_healthy_pod_requirements(&spec),
+            pdb_requirements: pdb_healthy_pod_requirements(&spec, scenario.runbook().is_some()),
             existing_problems: pre_upgrade_problems::describe_pre_upgrade_problems(&world).into(),
             stall_timeout: settles_within(&spec)
                 + (scenario.ext.operators.max_drain_delay_caused_by_operators()
@@ -208,6 +208,9 @@ impl Simulation {
         let pushed = simulation.world.effects().queue.pushed();
         simulation.notify_observers_after_event(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
+        if scenario.runbook().is_some() {
+            simulation.world.keep_events();
+        }
         Ok(simulation)
     }
 
@@ -256,14 +259,25 @@ impl Simulation {
     }
 
     /// Returns when to stop the run: at `observation_end`, or later if the upgrade has ended (`upgrade_end`) and an
-    /// unavailable workload may still recover. The result does not depend on client traffic.
+    /// unavailable workload may still recover or a workload is still scaling. The result does not depend on client traffic.
     fn simulation_stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
         let is_down = || availability::unavailable_workloads(&self.statistics, self.world.spec()).next().is_some();
         match upgrade_end {
-            Some(at) if is_down() => observation_end.max(at + self.stall_timeout),
+            Some(at) if is_down() || self.is_scaling() => observation_end.max(at + self.stall_timeout),
             Some(_) => observation_end.max(self.statistics.last_ready),
             None => observation_end,
         }
+    }
+
+    /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.
+    fn is_scaling(&self) -> bool {
+        let (spec, figures) = (self.world.spec(), &self.statistics);
+        let is_unsettled = |app: AppId| {
+            availability::scaled_by_hand(figures, spec, app).is_some_and(|(replicas, _)| {
+                figures.apps[app].healthy != replicas || self.world.store().pods_of(app).len() != replicas as usize
+            })
+        };
+        self.actors.runbook().is_some() && spec.apps.ids().any(is_unsettled)
     }
 
     /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.
@@ -399,6 +413,7 @@ impl Simulation {
                 recorder.record_trace_event(observed, &self.world);
             }
         }
+        self.world.log_events(&facts);
         facts.clear();
         if self.world.effects().facts.is_empty() {
             self.world.effects().facts = facts;
@@ -439,11 +454,13 @@ impl Simulation {
     }
 }
 
-/// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up.
-fn pdb_healthy_pod_requirements(spec: &Spec) -> Arc<[PdbDemand]> {
+/// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up. A runbook
+/// can change that count, but scaling below a whole-number `minAvailable` violates the PDB as deleting pods does.
+fn pdb_healthy_pod_requirements(spec: &Spec, has_runbook: bool) -> Arc<[PdbDemand]> {
     let demand = |budget: &PdbSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
-        let scaled = budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
+        let is_relative = !matches!(budget.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
+        let scaled = has_runbook && is_relative || budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
         let healthy = PdbDemand::of(budget.rule, replicas);
         PdbDemand { apps: budget.apps.clone(), healthy, rule: scaled.then_some(budget.rule) }
     };

@@ -26,6 +26,7 @@ mod harness;
 mod helm;
 mod import;
 mod import_traffic;
+mod kubectl;
 mod lab_authoring;
 mod lab_grading;
 mod lab_shell;

@@ -71,6 +71,9 @@ fn override_fix(
     let skips_pdb = problem.evidence.pdb_violation.is_some();
     let is_cut_short = problem.causes.iter().any(|cause| CUT_SHORT.contains(cause));
     match overrides {
+        PodOverrides { scales_to_zero: true, .. } if problem.evidence.scaled_to.is_some() => {
+            Some("do not scale the workload to zero, because no pod is left to serve")
+        }
         PodOverrides { disables_eviction: true, .. } if skips_pdb => {
             Some("remove --disable-eviction, so that the drain respects PodDisruptionBudgets")
         }

@@ -157,7 +157,8 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPr
         (Severity::Errors, ..) if problem.is_tolerated_dns_delay() => format!("can delay DNS lookups for {at_risk}"),
         (Severity::Violation | Severity::Warning, ..) => "has fewer Ready pods than required".to_owned(),
         (Severity::Outage | Severity::Errors, Some(ready), _) => {
-            format!("{ready} of {} pods ready after the upgrade", index.app(app).replicas)
+            let replicas = evidence.scaled_to.filter(|replicas| *replicas > 0).unwrap_or(index.app(app).replicas);
+            format!("{ready} of {replicas} pods ready after the upgrade")
         }
         (Severity::Outage, None, _) if evidence.quorum_loss.is_some() => {
             format!(

@@ -29,6 +29,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) quorum_loss: Option<(QuorumState, Span)>,
     /// The number of Ready pods at the end, if that is too few for the workload to be available.
     pub(crate) ready_pods_if_unavailable: Option<u32>,
+    /// The replica count that `kubectl scale` last gave the workload.
+    pub(crate) scaled_to: Option<u32>,
     /// Whether the workload is a Job whose pod failures exceeded its backoff limit.
     pub(crate) is_failed_job: bool,
     /// Why one of the workload's pods cannot be created or scheduled at the end of the run.

@@ -140,6 +140,7 @@ impl World {
             validation_always_passes: false,
             changes: VisibleChanges::default(),
             node_change_count: 0,
+            events: None,
             spec,
             random_source: draws,
             store,

@@ -9,11 +9,11 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{ActorId, ClientId, MasterId, NodeId};
 use crate::world::messages::{
-    ApiResult, Command, ControlPlaneProcess, Event, MemberChange, NodeProcess, ReplyPolicy, ReplyTo, ReportedState,
-    Request, Signal, StaticPod, TargetVersions,
+    ApiResult, Command, ControlPlaneProcess, Event, Fact, MemberChange, NodeProcess, ReplyPolicy, ReplyTo,
+    ReportedState, Request, Signal, StaticPod, TargetVersions,
 };
 use crate::world::store::{ApiError, Change, Component};
-use crate::world::tables::ClientKind;
+use crate::world::tables::{ClientKind, EventLog};
 
 /// Whether an upgrade tool's command became an API write, has finished or is still in progress.
 enum UpgradeCommandOutcome {
@@ -84,6 +84,20 @@ impl World {
             api_lb_target_mask: self.api.balanced(),
             random_source: &self.random_source,
             traffic: Some(&self.traffic),
+            schedulers: Some(&self.schedulers),
+            events: self.events.as_ref(),
+        }
+    }
+
+    /// Starts to keep the events that `kubectl get events` shows.
+    pub(crate) fn keep_events(&mut self) {
+        self.events = Some(EventLog::default());
+    }
+
+    #[inline]
+    pub(crate) fn log_events(&mut self, facts: &[Fact]) {
+        if let Some(events) = &mut self.events {
+            facts.iter().for_each(|fact| events.record(self.now, *fact));
         }
     }
 
@@ -113,6 +127,7 @@ impl World {
             Command::Delete { pod, grace } => return Write(Change::DeletePod { pod, grace }),
             Command::DeleteNode(node) => return Write(Change::DeleteNode { node }),
             Command::RestartRollout(app) => return Write(Change::NewTemplate { app }),
+            Command::Scale { app, replicas } => return Write(Change::Scale { app, replicas }),
             Command::Deliver(app, delivery) => return Write(Change::Deliver { app, delivery }),
             Command::Connect(node) | Command::InstallKubelet { node, .. } if !self.net.reaches(node) => {
                 return Finished(Err(ApiError::Timeout));

@@ -38,7 +38,9 @@ use crate::world::ids::{ActorId, AppId, ClientId, FaultId, MasterId, NodeId, Pod
 use crate::world::messages::{ApiResult, Ctx, Effects, Event, ReplyTo, VisibleChanges};
 use crate::world::spec::Spec;
 use crate::world::store::{Component, Revision, Store};
-use crate::world::tables::{ClientKind, Heartbeats, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
+use crate::world::tables::{
+    ClientKind, EventLog, Heartbeats, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches,
+};
 use crate::world::traffic::Traffic;
 
 // Backward compatibility: programs written for earlier releases use the name after `as`.
@@ -97,6 +99,8 @@ pub struct World {
     changes: VisibleChanges,
     /// Counts changes to instances, Node objects and static pods.
     node_change_count: u64,
+    /// `None` unless a runbook could ask for events.
+    events: Option<EventLog>,
 }
 
 /// An event that the simulated cluster (`World`) returns to its caller to handle, such as an upgrade tool's timer.

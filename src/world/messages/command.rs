@@ -185,6 +185,13 @@ pub enum Command {
     /// Injects a fault when a runbook (a custom upgrade procedure) reaches the `fault` command that names it. Ignored
     /// if the fault is not waiting for such a command.
     InjectFault(FaultId),
+    /// Sets a workload's `spec.replicas` through the Kubernetes API, as `kubectl scale` does.
+    Scale {
+        /// The Deployment or StatefulSet to scale.
+        app: AppId,
+        /// The new value of `spec.replicas`.
+        replicas: u32,
+    },
 }
 
 /// The result of a command, delivered to the tool or controller that issued it.

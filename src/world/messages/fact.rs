@@ -226,7 +226,7 @@ pub enum Fact {
     MachineOff { node: NodeId },
     /// An instance has booted and its kubelet is running.
     MachineUp { node: NodeId },
-    /// A workload's autoscaler set its `spec.replicas`.
+    /// An autoscaler or `kubectl scale` set a workload's `spec.replicas`.
     AppScaled { app: AppId, replicas: u32 },
     /// A Node object was created.
     NodeRegistered { node: NodeId, version: Version },

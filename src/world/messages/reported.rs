@@ -3,13 +3,14 @@
 
 use crate::base::{Id, Name, Time, Version};
 use crate::engine::{Draw, Draws};
+use crate::world::components::scheduler::{Schedulers, Unschedulable};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ControlPlaneSpec, PodController, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
-use crate::world::tables::CloudInstancesByNodeGroup;
+use crate::world::tables::{CloudInstancesByNodeGroup, EventLog};
 use crate::world::traffic::{PodRequestMetrics, Traffic};
 
 pub use crate::world::instance::{Instance, RefusedLaunch};
@@ -168,6 +169,10 @@ pub struct ReportedState<'a> {
     pub(crate) random_source: &'a Draws,
     /// The source of workload metrics. `None` if traffic is not simulated.
     pub(crate) traffic: Option<&'a Traffic>,
+    /// The source of the reasons for which pods are unschedulable. `None` if scheduling is not simulated.
+    pub(crate) schedulers: Option<&'a Schedulers>,
+    /// `None` unless the strategy is a runbook.
+    pub(crate) events: Option<&'a EventLog>,
 }
 
 impl<'a> ReportedState<'a> {
@@ -256,6 +261,10 @@ impl<'a> ReportedState<'a> {
     pub fn pod(&self, pod: PodId) -> Option<PodObject> {
         let object = self.store.pods().now(pod);
         (!object.gone).then_some(object)
+    }
+    /// Why the scheduler has found no node for a pod that is still unbound.
+    pub(crate) fn why_unschedulable(&self, pod: PodId) -> Option<Unschedulable> {
+        self.pod(pod).filter(|object| object.node.is_none()).and(self.schedulers)?.why_pending(pod)
     }
     /// All existing pods of workloads with a critical priority class.
     pub fn critical_pods(&self) -> impl Iterator<Item = PodId> + use<'a> {

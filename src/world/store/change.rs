@@ -124,7 +124,7 @@ pub enum Change {
         /// The new value of `spec.replicas`.
         replicas: u32,
     },
-    /// An autoscaler sets a Deployment's `spec.replicas`.
+    /// An autoscaler or `kubectl scale` sets a workload's `spec.replicas`.
     Scale {
         /// The workload to scale.
         app: AppId,

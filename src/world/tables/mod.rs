@@ -2,6 +2,7 @@
 //! more.
 
 pub(crate) mod app_availability;
+pub(crate) mod event_log;
 pub(crate) mod instance_index;
 pub mod network;
 pub mod pulse;
@@ -12,6 +13,7 @@ pub mod targets;
 pub mod watch;
 
 pub(crate) use app_availability::ReplicatedAppServingState;
+pub(crate) use event_log::EventLog;
 pub(crate) use instance_index::CloudInstancesByNodeGroup;
 pub(crate) use network::{Host, Network};
 pub(crate) use pulse::Heartbeats;

@@ -15,17 +15,19 @@ use crate::cli::input::stdin::stdin_read_failure;
 const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
 
 /// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.
-const TAB_COMPLETIONS_BY_PREVIOUS_WORD: [(&str, &str); 19] = [
+const TAB_COMPLETIONS_BY_PREVIOUS_WORD: [(&str, &str); 21] = [
     (
         "",
         "kubectl kops ssh sudo kubeadm apt-get apt-mark apt-cache systemctl reboot etcdctl sleep fault \
          undo save replay history clear check hint reload help exit",
     ),
-    ("kubectl", "get cordon uncordon drain delete rollout wait version"),
-    ("get", "nodes pods deployments statefulsets daemonsets pdb"),
+    ("kubectl", "get describe cordon uncordon drain delete scale rollout wait version"),
+    ("get", "nodes pods deployments statefulsets daemonsets pdb services endpoints events all"),
+    ("describe", "node pod deployment statefulset daemonset pdb service"),
+    ("scale", "deployment/ statefulset/"),
     ("delete", "pod"),
     ("rollout", "restart status"),
-    ("kops", "edit upgrade update rolling-update reconcile validate"),
+    ("kops", "get edit upgrade update rolling-update reconcile validate"),
     ("edit", "cluster"),
     ("update", "cluster"),
     ("rolling-update", "cluster"),
@@ -42,9 +44,10 @@ const TAB_COMPLETIONS_BY_PREVIOUS_WORD: [(&str, &str); 19] = [
 ];
 
 /// Tab completions: pairs of a command word, such as `drain`, and its usual flags.
-const FLAG_COMPLETIONS_BY_COMMAND: [(&str, &str); 7] = [
+const FLAG_COMPLETIONS_BY_COMMAND: [(&str, &str); 8] = [
     ("drain", "--ignore-daemonsets --delete-emptydir-data --force --disable-eviction --grace-period= --timeout="),
-    ("get", "--all-namespaces --namespace --output=wide"),
+    ("get", "--all-namespaces --namespace --output=wide --field-selector="),
+    ("scale", "--replicas="),
     ("wait", "--for=condition=Ready --for=condition=Available --for=delete --all --timeout="),
     ("edit", "--set=spec.kubernetesVersion="),
     ("rolling-update", "--yes --instance-group --instance-group-roles --cloudonly --force"),
@@ -131,6 +134,8 @@ impl TabCompleter<'_> {
             }
             [.., "pod" | "pods"] => self.object_names_of_resource("pods"),
             ["fault"] => rollproof::fault::CATALOG.iter().map(|kind| kind.entry.name.to_owned()).collect_vec(),
+            [.., "kops", "get"] => words("instancegroups"),
+            [.., "k"] => next("kubectl"),
             [.., last] => next(last),
         };
         all.into_iter().filter(|candidate| candidate.starts_with(word)).collect_vec()

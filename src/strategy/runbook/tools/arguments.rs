@@ -18,12 +18,16 @@ impl UsageError {
     /// Returns the error for a command, flag or value `argument` that is not in `supported_arguments`. The message
     /// quotes `command_text`, such as `kubectl drain --foo` for the word `--foo`.
     pub(super) fn unsupported_argument(command_text: &str, argument: &str, supported_arguments: &[&str]) -> UsageError {
+        let message = format!("`{command_text}` is not supported in a runbook");
+        if let Some(help) = super::unavailable::explain(command_text, supported_arguments) {
+            return UsageError::new(message, help);
+        }
         let help = match nearest(argument, supported_arguments.iter().copied()) {
             Some(meant) => format!("did you mean `{meant}`?"),
             None if supported_arguments.is_empty() => "remove it".to_owned(),
             None => format!("supported: {}", supported_arguments.join(", ")),
         };
-        UsageError::new(format!("`{command_text}` is not supported in a runbook"), help)
+        UsageError::new(message, help)
     }
 }
 

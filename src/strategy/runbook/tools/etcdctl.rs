@@ -8,7 +8,7 @@ use crate::strategy::runbook::context::{
 };
 use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::{Command, ControlPlaneProcess, StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, ControlPlaneProcess, Membership, StepPhase, UpgradeUnit};
 
 /// The flags that only tell etcdctl how to connect, where to write or how to format.
 const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
@@ -26,6 +26,9 @@ pub(crate) enum EtcdctlCommand {
     Health {
         of_cluster: bool,
     },
+    EndpointStatus {
+        of_cluster: bool,
+    },
 }
 
 pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlCommand, UsageError> {
@@ -35,8 +38,12 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
     let command = match arguments.take_subcommand(subjects)? {
         "member" => arguments.take_subcommand(&["list"]).map(|_| EtcdctlCommand::MemberList)?,
         "endpoint" => {
-            arguments.take_subcommand(&["health"])?;
-            EtcdctlCommand::Health { of_cluster: arguments.take_bool_flag(&["--cluster"])? }
+            let verb = arguments.take_subcommand(&["health", "status"])?;
+            let of_cluster = arguments.take_bool_flag(&["--cluster"])?;
+            match verb {
+                "health" => EtcdctlCommand::Health { of_cluster },
+                _ => EtcdctlCommand::EndpointStatus { of_cluster },
+            }
         }
         _ => {
             let verbs: &[&str] = if is_offline { &["restore", "status"] } else { &["save", "restore", "status"] };
@@ -90,6 +97,10 @@ impl EtcdctlCommand {
                 let members = control_plane_nodes(seen).filter(|(_, member)| *of_cluster || *member == master);
                 print_etcd_member_health(members.map(|(node, member)| (node, serves(member))), context)?;
             }
+            EtcdctlCommand::EndpointStatus { of_cluster } => {
+                let members = control_plane_nodes(seen).filter(|(_, member)| *of_cluster || *member == master);
+                print_endpoint_status(members, context)?;
+            }
         }
         Ok(None)
     }
@@ -116,6 +127,28 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
         ),
         map_api_error: |error| CommandError::new(format!("Error: {}", error.name())),
     })
+}
+
+/// Prints each member's endpoint, ID, version, database size, whether it is the leader, and whether it is a learner.
+/// Fails if one is not running.
+fn print_endpoint_status(
+    members: impl Iterator<Item = (NodeId, MasterId)>,
+    context: &mut CommandContext<'_, '_, '_>,
+) -> CommandExitResult {
+    let (seen, mut exit) = (context.turn.seen, Ok(()));
+    for (node, member) in members {
+        let (pod, name) = (seen.static_pod(member, ControlPlaneProcess::Etcd), context.node_name(node));
+        if !pod.runs {
+            context.print(format!("Failed to get the status of endpoint https://{name}:2379"));
+            exit = Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
+            continue;
+        }
+        let (id, version) = (member.0 + 1, seen.spec.control_plane.etcd_of(pod.version));
+        let leads = seen.members.leader == Some(member);
+        let learns = seen.members.standing(member) == Some(Membership::Learner);
+        context.print(format!("https://{name}:2379, {id}, {version}, <unknown>, {leads}, {learns}"));
+    }
+    exit
 }
 
 /// Prints whether the etcd member on each node is healthy, and fails if one is not.

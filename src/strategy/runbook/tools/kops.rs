@@ -27,6 +27,7 @@ use crate::world::messages::{Command, ReportedState, StepPhase, TargetVersions, 
 
 #[derive(Debug)]
 pub(crate) enum KopsCommand {
+    GetInstanceGroups,
     SetVersion(Version),
     Upgrade { version: Option<Version>, has_yes_flag: bool },
     Update { has_yes_flag: bool, ignores_skew: bool },
@@ -37,8 +38,12 @@ pub(crate) enum KopsCommand {
 
 pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand, UsageError> {
     arguments.skip_flags_with_values(&["--name", "--state"])?;
-    let verb =
-        arguments.take_subcommand(&["edit", "set", "upgrade", "update", "rolling-update", "reconcile", "validate"])?;
+    let verbs = ["get", "edit", "set", "upgrade", "update", "rolling-update", "reconcile", "validate"];
+    let verb = arguments.take_subcommand(&verbs)?;
+    if verb == "get" {
+        arguments.take_subcommand(&["ig", "instancegroup", "instancegroups"])?;
+        return arguments.expect_end().map(|()| KopsCommand::GetInstanceGroups);
+    }
     arguments.take_subcommand(&["cluster"])?;
     let has_yes_flag = !matches!(verb, "edit" | "set" | "validate") && arguments.take_bool_flag(&["--yes", "-y"])?;
     let command = match verb {
@@ -139,6 +144,7 @@ impl KopsCommand {
         };
         let state = context.state.kops.unwrap_or(initial);
         match self {
+            Self::GetInstanceGroups => list_instance_groups(context),
             Self::SetVersion(version) => set_cluster_spec_version(*version, state, context)?,
             Self::Upgrade { version, has_yes_flag } => {
                 let next = each_minor(state.cluster_spec_version.min(plane.to), plane.to).first().copied();
@@ -253,8 +259,28 @@ fn run_kops_update_cluster(
 /// The name of a node's instance group. Each control-plane node has its own, which its replacement keeps.
 fn instance_group_name(node: NodeId, cluster_view: &ReportedState<'_>) -> String {
     let instance = cluster_view.instance(node);
-    let Some(pool) = instance.pool else { return format!("master-{}", instance.slot + 1) };
+    let Some(pool) = instance.pool else { return master_group_name(instance.slot) };
     cluster_view.spec.pools[pool].name.clone()
+}
+
+/// Prints `kops get ig`. Machine types and the names of zones are not simulated.
+fn list_instance_groups(context: &mut CommandContext<'_, '_, '_>) {
+    let (seen, unknown) = (context.turn.seen, || "<unknown>".to_owned());
+    let row = |name: String, role: &str, (min, max): (u32, u32)| {
+        vec![name, role.to_owned(), unknown(), min.to_string(), max.to_string(), unknown()]
+    };
+    let mut rows = vec![["NAME", "ROLE", "MACHINETYPE", "MIN", "MAX", "ZONES"].map(str::to_owned).to_vec()];
+    rows.extend((0..seen.spec.control_plane.replicas).map(|slot| row(master_group_name(slot), "ControlPlane", (1, 1))));
+    for (id, pool) in seen.spec.pools.entries() {
+        if seen.store().layout().is_visible_to_scheduler(seen.spec, Some(id)) {
+            rows.push(row(pool.name.clone(), "Node", pool.size.unwrap_or((pool.count, pool.count))));
+        }
+    }
+    context.print_table(&rows);
+}
+
+fn master_group_name(slot: u32) -> String {
+    format!("master-{}", slot + 1)
 }
 
 /// Prints the selected instance groups, and returns whether one has an instance that differs from its template.

@@ -11,6 +11,7 @@ mod kubectl;
 pub(super) mod node_list;
 pub(super) mod ssh;
 mod systemd;
+mod unavailable;
 
 pub(super) use arguments::UsageError;
 pub(crate) use kubectl::PodOverrides;
@@ -96,9 +97,12 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
     Ok((arguments.command_name, action))
 }
 
-/// The program without its directory, if that is a standard one.
+/// The program without its directory, if that is a standard one. `k` is the usual alias of kubectl.
 pub(super) fn program_name(path: &str) -> &str {
     const DIRECTORIES: [&str; 5] = ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/", "/usr/local/bin/"];
+    if path == "k" {
+        return "kubectl";
+    }
     DIRECTORIES.iter().find_map(|directory| path.strip_prefix(directory)).unwrap_or(path)
 }
 

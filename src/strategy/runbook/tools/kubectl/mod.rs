@@ -1,9 +1,13 @@
 //! Simulates the `kubectl` commands of a runbook. Source: the commands of the same names in kubectl `pkg/cmd`.
 
 mod delete;
+mod describe;
 mod drain;
+mod events;
+mod fields;
 mod get;
 mod rollout;
+mod scale;
 mod selection;
 mod wait;
 
@@ -15,6 +19,8 @@ use crate::strategy::runbook::context::{CommandContext, CommandStartResult};
 pub(crate) enum KubectlCommand {
     Version,
     Get(get::GetCommand),
+    Describe(describe::DescribeCommand),
+    Scale(scale::ScaleCommand),
     CordonOrDrain(Box<drain::CordonOrDrainCommand>),
     Delete(delete::DeleteCommand),
     Rollout(rollout::RolloutCommand),
@@ -24,10 +30,12 @@ pub(crate) enum KubectlCommand {
 pub(super) fn parse_kubectl(arguments: &mut CommandArguments) -> Result<KubectlCommand, UsageError> {
     arguments.skip_flags_with_values(&["--context", "--kubeconfig"])?;
     let namespace = arguments.take_flag_value(&["--namespace", "-n"])?.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned());
-    let verbs = ["get", "cordon", "uncordon", "drain", "delete", "rollout", "wait", "version"];
+    let verbs = ["get", "describe", "cordon", "uncordon", "drain", "delete", "scale", "rollout", "wait", "version"];
     Ok(match arguments.take_subcommand(&verbs)? {
         "version" => arguments.expect_end().map(|()| KubectlCommand::Version)?,
         "get" => KubectlCommand::Get(get::parse_get(arguments, namespace)?),
+        "describe" => KubectlCommand::Describe(describe::parse_describe(arguments, namespace)?),
+        "scale" => KubectlCommand::Scale(scale::parse_scale(arguments, namespace)?),
         "delete" => KubectlCommand::Delete(delete::parse_delete(arguments, namespace)?),
         "rollout" => KubectlCommand::Rollout(rollout::parse_rollout(arguments, namespace)?),
         "wait" => KubectlCommand::Wait(wait::parse_wait(arguments, namespace)?),
@@ -44,6 +52,8 @@ impl KubectlCommand {
                 Ok(None)
             }
             KubectlCommand::Get(command) => command.print(context).map(|()| None),
+            KubectlCommand::Describe(command) => command.print(context).map(|()| None),
+            KubectlCommand::Scale(command) => command.start(context),
             KubectlCommand::CordonOrDrain(command) => command.start(context),
             KubectlCommand::Delete(command) => command.start(context),
             KubectlCommand::Rollout(command) => command.start(context),
@@ -54,8 +64,9 @@ impl KubectlCommand {
     pub(super) fn is_disruptive(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) | KubectlCommand::Wait(_) => false,
+            KubectlCommand::Describe(_) => false,
             KubectlCommand::CordonOrDrain(command) => command.drains(),
-            KubectlCommand::Delete(_) => true,
+            KubectlCommand::Delete(_) | KubectlCommand::Scale(_) => true,
             KubectlCommand::Rollout(command) => command.is_restart,
         }
     }
@@ -63,11 +74,13 @@ impl KubectlCommand {
     pub(super) fn pod_overrides(&self) -> PodOverrides {
         match self {
             Self::Version | Self::Get(_) | Self::Wait(_) | Self::Rollout(_) => PodOverrides::default(),
+            Self::Describe(_) => PodOverrides::default(),
+            Self::Scale(command) => PodOverrides { scales_to_zero: command.replicas == 0, ..PodOverrides::default() },
             Self::CordonOrDrain(command) => command.settings().map_or_else(PodOverrides::default, |drain| {
-                PodOverrides { disables_eviction: drain.past_budgets, deletes: false, grace: drain.grace }
+                PodOverrides { disables_eviction: drain.past_budgets, grace: drain.grace, ..PodOverrides::default() }
             }),
             Self::Delete(command) => {
-                PodOverrides { disables_eviction: false, deletes: true, grace: command.grace_period }
+                PodOverrides { deletes: true, grace: command.grace_period, ..PodOverrides::default() }
             }
         }
     }
@@ -76,6 +89,7 @@ impl KubectlCommand {
     pub(super) fn has_timeout_flag(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) => false,
+            KubectlCommand::Describe(_) | KubectlCommand::Scale(_) => false,
             KubectlCommand::CordonOrDrain(command) => command.drains(),
             KubectlCommand::Delete(_) | KubectlCommand::Wait(_) => true,
             KubectlCommand::Rollout(command) => !command.is_restart,
@@ -90,6 +104,8 @@ pub(crate) struct PodOverrides {
     pub(crate) disables_eviction: bool,
     /// The command is `kubectl delete`.
     pub(crate) deletes: bool,
+    /// The command is `kubectl scale --replicas=0`.
+    pub(crate) scales_to_zero: bool,
     /// The grace period that replaces the pods' own.
     pub(crate) grace: Option<crate::base::Span>,
 }

@@ -1,7 +1,7 @@
 //! The objects that a kubectl command names, as in `pod web-0`, `deployment/web` or `pods -l app=web`.
 
 use crate::base::Collect;
-use crate::strategy::runbook::cluster::{is_listed_by_kubectl, kubectl_visible_nodes};
+use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, is_listed_by_kubectl, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -18,6 +18,9 @@ pub(super) enum ResourceKind {
     StatefulSet,
     DaemonSet,
     Pdb,
+    Service,
+    Endpoints,
+    Event,
 }
 
 struct ResourceNames {
@@ -29,6 +32,8 @@ struct ResourceNames {
 
 impl ResourceKind {
     pub(super) const WORKLOADS: [Self; 3] = [Self::Deployment, Self::StatefulSet, Self::DaemonSet];
+    /// The simulated kinds of the category `all`, in kubectl's order.
+    const IN_ALL: [Self; 5] = [Self::Pod, Self::Service, Self::DaemonSet, Self::Deployment, Self::StatefulSet];
 
     const fn kubectl_names_and_api_group(self) -> ResourceNames {
         let (singular, short, group) = match self {
@@ -38,6 +43,9 @@ impl ResourceKind {
             Self::StatefulSet => ("statefulset", "sts", ".apps"),
             Self::DaemonSet => ("daemonset", "ds", ".apps"),
             Self::Pdb => ("poddisruptionbudget", "pdb", ".policy"),
+            Self::Service => ("service", "svc", ""),
+            Self::Endpoints => ("endpoints", "ep", ""),
+            Self::Event => ("event", "ev", ""),
         };
         ResourceNames { singular, short, group }
     }
@@ -59,14 +67,14 @@ impl ResourceKind {
     }
 
     pub(super) fn not_found_error(self, name: &str) -> CommandError {
-        let (singular, group) = (self.singular(), self.kubectl_names_and_api_group().group);
-        let fix = format!("use a name that `kubectl get {singular}s -A` shows in `rollproof shell`");
-        CommandError::new(format!("Error from server (NotFound): {singular}s{group} \"{name}\" not found"))
+        let (stem, group) = (self.singular().trim_end_matches('s'), self.kubectl_names_and_api_group().group);
+        let fix = format!("use a name that `kubectl get {stem}s -A` shows in `rollproof shell`");
+        CommandError::new(format!("Error from server (NotFound): {stem}s{group} \"{name}\" not found"))
             .with_suggested_fix(fix)
     }
 
     /// The kind of a workload's controller. `None` for Jobs and for pods without a controller.
-    fn of_workload_controller(workload: &AppSpec) -> Option<Self> {
+    pub(super) fn of_workload_controller(workload: &AppSpec) -> Option<Self> {
         (workload.keeper == PodController::Controller).then_some(match workload.kind {
             WorkloadKind::Deployment => Self::Deployment,
             WorkloadKind::StatefulSet { .. } => Self::StatefulSet,
@@ -94,29 +102,54 @@ impl ObjectSelection {
         namespace: String,
         supported: &[ResourceKind],
     ) -> Result<Self, UsageError> {
+        let only = <[Self; 1]>::try_from(Self::parse_list(arguments, namespace, supported)?);
+        only.map(|[selection]| selection).map_err(|_| several_types_error())
+    }
+
+    /// Like [`ObjectSelection::parse`], but also accepts several types without names, as in `pods,svc` or `all`.
+    pub(super) fn parse_list(
+        arguments: &mut CommandArguments,
+        namespace: String,
+        supported: &[ResourceKind],
+    ) -> Result<Vec<Self>, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
         let selector = arguments.take_flag_value(&["--selector", "-l"])?;
         let workload = selector.as_deref().map(workload_name_from_label_selector).transpose()?;
         let mut operands = arguments.take_operands(1.., "a resource type")?;
-        let kind = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
-        let Some(&resource) = supported.iter().find(|resource| resource.matches_name(&kind)) else {
-            let supported = supported.iter().map(|resource| resource.singular()).collect_vec();
-            let command_text = format!("{} {kind}", arguments.command_name);
-            return Err(UsageError::unsupported_argument(&command_text, &kind, &supported));
-        };
-        let name = |word: &String| match word.split_once('/') {
-            Some((kind, name)) if resource.matches_name(kind) => Ok(name.to_owned()),
-            Some(_) => {
-                Err(UsageError::new("a command can name only one resource type", "use one command for each type"))
+        let kinds = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
+        let mut resources = Vec::new();
+        for kind in kinds.split(',') {
+            match supported.iter().find(|resource| resource.matches_name(kind)) {
+                Some(resource) => resources.push(*resource),
+                None if kind == "all" && ResourceKind::IN_ALL.iter().all(|it| supported.contains(it)) => {
+                    resources.extend(ResourceKind::IN_ALL);
+                }
+                None => {
+                    let supported = supported.iter().map(|resource| resource.singular()).collect_vec();
+                    let command_text = format!("{} {kind}", arguments.command_name);
+                    return Err(UsageError::unsupported_argument(&command_text, kind, &supported));
+                }
             }
-            None => Ok(word.clone()),
+        }
+        let name = |word: &String| match (&resources[..], word.split_once('/')) {
+            ([resource], Some((kind, name))) if resource.matches_name(kind) => Ok(name.to_owned()),
+            ([_], None) => Ok(word.clone()),
+            _ => Err(several_types_error()),
         };
         let names: Vec<String> = operands.iter().map(name).collect::<Result<_, _>>()?;
-        if workload.is_some() && (!names.is_empty() || matches!(resource, ResourceKind::Node | ResourceKind::Pdb)) {
+        let is_unlabelled =
+            |resource: &ResourceKind| matches!(resource, ResourceKind::Node | ResourceKind::Pdb | ResourceKind::Event);
+        if workload.is_some() && (!names.is_empty() || resources.iter().any(is_unlabelled)) {
             let message = "a selector works only for pods and workloads, and without names";
             return Err(UsageError::new(message, "use names only"));
         }
-        Ok(Self { resource, names, namespace, workload })
+        let select = |resource| Self {
+            resource,
+            names: names.clone(),
+            namespace: namespace.clone(),
+            workload: workload.clone(),
+        };
+        Ok(resources.into_iter().map(select).collect_vec())
     }
 
     /// Checks that the command has an object name, a label selector or the flag `--all`.
@@ -177,6 +210,33 @@ impl ObjectSelection {
             .map_err(|error| CommandError { names_unknown_object: true, ..error })
     }
 
+    /// The workloads whose Service is selected. A Service has its workload's name, and is known to exist only if
+    /// clients, a load balancer or an admission webhook use it.
+    pub(super) fn services(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
+        let spec = context.turn.seen.spec;
+        let called = spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten();
+        let used = called.chain(spec.webhooks.iter().map(|webhook| webhook.app)).collect_set();
+        let mut apps = self.matching_workloads(context)?;
+        apps.retain(|app| used.contains(app) || spec.apps[*app].balancer.is_some());
+        self.select_objects_named_on_command_line(apps, |app, name| context.workload_name(app) == name)
+    }
+
+    /// The indices of the selected PodDisruptionBudgets.
+    pub(super) fn pdbs(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<usize>, CommandError> {
+        let budgets = &context.turn.seen.spec.budgets;
+        let all = (0..budgets.len()).filter(|index| self.includes_namespace(pdb_namespace(*index, context)));
+        self.select_objects_named_on_command_line(all.collect_vec(), |index, name| budgets[index].name == name)
+    }
+
+    /// What kubectl prints if nothing is selected.
+    pub(super) fn nothing_found(&self) -> String {
+        let scope = self.namespace.as_ref().filter(|_| self.resource != ResourceKind::Node);
+        format!(
+            "No resources found{}",
+            scope.map(|namespace| format!(" in {namespace} namespace.")).unwrap_or_default()
+        )
+    }
+
     /// Returns the selected pods. A name matches either a pod's kubectl name or its name in rollproof's reports.
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
         let seen = context.turn.seen;
@@ -202,6 +262,14 @@ impl ObjectSelection {
             |name: &String| Self { names: vec![name.clone()], ..self.clone() }.pods(context).unwrap_or_default();
         if self.names.is_empty() { self.pods(context) } else { Ok(self.names.iter().flat_map(named).collect_vec()) }
     }
+}
+
+fn several_types_error() -> UsageError {
+    UsageError::new("a command can name only one resource type", "use one command for each type")
+}
+
+pub(super) fn pdb_namespace<'c>(index: usize, context: &CommandContext<'c, '_, '_>) -> &'c str {
+    context.turn.seen.spec.budgets[index].apps.first().map_or(DEFAULT_NAMESPACE, |app| context.namespace_of(*app))
 }
 
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {

@@ -1,0 +1,105 @@
+//! `kubectl scale`, which sets `spec.replicas` and returns. Source: kubectl `pkg/cmd/scale/scale.go`.
+
+use std::collections::VecDeque;
+
+use super::selection::{ObjectSelection, ResourceKind};
+use crate::strategy::runbook::context::{
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
+    running_command_as_start_result,
+};
+use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::world::ids::AppId;
+use crate::world::messages::Command;
+use crate::world::spec::ClientPlacement;
+
+/// The most replicas that a workload can be given, unless it began with more. It keeps a typo from exhausting memory.
+const MAX_REPLICAS: u32 = 10_000;
+
+#[derive(Debug)]
+pub(crate) struct ScaleCommand {
+    selection: ObjectSelection,
+    pub(super) replicas: u32,
+}
+
+pub(super) fn parse_scale(arguments: &mut CommandArguments, namespace: String) -> Result<ScaleCommand, UsageError> {
+    let replicas = arguments.take_integer_flag("--replicas")?.and_then(|count| u32::try_from(count).ok());
+    let has_all = arguments.take_bool_flag(&["--all"])?;
+    let selection =
+        ObjectSelection::parse(arguments, namespace, &[ResourceKind::Deployment, ResourceKind::StatefulSet])?
+            .require_object_name_or_all_flag(has_all)?;
+    let missing = || UsageError::new("`kubectl scale` needs a replica count", "add --replicas=COUNT, with 0 or more");
+    Ok(ScaleCommand { selection, replicas: replicas.ok_or_else(missing)? })
+}
+
+impl ScaleCommand {
+    pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
+        let apps = self.selection.workloads(context)?;
+        if apps.is_empty() {
+            let fix = "use a name that `kubectl get all -A` shows in `rollproof shell`";
+            let error = CommandError::new("error: no objects passed to scale").with_suggested_fix(fix);
+            return Err(CommandError { names_unknown_object: true, ..error });
+        }
+        for &app in &apps {
+            if let Some((reason, fix)) = self.why_unsimulated(app, context) {
+                let name = context.workload_name(app);
+                let message = format!("scaling {name} to {} is not simulated, because {reason}", self.replicas);
+                return Err(CommandError::not_simulated(&message).with_suggested_fix(fix));
+            }
+        }
+        let (resource, replicas) = (self.selection.resource, self.replicas);
+        running_command_as_start_result(RunningScale { resource, apps: apps.into(), replicas, request_id: None })
+    }
+
+    /// The reason and the remedy, if the simulation would not show what scaling `app` does.
+    fn why_unsimulated(
+        &self,
+        app: AppId,
+        context: &CommandContext<'_, '_, '_>,
+    ) -> Option<(&'static str, &'static str)> {
+        const EDIT_INPUT: &str = "set the replica count in the manifests or the scenario instead";
+        let (spec, operators) = (context.turn.seen.spec, &context.turn.seen.store().ext().operators);
+        let workload = &spec.apps[app];
+        let is_operated = operators.application_index.contains_key(&app) || operators.resources.contains_key(&app);
+        let sends_requests = || spec.groups.iter().any(|group| group.place == ClientPlacement::App(app));
+        Some(match () {
+            () if workload.hpa.is_some() => {
+                ("a HorizontalPodAutoscaler sets its replicas", "change the autoscaler's minReplicas in the input")
+            }
+            () if workload.delivered => ("a progressive delivery controller owns its pods", EDIT_INPUT),
+            () if is_operated => ("its members would have to join or leave the application", EDIT_INPUT),
+            () if workload.is_stateful() && workload.volume.is_some() && self.replicas > workload.replicas => {
+                ("its new pods would need new volumes", EDIT_INPUT)
+            }
+            () if self.replicas == 0 && sends_requests() => {
+                ("its pods are clients, whose requests would no longer be tested", "keep at least one replica")
+            }
+            () if self.replicas > MAX_REPLICAS.max(workload.replicas) => ("that is too many pods", EDIT_INPUT),
+            () => return None,
+        })
+    }
+}
+
+#[derive(Clone, Debug)]
+struct RunningScale {
+    resource: ResourceKind,
+    apps: VecDeque<AppId>,
+    replicas: u32,
+    /// The ID of the request for the first workload in `apps`, once it is sent.
+    request_id: Option<u32>,
+}
+
+impl RunningCommand for RunningScale {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+        while let Some(&app) = self.apps.front() {
+            let command = Command::Scale { app, replicas: self.replicas };
+            let order = *self.request_id.get_or_insert_with(|| context.turn.give(command));
+            if let Err(error) = context.turn.answer(order)? {
+                return Some(Err(CommandError::from_api_error(error)));
+            }
+            context.print(format!("{} scaled", self.resource.qualified_name(&context.workload_name(app))));
+            self.request_id = None;
+            self.apps.pop_front();
+        }
+        Some(Ok(()))
+    }
+}
