@@ -158,6 +158,11 @@ impl LabDefinition {
         self.starting_files.contains_key(RUNBOOK_FILE)
     }
 
+    /// Whether the whole task is to repair manifests, whose defect kubectl can show.
+    pub(crate) fn is_diagnosed_in_shell(&self) -> bool {
+        !self.has_runbook() && self.questions.is_empty() && !self.starting_files.contains_key(LAB_SCENARIO_FILE_NAME)
+    }
+
     /// The arguments that make `rollproof run` select the lab's cluster, in a student's directory.
     pub(crate) fn cluster_arguments(&self) -> Vec<String> {
         let input = if self.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) { LAB_SCENARIO_FILE_NAME } else { "." };

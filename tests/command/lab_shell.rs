@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Stdio};
 
 use crate::common::{TestDir, repository_root};
-use crate::harness::CommandOutput;
+use crate::harness::{CommandOutput, collapse_whitespace};
 
 fn started(lab: u32) -> TestDir {
     let dir = TestDir::new();
@@ -18,7 +18,8 @@ fn shell(dir: &TestDir, typed: &str) -> CommandOutput {
 }
 
 fn solution(lab: &str, file: &str) -> String {
-    fs::read_to_string(repository_root().join("src/lab/builtin").join(lab).join("solution").join(file)).unwrap()
+    let path = repository_root().join("src/lab/builtin").join(lab).join("solution").join(file);
+    fs::read_to_string(path).expect("the lab has this solution file")
 }
 
 /// A command that keeps running while the test edits files. Dropping it ends the process.
@@ -30,8 +31,9 @@ struct Running {
 impl Running {
     fn start(dir: &TestDir, command_line: &str) -> Running {
         let mut command = dir.command(command_line);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        Running { stdout: BufReader::new(child.stdout.take().unwrap()), child }
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut child = command.spawn().expect("the command starts");
+        Running { stdout: BufReader::new(child.stdout.take().expect("stdout is piped")), child }
     }
 
     /// Reads the output up to and including the next line that starts with one of `starts`.
@@ -39,7 +41,7 @@ impl Running {
         let mut text = String::new();
         loop {
             let end = text.len();
-            assert_ne!(self.stdout.read_line(&mut text).unwrap(), 0, "the command ended:\n{text}");
+            assert_ne!(self.stdout.read_line(&mut text).expect("the output is text"), 0, "the command ended:\n{text}");
             if text[end..].starts_with(starts) {
                 return text;
             }
@@ -48,7 +50,8 @@ impl Running {
 
     /// Types a command, and reads up to the status line or the grade.
     fn enter(&mut self, command: &str) -> String {
-        writeln!(self.child.stdin.as_mut().unwrap(), "{command}").unwrap();
+        let stdin = self.child.stdin.as_mut().expect("stdin is piped");
+        writeln!(stdin, "{command}").expect("the shell reads its input");
         self.read_until(&['[', '✓', '✗'])
     }
 }
@@ -120,4 +123,55 @@ fn watch_checks_again_when_a_file_is_saved() {
     fs::rename(dir.join("next"), dir.join("web.yaml")).unwrap();
     assert!(watch.read_until(&['✓', '✗']).contains("does not allow these changes"));
     TestDir::new().run("lab watch").assert_error(2, "is not a lab directory");
+}
+
+/// Types the commands that the lab's README quotes, and returns their output with single spaces.
+fn follow_task(dir: &TestDir) -> String {
+    let pods = shell(dir, "kubectl get pod web-0 -o wide\n").stdout;
+    let node = pods.lines().find(|line| line.starts_with("web-0")).and_then(|line| line.split(' ').next_back());
+    let readme = dir.read("README.md").replace("NODE", node.expect("web-0 has a node"));
+    assert!(readme.contains("    rollproof shell\n") && !readme.contains("rollproof run"), "{readme}");
+    let commands: Vec<&str> = readme.lines().filter(|line| line.starts_with("    kubectl ")).collect();
+    let output = shell(dir, &(commands.join("\n") + "\n")).assert_code(0).text();
+    assert!(!output.contains("NotFound"), "{output}");
+    collapse_whitespace(&output)
+}
+
+#[test]
+fn the_commands_of_a_workload_lab_show_its_defect_until_it_is_solved() {
+    for (number, lab, evidence) in [
+        (8, "two-nodes", "RequestsAtRisk service/web (rollproof) Service had no ready endpoints"),
+        (9, "termination", "Sigkill pod/web-0"),
+        (10, "pre-stop", "RequestsAtRisk pod/web-0 (rollproof) pod was not listening"),
+        (11, "grace", "Sigkill pod/web-0"),
+        (12, "probes", "Warning RequestsAtRisk"),
+        (13, "budget", "Allowed disruptions: 0 Current: 2 Desired: 2"),
+        (14, "capacity", "1 with insufficient cpu"),
+    ] {
+        let dir = started(number);
+        let before = follow_task(&dir);
+        assert!(before.contains(evidence), "lab {number}: {before}");
+        if lab == "capacity" {
+            // The reference solution, `maxSurge`, does not affect a drain by hand.
+            dir.write("cluster.yaml", solution(lab, "cluster.yaml"));
+            assert!(follow_task(&dir).contains(evidence));
+            dir.write("cluster.yaml", dir.read("cluster.yaml").replace("Size: 2", "Size: 3"));
+        } else {
+            dir.write("web.yaml", solution(lab, "web.yaml"));
+        }
+        let after = follow_task(&dir);
+        assert!(!after.contains(evidence) && !after.contains("exit code"), "lab {number}: {after}");
+    }
+}
+
+#[test]
+fn a_workload_lab_does_not_name_its_remedy_in_the_task_or_the_check() {
+    let remedies = ["anti-affinity", "exec ", "prestop", "graceperiodseconds", "probe", "maxunavailable", "surge"];
+    for (number, remedy) in (8..).zip(remedies) {
+        let dir = started(number);
+        let readme = dir.read("README.md");
+        let task = readme.split_once('\n').and_then(|(_, rest)| rest.split("\n## ").next()).unwrap();
+        let text = (dir.run("lab check").assert_code(1).text() + task).to_lowercase();
+        assert!(!text.contains(remedy) && !text.contains("fix:"), "lab {number}: {text}");
+    }
 }

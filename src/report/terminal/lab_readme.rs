@@ -53,15 +53,22 @@ fn editable_files_markdown(lab: &LabDefinition) -> String {
 }
 
 fn commands_section_markdown(lab: &LabDefinition) -> String {
+    let check = code_block(
+        "rollproof lab check    # says whether you pass, and why not\n\
+         rollproof lab hint     # each call gives a more specific hint",
+    );
+    // The report of `run` names the fix, which is the answer to such a lab.
+    if lab.is_diagnosed_in_shell() {
+        let replay = "In `rollproof shell`, `replay` writes an animation of the nodes, pods and requests during your \
+                      commands. Open replay.html in a browser.";
+        return format!("{check}\n\n{}", wrap_paragraph(replay));
+    }
     let mut run = format!("rollproof run {}", lab.cluster_arguments().join(" "));
     let has_runbook = lab.has_runbook();
     run.extend(has_runbook.then(|| format!(" --runbook {RUNBOOK_FILE}")));
     let in_shell = has_runbook.then_some(" In `rollproof shell`, type `replay` instead.");
     [
-        code_block(
-            "rollproof lab check    # says whether you pass, and why not\n\
-             rollproof lab hint     # each call gives a more specific hint",
-        ),
+        check,
         "To simulate one upgrade and read its report:".to_owned(),
         code_block(&format!("{run} --write html")),
         wrap_paragraph(&format!(
