@@ -154,6 +154,7 @@ fn a_node_list_that_may_differ_from_the_real_one_is_refused() {
         ("kubectl drain web-1 -l tier=back", "either the names"),
         ("echo $(kubectl get nodes -l topology.kubernetes.io/zone!=a -o name)", "label `topology"),
         ("echo $(kubectl get nodes | grep '<none>' | awk '{print $1}')", "roles or ages"),
+        ("echo $(kubectl get nodes --no-headers | grep -v gpu | awk '{print $1}')", "roles or ages"),
         ("echo $(kubectl get nodes -o name | sort)", "sort"),
         ("echo $(kubectl get nodes -o name >/dev/null)", "not supported"),
         ("IFS=,; echo $(kubectl get nodes -o name)", "IFS"),
@@ -211,7 +212,12 @@ fn markdown_is_read_by_its_shell_blocks_and_never_overwritten() {
     assert!(stored.contains("uncordon") && !stored.contains("hunter2"), "{stored}");
     folder.run_with_stdin("shell c.toml --runbook r.md", "sleep 1\nsave\nsave r.md\n");
     assert_eq!(folder.read("r.md"), text);
-    for step in ["Run `kubectl drain web-2`.", "    kubectl drain web-2", "```console\n# ssh web-2 reboot\n```"] {
+    for step in [
+        "Run `kubectl drain web-2`.",
+        "Then `helm upgrade web .`.",
+        "    kubectl drain web-2",
+        "```console\n# ssh web-2 reboot\n```",
+    ] {
         folder.write("r.md", format!("{text}\n{step}\n"));
         folder.run("run c.toml --runbook r.md").assert_error(2, "would not be simulated");
     }

@@ -10,7 +10,22 @@ const SCRIPT_LANGUAGES: [&str; 5] = ["", "sh", "bash", "shell", "shell-script"];
 /// The languages of blocks in which only the lines after a prompt are commands.
 const SESSION_LANGUAGES: [&str; 2] = ["console", "shell-session"];
 /// The first words of text that may be a step of the procedure.
-const PROGRAMS: [&str; 6] = ["kubectl", "kops", "kubeadm", "ssh", "systemctl", "sudo"];
+const PROGRAMS: [&str; 14] = [
+    "aws",
+    "az",
+    "eksctl",
+    "etcdctl",
+    "gcloud",
+    "helm",
+    "k",
+    "kops",
+    "kubeadm",
+    "kubectl",
+    "ssh",
+    "sudo",
+    "systemctl",
+    "terraform",
+];
 
 pub(crate) fn is_markdown(path: &Path) -> bool {
     let is_ending = |ending: &OsStr| ["md", "markdown"].iter().any(|known| ending.eq_ignore_ascii_case(known));

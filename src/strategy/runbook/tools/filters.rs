@@ -86,6 +86,16 @@ pub(crate) fn apply(filters: &[Filter], input: &str) -> Filtered {
     filtered
 }
 
+/// Whether each `grep` pattern that is applied to whole lines occurs in `text`.
+pub(crate) fn patterns_occur(filters: &[Filter], text: &str) -> bool {
+    let on_lines = filters.iter().take_while(|filter| !matches!(filter, Filter::Field { .. } | Filter::Cut { .. }));
+    let mut greps = on_lines.filter_map(|filter| if let Filter::Grep(grep) = filter { Some(grep) } else { None });
+    greps.all(|grep| {
+        let text = if grep.ignores_case { text.to_ascii_lowercase() } else { text.to_owned() };
+        grep.patterns.iter().all(|pattern| text.lines().any(|line| pattern.matches(line).next().is_some()))
+    })
+}
+
 impl Filter {
     pub(crate) fn parse(words: &[String]) -> Result<Filter, UsageError> {
         let words = words.iter().map(String::as_str).collect_vec();

@@ -37,7 +37,7 @@ pub(crate) enum KopsCommand {
 }
 
 pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand, UsageError> {
-    arguments.skip_flags_with_values(&["--name", "--state"])?;
+    arguments.skip_flags_with_values(&["--name", "--state", "--v", "-v"])?;
     let verbs = ["get", "edit", "set", "upgrade", "update", "rolling-update", "reconcile", "validate"];
     let verb = arguments.take_subcommand(&verbs)?;
     if verb == "get" {
