@@ -76,8 +76,8 @@ pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
 pub fn apps(name: &str) -> BoxedStrategy<App> {
     let app = App::new(name);
     let replicas = prop_oneof![6 => 2..=3_u32, 1 => Just(1)];
-    let (ending, budget) = (prestop_and_grace_period_strategy(), any_pdb_and_pod_placement());
-    (replicas, any_has_readiness_probe(), ending, sigterm_behaviors(), budget, traffic_and_latency_strategy())
+    let (ending, budget) = (shutdown_timings(), pdb_placements());
+    (replicas, any_has_readiness_probe(), ending, sigterm_behaviors(), budget, traffic_patterns())
         .prop_map(move |(replicas, ready, ending, on_sigterm, budget, (users, latency))| {
             let app = app.clone().replicas(replicas).on_sigterm(on_sigterm).traffic(users);
             let app = if ready { app.readiness("2s", 2) } else { app };
@@ -100,7 +100,7 @@ fn any_has_readiness_probe() -> BoxedStrategy<bool> {
 }
 
 /// Generates a preStop hook duration and a termination grace period. `None` keeps the default.
-fn prestop_and_grace_period_strategy() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
+fn shutdown_timings() -> BoxedStrategy<(Option<&'static str>, Option<&'static str>)> {
     prop_oneof![
         5 => Just((Some("10s"), None)),
         1 => Just((Some("10s"), Some("60s"))),
@@ -123,7 +123,7 @@ enum PdbAndPodPlacement {
     MinAvailableAll,
 }
 
-fn any_pdb_and_pod_placement() -> BoxedStrategy<PdbAndPodPlacement> {
+fn pdb_placements() -> BoxedStrategy<PdbAndPodPlacement> {
     prop_oneof![
         4 => Just(PdbAndPodPlacement::MaxUnavailableOne),
         1 => Just(PdbAndPodPlacement::MaxUnavailableOneHostSpread),
@@ -135,7 +135,7 @@ fn any_pdb_and_pod_placement() -> BoxedStrategy<PdbAndPodPlacement> {
 }
 
 /// Generates a group of clients and the workload's response latency.
-fn traffic_and_latency_strategy() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
+fn traffic_patterns() -> BoxedStrategy<(Traffic, Option<&'static str>)> {
     let connections = prop_oneof![3 => Just("new"), 2 => Just("kept-alive")];
     let latency = prop_oneof![2 => Just(None), 1 => Just(Some("4s"))];
     (connections, latency, 10..=50_u32)
@@ -165,11 +165,11 @@ pub fn faults() -> BoxedStrategy<Fault> {
         1 => Just(("node-link-cut", "host-of:web-0")),
         1 => Just(("node-power-off", "master-3")),
     ];
-    const UPGRADE_STEPS_TO_INJECT_FAULTS_AT: [&str; 4] =
+    const FAULT_STEPS: [&str; 4] =
         ["master-1:transition", "master-2:transition", "workers-1:draining", "workers-1:transition"];
     let moments = prop_oneof![
         2 => (1..=15_u32).prop_map(|minutes| format!("{minutes}m")),
-        1 => proptest::sample::select(&UPGRADE_STEPS_TO_INJECT_FAULTS_AT[..]).prop_map(str::to_owned),
+        1 => proptest::sample::select(&FAULT_STEPS[..]).prop_map(str::to_owned),
     ];
     (kinds, moments).prop_map(|((kind, target), at)| Fault::new(kind).target(target).at(&at)).boxed()
 }

@@ -137,12 +137,12 @@ impl Search {
         };
         let fails = |case: &Case| matches!(property(case), Err(TestCaseError::Fail(_)));
         let case = if self.removes_unneeded_keys { minimize_case(case, fails) } else { case };
-        let file = self.write_failing_scenario_file(&case);
+        let file = self.save_failure(&case);
         let failing_case = FailingCase { name: self.name.clone(), case, why, drawn: drawn.get(), file };
         Err(PropertyTestError::Fails(Box::new(failing_case)))
     }
 
-    fn write_failing_scenario_file(&self, case: &Case) -> Result<PathBuf, String> {
+    fn save_failure(&self, case: &Case) -> Result<PathBuf, String> {
         let file = self.folder.join(format!("{}.toml", self.name));
         let head = format!(
             "# Property {} fails on this scenario. Reproduce it with `rollproof run` and --seed {}.\n\n",

@@ -50,7 +50,7 @@ impl Scenario {
             Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect_vec(), ..Input::default() };
         let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
         let mut scenario = Scenario::from_import(&imported, &[], None)?;
-        scenario.warnings.extend(imported.warnings().map(warning_from_import_message));
+        scenario.warnings.extend(imported.warnings().map(import_warning));
         Ok(scenario)
     }
 
@@ -75,7 +75,7 @@ impl Scenario {
     }
 }
 
-fn warning_from_import_message(message: &Message) -> Diagnostic {
+fn import_warning(message: &Message) -> Diagnostic {
     let separator = if message.place.is_empty() { "" } else { ": " };
     let text = format!("{}{separator}{}", message.place, message.text);
     message.help.iter().fold(Diagnostic::warning(message.code, text, InputLocation::Nowhere), Diagnostic::help)

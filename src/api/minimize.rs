@@ -45,15 +45,11 @@ fn case_with_scenario_table(case: &Case, table: Table) -> Option<Case> {
 /// Removes the entry at index `remaining_index`, counting nested entries depth-first. If the table has too few,
 /// subtracts their number from `remaining_index` and returns `false`.
 fn remove_nth_toml_entry(table: &mut Table, remaining_index: &mut usize) -> bool {
-    remove_nth_item_or_nested_entry(&mut table.entries, |(_, value)| value, remaining_index)
+    remove_nth_item(&mut table.entries, |(_, value)| value, remaining_index)
 }
 
 /// Counts nested entries too, depth first. Returns whether it removed one.
-fn remove_nth_item_or_nested_entry<T>(
-    items: &mut Vec<T>,
-    value_of: fn(&mut T) -> &mut Value,
-    remaining_index: &mut usize,
-) -> bool {
+fn remove_nth_item<T>(items: &mut Vec<T>, value_of: fn(&mut T) -> &mut Value, remaining_index: &mut usize) -> bool {
     for position in 0..items.len() {
         if *remaining_index == 0 {
             items.remove(position);
@@ -70,7 +66,7 @@ fn remove_nth_item_or_nested_entry<T>(
 fn remove_nth_nested_entry(value: &mut Value, remaining_index: &mut usize) -> bool {
     match &mut value.kind {
         ValueKind::Table(table) => remove_nth_toml_entry(table, remaining_index),
-        ValueKind::Array(items) => remove_nth_item_or_nested_entry(items, |item| item, remaining_index),
+        ValueKind::Array(items) => remove_nth_item(items, |item| item, remaining_index),
         ValueKind::String(_)
         | ValueKind::Integer(_)
         | ValueKind::Float(_)

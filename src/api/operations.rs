@@ -67,7 +67,7 @@ impl Scenario {
 
     fn search_with(&self, runs: Option<u64>) -> Result<Outcome, SearchError> {
         let search = |exec: &mut ExecOptions<'_>| worst_case::search(self, runs, RunOptions::default(), exec);
-        Ok(run_without_progress_or_cancel(search)?.outcome)
+        Ok(with_default_exec(search)?.outcome)
     }
 
     /// Repeats the run in which [`Scenario::search`] saw a finding.
@@ -97,14 +97,14 @@ impl Scenario {
     /// # Errors
     /// Fails if the cluster never became healthy, or because of a simulator bug.
     pub fn run(&self, seed: u64) -> Result<Outcome, RunError> {
-        self.run_with_options_and_progress(seed, RunOptions::default(), &|_, _, _| {}).map(|finished| finished.outcome)
+        self.run_with(seed, RunOptions::default(), &|_, _, _| {}).map(|finished| finished.outcome)
     }
 
     /// Simulates one seed like [`Scenario::run`], with optional tracing and cancellation.
     ///
     /// If the scenario was imported from manifests, extra runs test whether the values that the importer assumed affect
     /// the verdict. `on_stage_progress` is called before each extra run.
-    pub(crate) fn run_with_options_and_progress(
+    pub(crate) fn run_with(
         &self,
         seed: u64,
         run_options: RunOptions<'_>,
@@ -128,11 +128,11 @@ impl Scenario {
     /// # Errors
     /// Fails if `options.keep` names a key that the scenario does not have, or if a run could not be completed.
     pub fn advise(&self, options: &AdviseOptions) -> Result<Advice, SearchError> {
-        run_without_progress_or_cancel(|exec_options| self.advise_with_progress_and_cancel(options, exec_options))
+        with_default_exec(|exec_options| self.advise_with(options, exec_options))
     }
 
     /// Searches for fixes, like [`Scenario::advise`], with the caller's threads, progress display and time budget.
-    pub(crate) fn advise_with_progress_and_cancel(
+    pub(crate) fn advise_with(
         &self,
         options: &AdviseOptions,
         exec_options: &mut ExecOptions<'_>,
@@ -168,13 +168,11 @@ impl Scenario {
     /// Fails if `options` is invalid, or if a run could not be completed.
     pub fn prove(&self, options: &ProveOptions) -> Result<Proof, SearchError> {
         let screening = SampleFaultsBeforeFullSearch::Disabled;
-        run_without_progress_or_cancel(|exec_options| {
-            self.prove_with_progress_and_cancel(options, SearchOptions::default(), screening, exec_options)
-        })
+        with_default_exec(|exec_options| self.prove_with(options, SearchOptions::default(), screening, exec_options))
     }
 
     /// Searches seeds and faults for a violation, like [`Scenario::prove`], with the caller's search and run options.
-    pub(crate) fn prove_with_progress_and_cancel(
+    pub(crate) fn prove_with(
         &self,
         options: &ProveOptions,
         search_mode: SearchOptions,
@@ -183,7 +181,7 @@ impl Scenario {
     ) -> Result<Proof, SearchError> {
         match options.mistake() {
             Some(mistake) => Err(SearchError::Mistaken(mistake)),
-            None => Ok(prove::prove_with_optional_fault_sample(self, options, search_mode, screening, exec_options)?),
+            None => Ok(prove::prove_screened(self, options, search_mode, screening, exec_options)?),
         }
     }
 
@@ -207,14 +205,14 @@ impl Scenario {
     /// # Errors
     /// Fails if there are no variants or no seeds, if `confidence` is out of range, or if a run could not be completed.
     pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, SearchError> {
-        run_without_progress_or_cancel(|exec_options| {
-            self.compare_with_progress_and_cancel(variants, &Grid::default(), seeds, confidence, None, exec_options)
+        with_default_exec(|exec_options| {
+            self.compare_with(variants, &Grid::default(), seeds, confidence, None, exec_options)
         })
     }
 
     /// Ranks scenario variants like [`Scenario::compare`], but uses the caller's thread count, progress callback and
     /// saved runs. If `risk` is set, the ranking also counts the chance that one injected fault harms each variant.
-    pub(crate) fn compare_with_progress_and_cancel(
+    pub(crate) fn compare_with(
         &self,
         variants: &[Variant],
         grid: &Grid,
@@ -233,7 +231,7 @@ impl Scenario {
 }
 
 /// Calls `operation` with default options: all CPU cores, and no progress reporting, cancellation or saved runs.
-pub(super) fn run_without_progress_or_cancel<T>(operation: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
+pub(super) fn with_default_exec<T>(operation: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
     let stop = &AtomicBool::new(false);
     operation(&mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
 }

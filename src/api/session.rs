@@ -17,7 +17,7 @@ pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n
 const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
 /// `rollproof shell` adds a timeout flag to a command that would otherwise wait forever. This limits how many commands
 /// in one shell statement, such as a loop, get that flag.
-const MAX_TIMEOUT_FLAGS_ADDED_PER_STATEMENT: usize = 16;
+const MAX_ADDED_TIMEOUTS: usize = 16;
 
 /// Commands that are typed against a simulated cluster. They are never executed.
 ///
@@ -141,9 +141,9 @@ impl Session {
         for statement in statements {
             let mut longer = format!("{text}{}", &input[statement]);
             let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
-            for _ in 0..MAX_TIMEOUT_FLAGS_ADDED_PER_STATEMENT {
+            for _ in 0..MAX_ADDED_TIMEOUTS {
                 // A function that was defined earlier must stay as it is, because it may have run.
-                let place = trial.where_to_insert_timeout_flag().filter(|(at, _)| *at >= text.len());
+                let place = trial.missing_timeout_flag().filter(|(at, _)| *at >= text.len());
                 let Some((at, flag)) = place else { break };
                 longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
                 (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);
@@ -239,7 +239,7 @@ impl SimulatedRunbook {
 
     /// If the last command would wait forever, returns the byte offset in the runbook at which to insert its timeout
     /// flag, and the flag's name.
-    fn where_to_insert_timeout_flag(&self) -> Option<(usize, &'static str)> {
+    fn missing_timeout_flag(&self) -> Option<(usize, &'static str)> {
         let step = self.runbook_step_of(self.upgrade.commands.last().filter(|last| last.exit_code.is_none())?)?;
         Some((step.end_offset, step.action.timeout_flag()?))
     }

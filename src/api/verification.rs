@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::operations::run_without_progress_or_cancel;
+use super::operations::with_default_exec;
 use crate::prove::certificate::{UnusableCertificate, Verifier};
 use crate::prove::{ExecOptions, NoJournal, SearchFailure};
 use crate::scenario::Extensions;
@@ -66,14 +66,11 @@ impl CertificateFile {
     /// # Errors
     /// Fails if this release cannot check the certificate, or if a run could not be completed.
     pub fn verify_with(&self, own: &Extensions) -> Result<Verification, SearchError> {
-        let (scenario, options) =
-            self.recorded_scenario_and_prove_options(own).map_err(|why| SearchError::Mistaken(why.0))?;
-        Ok(run_without_progress_or_cancel(|exec_options| {
-            self.verify_with_progress_and_cancel(&scenario, &options, 1, exec_options)
-        })?)
+        let (scenario, options) = self.recorded_inputs(own).map_err(|why| SearchError::Mistaken(why.0))?;
+        Ok(with_default_exec(|exec_options| self.verify_runs(&scenario, &options, 1, exec_options))?)
     }
 
-    pub(crate) fn recorded_scenario_and_prove_options(
+    pub(crate) fn recorded_inputs(
         &self,
         extensions: &Extensions,
     ) -> Result<(Scenario, ProveOptions), UnusableCertificate> {
@@ -88,9 +85,9 @@ impl CertificateFile {
     /// Verifies this saved `rollproof prove` result by simulating its runs again. The runs are grouped in batches, and
     /// one in every `batch_stride` batches is repeated.
     ///
-    /// `scenario` and `options` come from [`Self::recorded_scenario_and_prove_options`]. The saved runs and the time
+    /// `scenario` and `options` come from [`Self::recorded_inputs`]. The saved runs and the time
     /// budget in `exec_options` are ignored.
-    pub(crate) fn verify_with_progress_and_cancel(
+    pub(crate) fn verify_runs(
         &self,
         scenario: &Scenario,
         options: &ProveOptions,

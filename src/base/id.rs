@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::ops::{Index, IndexMut};
 
-use super::vec_growth::push_growing_in_large_steps;
+use super::vec_growth::push_grow_fast;
 
 /// A typed index into a vector. IDs are dense: they are assigned consecutively from 0.
 pub trait Id: Copy {
@@ -55,7 +55,7 @@ impl<I: Id, T> IdVec<I, T> {
     /// Appends an item and returns its ID.
     pub fn push(&mut self, item: T) -> I {
         let id = I::from_index(self.items.len());
-        push_growing_in_large_steps(&mut self.items, item);
+        push_grow_fast(&mut self.items, item);
         id
     }
     /// Returns the number of items.

@@ -17,7 +17,7 @@ pub(crate) struct IdSet<I> {
 
 /// Returns the index of the word that holds `id`, and its mask in that word.
 #[inline]
-pub(crate) fn word_index_and_bit_mask(id: impl Id) -> (usize, u64) {
+pub(crate) fn bit_position(id: impl Id) -> (usize, u64) {
     (id.index() / IDS_PER_BITSET_WORD, 1 << (id.index() % IDS_PER_BITSET_WORD))
 }
 
@@ -33,13 +33,13 @@ pub(crate) fn ids_in_bit_word<I: Id>(word_index: usize, mut bits: u64) -> impl I
 impl<I: Id> IdSet<I> {
     #[inline]
     pub(crate) fn contains(&self, id: I) -> bool {
-        let (word, bit) = word_index_and_bit_mask(id);
+        let (word, bit) = bit_position(id);
         self.bit_word_at(word) & bit != 0
     }
 
     #[inline]
     pub(crate) fn set_membership(&mut self, id: I, is_member: bool) {
-        let (word, bit) = word_index_and_bit_mask(id);
+        let (word, bit) = bit_position(id);
         if self.remaining_words.len() < word {
             self.remaining_words.resize(word, 0);
         }

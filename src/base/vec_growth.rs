@@ -7,14 +7,14 @@ use std::ops::Range;
 /// A full vector whose length is in this range grows by a factor of [`FAST_VEC_GROWTH_FACTOR`], up to the end of the
 /// range. Capacity that is never written uses no physical memory, but each reallocation leaves behind a freed block
 /// that does.
-const VEC_LENGTHS_USING_LARGE_GROWTH_FACTOR: Range<usize> = 1 << 10..1 << 20;
+const FAST_GROWTH_LENGTHS: Range<usize> = 1 << 10..1 << 20;
 const FAST_VEC_GROWTH_FACTOR: usize = 32;
 const SHORT_VEC_CAPACITY_INCREMENT: usize = 8;
 
 #[inline]
-pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
+pub(crate) fn push_grow_fast<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
-        items.reserve(additional_capacity_for_full_vec(items.len()));
+        items.reserve(growth_step(items.len()));
     }
     items.push(item);
 }
@@ -23,14 +23,14 @@ pub(crate) fn push_growing_in_large_steps<T>(items: &mut Vec<T>, item: T) {
 #[inline]
 pub(crate) fn push_to_bounded_queue<T>(items: &mut VecDeque<T>, max_len: usize, item: T) {
     if items.len() == items.capacity() {
-        items.reserve(additional_capacity_for_full_vec(items.len()).min(max_len - items.len()));
+        items.reserve(growth_step(items.len()).min(max_len - items.len()));
     }
     items.push_back(item);
 }
 
 /// Appends to a short vector, growing its capacity in small steps. Intended for vectors that exist once per node.
 #[inline]
-pub(crate) fn push_growing_in_small_steps<T>(items: &mut Vec<T>, item: T) {
+pub(crate) fn push_grow_slowly<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
         items.reserve_exact(SHORT_VEC_CAPACITY_INCREMENT);
     }
@@ -38,9 +38,9 @@ pub(crate) fn push_growing_in_small_steps<T>(items: &mut Vec<T>, item: T) {
 }
 
 #[cold]
-fn additional_capacity_for_full_vec(len: usize) -> usize {
-    if VEC_LENGTHS_USING_LARGE_GROWTH_FACTOR.contains(&len) {
-        VEC_LENGTHS_USING_LARGE_GROWTH_FACTOR.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
+fn growth_step(len: usize) -> usize {
+    if FAST_GROWTH_LENGTHS.contains(&len) {
+        FAST_GROWTH_LENGTHS.end.min(len * FAST_VEC_GROWTH_FACTOR) - len
     } else {
         2 * SHORT_VEC_CAPACITY_INCREMENT
     }

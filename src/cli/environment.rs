@@ -22,7 +22,7 @@ use crate::cli::input::source::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
-const ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS: [(&str, &str); 11] = [
+const ENV_OVERRIDDEN_BY: [(&str, &str); 11] = [
     ("seed", "runs"),
     ("runs", "seed"),
     ("quiet", "verbose"),
@@ -85,13 +85,13 @@ pub(crate) fn parse_cli_args() -> Result<ParsedCliArgs, UsageError> {
         UsageError { error, env_vars_in_use: Vec::new() }
     })?;
     let command_line_ids = ids_given_on_command_line(&typed);
-    let used = effective_env_var_names_by_arg_id(typed.subcommand_name(), &command_line_ids);
+    let used = effective_env_vars(typed.subcommand_name(), &command_line_ids);
     let failed = |error| UsageError { error, env_vars_in_use: used.values().cloned().collect_vec() };
     let is_for_clap = |arg: &Arg| {
         used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SCENARIO_OVERRIDES_ENV_VAR.as_ref())
     };
     let command = map_args(clap_command_as_invoked(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
-    let mut args = parse_args_with_clap_command(command, std::env::args_os().collect_vec()).map_err(failed)?;
+    let mut args = parse_with(command, std::env::args_os().collect_vec()).map_err(failed)?;
     if let Some(scenario_args) = scenario_args_mut(&mut args.command)
         && let Some(text) = std::env::var_os(SCENARIO_OVERRIDES_ENV_VAR)
     {
@@ -128,10 +128,10 @@ fn clap_command_as_invoked() -> clap::Command {
 /// Parses a command line that an earlier process stored, ignoring this process's environment.
 pub(crate) fn parse_args_ignoring_env(words: Vec<String>) -> Result<Args, clap::Error> {
     let command = map_args(Args::command(), &|arg| arg.env(None));
-    parse_args_with_clap_command(command, words.into_iter().map(OsString::from).collect_vec())
+    parse_with(command, words.into_iter().map(OsString::from).collect_vec())
 }
 
-fn parse_args_with_clap_command(command: clap::Command, words: Vec<OsString>) -> Result<Args, clap::Error> {
+fn parse_with(command: clap::Command, words: Vec<OsString>) -> Result<Args, clap::Error> {
     Args::from_arg_matches(&command.try_get_matches_from(words)?)
 }
 
@@ -147,10 +147,7 @@ fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
 }
 
 /// Returns the names of the environment variables that supply a value to this subcommand, keyed by clap argument id.
-fn effective_env_var_names_by_arg_id(
-    subcommand: Option<&str>,
-    arg_ids_on_command_line: &BTreeSet<&str>,
-) -> BTreeMap<String, String> {
+fn effective_env_vars(subcommand: Option<&str>, arg_ids_on_command_line: &BTreeSet<&str>) -> BTreeMap<String, String> {
     let root = Args::command();
     let own = subcommand.and_then(|name| root.find_subcommand(name)).into_iter().flat_map(clap::Command::get_arguments);
     let in_use = |arg: &Arg| {
@@ -159,9 +156,7 @@ fn effective_env_var_names_by_arg_id(
         let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
         let is_off = is_switch && matches!(on_off_flag_parser().parse_ref(&root, None, &value), Ok(false));
         let is_overridden = arg_ids_on_command_line.contains(id) && name != SCENARIO_OVERRIDES_ENV_VAR
-            || ARG_ENV_IGNORED_IF_FLAG_GIVEN_PAIRS
-                .iter()
-                .any(|(option, by)| *option == id && arg_ids_on_command_line.contains(by));
+            || ENV_OVERRIDDEN_BY.iter().any(|(option, by)| *option == id && arg_ids_on_command_line.contains(by));
         (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))
     };
     root.get_arguments().chain(own).filter_map(in_use).collect_map()

@@ -101,7 +101,7 @@ impl Failure {
         Failure::with_help(&format!("`{}`: {}", escaped_path(path), escaped(why)), help)
     }
 
-    fn pods_unschedulable_before_upgrade(why: &str) -> Failure {
+    fn unschedulable(why: &str) -> Failure {
         Failure::with_help(&escaped(why), UnschedulableAtStart::fix_for(why))
     }
 
@@ -164,7 +164,7 @@ impl fmt::Display for Failure {
 
 pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
     match failed {
-        SearchFailure::Broken { why, never_healthy: true, .. } => Failure::pods_unschedulable_before_upgrade(&why),
+        SearchFailure::Broken { why, never_healthy: true, .. } => Failure::unschedulable(&why),
         SearchFailure::Broken { why, seed, faults, .. } => {
             let fault = |keys: &Vec<(String, String)>| {
                 keys.iter().map(|(key, value)| format!("{key} = {value}")).collect_vec().join(", ")
@@ -181,9 +181,9 @@ pub(crate) fn search_error_to_failure(failed: SearchFailure) -> Failure {
 }
 
 /// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
-pub(crate) fn single_run_error_to_failure(error: &RunError, seed: u64) -> Failure {
+pub(crate) fn run_failure(error: &RunError, seed: u64) -> Failure {
     match error {
-        RunError::NeverHealthy(_) => Failure::pods_unschedulable_before_upgrade(&error.to_string()),
+        RunError::NeverHealthy(_) => Failure::unschedulable(&error.to_string()),
         RunError::Stopped { at } => Failure::Interrupted(format!(
             "the run with seed {seed} stopped at simulated time {}; no files were written",
             clock(at.secs_f64())

@@ -84,7 +84,7 @@ fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure>
         Command::Prove(prove) => prove::run_prove_command(args, prove, None, terminal),
         Command::Advise(asked) => advise::run_advise_command(args, asked, terminal),
         Command::Compare(compare) => compare::run_compare_command(args, compare, None, terminal),
-        Command::Shell(flags) => shell::run_interactive_shell_subcommand(args, flags, terminal),
+        Command::Shell(flags) => shell::run(args, flags, terminal),
         Command::Rare(rare) => rare::estimate_rare_failure(args, rare, terminal),
         Command::Merge(asked) => merge::run_merge_command(args, asked, terminal),
         Command::Verify(verify) => verify::run_verify_command(args, verify, terminal),

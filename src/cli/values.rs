@@ -18,11 +18,11 @@ use super::aliases;
 const MAX_SHARD_COUNT: u32 = 10_000;
 
 pub(super) fn parse_run_format(name: &str) -> Result<&'static Format, String> {
-    parse_supported_report_format(name, |_| true)
+    supported_format(name, |_| true)
 }
 
 pub(super) fn parse_proof_format(name: &str) -> Result<&'static Format, String> {
-    parse_supported_report_format(name, |format| format.of_proofs)
+    supported_format(name, |format| format.of_proofs)
 }
 
 pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonFormat, String> {
@@ -30,10 +30,7 @@ pub(super) fn parse_comparison_format(name: &str) -> Result<&'static ComparisonF
     compare_formats::find(name).ok_or_else(|| valid_formats_message(names))
 }
 
-fn parse_supported_report_format(
-    name: &str,
-    is_supported: impl Fn(&Format) -> bool,
-) -> Result<&'static Format, String> {
+fn supported_format(name: &str, is_supported: impl Fn(&Format) -> bool) -> Result<&'static Format, String> {
     let names = formats::CATALOG.iter().filter(|format| is_supported(format)).map(|format| format.name);
     formats::find(name).filter(|format| is_supported(format)).ok_or_else(|| valid_formats_message(names))
 }

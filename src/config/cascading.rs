@@ -50,13 +50,13 @@ fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TopLevelKe
     let mut parts = BTreeMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
         parts.insert(key.place, (top, None));
-        map_locations_to_toml_section(value, (top, None), &mut parts);
+        index_sections(value, (top, None), &mut parts);
     }
     parts
 }
 
 /// Maps the locations of a TOML value and of everything nested in it to their section of the file.
-fn map_locations_to_toml_section(
+fn index_sections(
     value: &Value,
     section: TopLevelKeyAndSubtableIndexes,
     section_by_location: &mut BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes>,
@@ -70,7 +70,7 @@ fn map_locations_to_toml_section(
     };
     if let ValueKind::Array(items) = &value.kind {
         for (index, item) in items.iter().enumerate() {
-            map_locations_to_toml_section(item, section_of_child(index, item), section_by_location);
+            index_sections(item, section_of_child(index, item), section_by_location);
         }
     }
     if let ValueKind::Table(table) = &value.kind {
@@ -78,7 +78,7 @@ fn map_locations_to_toml_section(
         for (index, (key, value)) in table.entries.iter().enumerate() {
             let section = section_of_child(index, value);
             section_by_location.insert(key.place, section);
-            map_locations_to_toml_section(value, section, section_by_location);
+            index_sections(value, section, section_by_location);
         }
     }
 }

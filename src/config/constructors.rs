@@ -77,10 +77,10 @@ pub(crate) const fn count_setting(
 }
 
 /// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const UNITLESS_POD_REQUEST_WARN_BELOW: u64 = 10;
+pub(crate) const MIN_UNITLESS_REQUEST: u64 = 10;
 
 /// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
-pub(crate) const UNITLESS_NODE_CAPACITY_WARN_BELOW: u64 = 100;
+pub(crate) const MIN_UNITLESS_CAPACITY: u64 = 100;
 
 /// Defines a CPU or memory setting. A number without a unit that is below `warn_below` gets a warning.
 pub(crate) const fn resource_setting(

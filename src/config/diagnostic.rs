@@ -228,7 +228,7 @@ impl Diagnostics {
 
     /// Returns whether `place` comes after a structural TOML syntax error. A key there may belong to another table, so
     /// it should not be reported as unknown.
-    pub(super) fn is_after_structural_syntax_error(&self, place: InputLocation) -> bool {
+    pub(super) fn follows_broken_syntax(&self, place: InputLocation) -> bool {
         let InputLocation::At(source, span) = place else { return false };
         self.broken_syntax_offsets.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)
     }

@@ -13,8 +13,8 @@ pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<Diagnosti
     let mut groups: Vec<DiagnosticGroup> = Vec::new();
     let mut known: std::collections::BTreeMap<(Severity, &'static str, String), usize> = Default::default();
     for problem in problems {
-        let help = diagnostic_message_to_grouping_key(problem.help.as_deref().unwrap_or_default());
-        let words = format!("{}\n{help}", diagnostic_message_to_grouping_key(&problem.message));
+        let help = grouping_key(problem.help.as_deref().unwrap_or_default());
+        let words = format!("{}\n{help}", grouping_key(&problem.message));
         let group = *known.entry((problem.severity, problem.code, words)).or_insert(groups.len());
         match groups.get_mut(group).filter(|_| problem.labels.is_empty()) {
             Some(first) => first.other_locations.push(problem.place),
@@ -26,7 +26,7 @@ pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<Diagnosti
 
 /// Reduces a message to a pattern that is equal for the same mistake in different tables. `app.web.grace` becomes
 /// `app.*.grace`, and quoted values and digits are removed.
-fn diagnostic_message_to_grouping_key(message: &str) -> String {
+fn grouping_key(message: &str) -> String {
     let mut pattern = String::new();
     for (index, piece) in message.split('`').enumerate() {
         match (index % 2, piece.split_once(['.', '['])) {

@@ -160,7 +160,7 @@ impl<'a> Item<'a> {
         let kind = &self.value?.kind;
         if let ValueKind::Integer(number @ 0..) = kind {
             let message = format!("`{}` has no unit", self.path);
-            return self.report_malformed_value_with_help(code::TYPE, message, format!("write \"{number}s\""));
+            return self.report_malformed(code::TYPE, message, format!("write \"{number}s\""));
         }
         let ValueKind::String(text) = kind else { return self.report_wrong_type("a duration such as \"90s\"") };
         self.ok_or_report(quantity::span(text))
@@ -235,7 +235,7 @@ impl<'a> Item<'a> {
         }
         let message = format!("`{}` is not a valid name: \"{text}\"", self.path);
         let help = "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
-        self.report_malformed_value_with_help(code::VALUE, message, help.to_owned())
+        self.report_malformed(code::VALUE, message, help.to_owned())
     }
 
     /// Reads one of the names in `offered` and returns the value paired with it.
@@ -252,7 +252,7 @@ impl<'a> Item<'a> {
             Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", backticked_list(&names)),
             None => format!("valid values: {}", backticked_list(&names)),
         };
-        self.report_malformed_value_with_help(code::UNKNOWN_CHOICE, message, help)
+        self.report_malformed(code::UNKNOWN_CHOICE, message, help)
     }
 
     /// Reads a distribution of durations: `"40s"`, or a table with one of `fixed = "40s"`, `uniform = ["1s", "2s"]`,
@@ -396,7 +396,7 @@ impl<'a> Item<'a> {
         result.map_or_else(|reason| self.report_invalid(&reason.to_string()), Some)
     }
 
-    fn report_malformed_value_with_help<T>(&self, code: &'static str, message: String, help: String) -> Option<T> {
+    fn report_malformed<T>(&self, code: &'static str, message: String, help: String) -> Option<T> {
         self.problems.report_malformed_value(Diagnostic::error(code, message, self.place()).help(help));
         None
     }

@@ -7,16 +7,16 @@
 /// wins a tie.
 pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     /// Names longer than this get no "did you mean" suggestion, which bounds the cost of computing edit distances.
-    const MAX_NAME_LEN_FOR_TYPO_SUGGESTION: usize = 64;
+    const MAX_NAME_LEN: usize = 64;
     let (wanted, length) = (to_lowercase_snake_case(name), name.chars().count());
-    if length > MAX_NAME_LEN_FOR_TYPO_SUGGESTION {
+    if length > MAX_NAME_LEN {
         return None;
     }
     let edits_if_close = |candidate: &str| {
         let candidate_length = candidate.chars().count();
         let longer = length.max(candidate_length);
         let allowed = (longer / 3).max(1);
-        if longer > MAX_NAME_LEN_FOR_TYPO_SUGGESTION || length.abs_diff(candidate_length) > allowed {
+        if longer > MAX_NAME_LEN || length.abs_diff(candidate_length) > allowed {
             return None;
         }
         // Require fewer edits than the longer name has characters. Otherwise all one-letter names would match each

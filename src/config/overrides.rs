@@ -99,14 +99,14 @@ impl Override {
         loop {
             let Some((segment, further)) = rest.split_first() else { return Ok(()) };
             names.push(&segment.key.name);
-            remove_mutually_exclusive_keys(table, &names, exclusive_key_groups);
+            remove_conflicting_keys(table, &names, exclusive_key_groups);
             if !further.is_empty() {
                 expand_shorthand(table, &segment.key.name);
             }
-            let at = entry_index_or_insert_table(table, &segment.key);
+            let at = ensure_entry(table, &segment.key);
             let slot = &mut table.entries[at].1;
             rest = further;
-            let slot = self.descend_into_array_elements(slot, &mut rest)?;
+            let slot = self.select_elements(slot, &mut rest)?;
             if rest.is_empty() {
                 *slot = self.value.clone();
                 return Ok(());
@@ -122,7 +122,7 @@ impl Override {
     }
 
     /// Consumes the leading segments of `remaining_path` that select array elements, and returns the selected value.
-    fn descend_into_array_elements<'t>(
+    fn select_elements<'t>(
         &self,
         mut slot: &'t mut Value,
         remaining_path: &mut &[OverridePathSegment],
@@ -168,7 +168,7 @@ pub(super) fn name_field_of_toml_table(item: &Value) -> Option<&str> {
 }
 
 /// Returns the index of `key`, after inserting an empty table if the key is missing.
-fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
+fn ensure_entry(table: &mut Table, key: &Key) -> usize {
     if let Some(at) = table.entries.iter().position(|(known, _)| known.name == key.name) {
         return at;
     }
@@ -178,7 +178,7 @@ fn entry_index_or_insert_table(table: &mut Table, key: &Key) -> usize {
 }
 
 /// Removes the keys that are mutually exclusive with the last segment of `path`.
-fn remove_mutually_exclusive_keys(table: &mut Table, path: &[&str], exclusive_key_groups: &[&[&str]]) {
+fn remove_conflicting_keys(table: &mut Table, path: &[&str], exclusive_key_groups: &[&[&str]]) {
     let Some((last, parents)) = path.split_last() else { return };
     for group in exclusive_key_groups {
         // A key in a group may be qualified with its parents, and matches if `path` ends with it. For example,

@@ -44,7 +44,7 @@ fn is_table(value: &Value) -> bool {
 }
 
 /// Whether `text` ends with a newline and can be written between `'''` quotes without any escaping.
-fn fits_multiline_literal_string(text: &str) -> bool {
+fn fits_multiline_literal(text: &str) -> bool {
     text.ends_with('\n') && !text.contains("'''") && text.chars().all(|c| matches!(c, '\n' | '\t') || !is_unsafe(c))
 }
 
@@ -55,7 +55,7 @@ fn push_toml_section(text: &mut String, path: &[&str], table: &Table) {
         push_toml_key(text, &key.name);
         text.push_str(" = ");
         match &value.kind {
-            ValueKind::String(lines) if fits_multiline_literal_string(lines) => text.extend(["'''\n", lines, "'''"]),
+            ValueKind::String(lines) if fits_multiline_literal(lines) => text.extend(["'''\n", lines, "'''"]),
             _ => push_toml_value(text, value),
         }
         text.push('\n');

@@ -149,8 +149,7 @@ impl<'a> Reader<'a> {
         let mut misspelt: Vec<&str> = Vec::new();
         let mut suggested = 0;
         for (key, _) in &self.table.entries {
-            if self.known_keys.contains(&key.name.as_str()) || self.problems.is_after_structural_syntax_error(key.place)
-            {
+            if self.known_keys.contains(&key.name.as_str()) || self.problems.follows_broken_syntax(key.place) {
                 continue;
             }
             let message = match self.path.is_empty() {

@@ -177,7 +177,7 @@ impl SourceLineExcerpt {
 /// offset and printed form.
 fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, to: usize) -> SourceLineExcerpt {
     const EXCERPT_GUTTER_COLUMNS: usize = 8;
-    const EXCERPT_COLUMNS_BEFORE_UNDERLINE: usize = 30;
+    const LEADING_COLUMNS: usize = 30;
     let room = EXCERPT_WIDTH_COLUMNS - EXCERPT_GUTTER_COLUMNS - 2;
     let width = |cell: &(usize, String)| cell.1.chars().count();
     let first_marked = chars_by_offset.partition_point(|cell| cell.0 < from);
@@ -186,7 +186,7 @@ fn truncate_line_around_range(chars_by_offset: &[(usize, String)], from: usize, 
     if whole > room {
         let mut before = 0;
         first = first_marked;
-        while first > 0 && before + width(&chars_by_offset[first - 1]) <= EXCERPT_COLUMNS_BEFORE_UNDERLINE {
+        while first > 0 && before + width(&chars_by_offset[first - 1]) <= LEADING_COLUMNS {
             first -= 1;
             before += width(&chars_by_offset[first]);
         }

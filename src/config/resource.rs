@@ -20,8 +20,8 @@ impl Resource {
     /// Parses a quantity into millicores or MiB, rounding up. Returns `None` if the text is not a valid quantity.
     pub fn read(self, text: &str) -> Option<u64> {
         let count = match self {
-            Resource::Cpu => parse_quantity_to_milli_units(text)?,
-            Resource::Memory => parse_quantity_to_milli_units(text)?.div_ceil(1_000 << 20),
+            Resource::Cpu => parse_milli_units(text)?,
+            Resource::Memory => parse_milli_units(text)?.div_ceil(1_000 << 20),
         };
         u64::try_from(count).ok()
     }
@@ -52,7 +52,7 @@ impl Resource {
 }
 
 /// Parses a quantity into thousandths of its base unit (cores or bytes), rounding up.
-fn parse_quantity_to_milli_units(text: &str) -> Option<u128> {
+fn parse_milli_units(text: &str) -> Option<u128> {
     let text = text.trim();
     let text = text.strip_prefix('+').unwrap_or(text);
     let binary =

@@ -133,7 +133,7 @@ impl SettingKind {
     }
 
     /// Returns the value to use if a setting's declared default is invalid. Tests ensure that this never happens.
-    fn value_if_default_is_invalid(self) -> ParsedValue {
+    fn fallback_value(self) -> ParsedValue {
         match self {
             SettingKind::Duration { min, .. } => ParsedValue::Duration(min),
             SettingKind::Count { min, .. } | SettingKind::Resource { min, .. } => ParsedValue::Count(min),
@@ -227,7 +227,7 @@ impl Setting {
             self.kind.parse_value(&Item::new(table.get(self.key), table.place, String::new(), &problems))
         });
         debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
-        let parsed = read.unwrap_or_else(|| self.kind.value_if_default_is_invalid());
+        let parsed = read.unwrap_or_else(|| self.kind.fallback_value());
         SettingValue { parsed, text: self.default.to_owned(), location: None }
     }
 }
@@ -317,11 +317,7 @@ impl SettingValues {
     }
 
     /// Reads only the settings in `keys` from a TOML table, unlike [`read`]. The other settings get their defaults.
-    pub(crate) fn read_given_keys_and_default_the_rest(
-        entry: &'static CatalogEntry,
-        keys: &[&str],
-        reader: &mut Reader<'_>,
-    ) -> SettingValues {
+    pub(crate) fn read_subset(entry: &'static CatalogEntry, keys: &[&str], reader: &mut Reader<'_>) -> SettingValues {
         let field = |setting: &Setting| match keys.contains(&setting.key) {
             true => setting.read_value_or_default(reader),
             false => setting.default_setting_value(),

@@ -13,16 +13,16 @@ use super::value::truncate_with_ellipsis;
 use crate::base::{Collect, DynSort};
 
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
-const MAX_DUPLICATE_TOML_KEYS_TO_LOCATE: usize = 16;
+const MAX_LOCATED_DUPLICATES: usize = 16;
 
 /// In TOML texts over this many bytes, only one duplicate-key error also points at the key's first definition.
-const MAX_TOML_LEN_FOR_FULL_DUPLICATE_KEY_INFO: usize = 64 << 10;
+const LARGE_TEXT_BYTES: usize = 64 << 10;
 
 /// Maximum number of TOML lines with a key but no value that syntax error recovery skips.
-const MAX_VALUELESS_TOML_KEYS_TO_SKIP: usize = 64;
+const MAX_VALUELESS_KEYS: usize = 64;
 
 /// Maximum number of bytes to scan backwards for the start of a line. Bounds the cost of many errors on one huge line.
-const MAX_BYTES_SCANNED_BACK_FOR_LINE_START: usize = 512;
+const MAX_LOOKBACK_BYTES: usize = 512;
 
 /// Maximum number of syntax errors examined within one TOML array.
 const MAX_ERRORS_PER_TOML_ARRAY: usize = 64;
@@ -64,10 +64,10 @@ impl SyntaxErrors {
             counted = error.range.start;
             error.line = line;
         }
-        let is_large = text.len() > MAX_TOML_LEN_FOR_FULL_DUPLICATE_KEY_INFO;
-        let max_located = if is_large { 1 } else { MAX_DUPLICATE_TOML_KEYS_TO_LOCATE };
+        let is_large = text.len() > LARGE_TEXT_BYTES;
+        let max_located = if is_large { 1 } else { MAX_LOCATED_DUPLICATES };
         for error in found.iter_mut().filter(|error| error.code == code::DUPLICATE).take(max_located) {
-            error.label_original_of_duplicate_key(text);
+            error.label_first_definition(text);
         }
         SyntaxErrors { omitted_count: errors.len() - found.len(), errors: found }
     }
@@ -81,7 +81,7 @@ impl SyntaxErrors {
     }
 
     /// Returns whether an error that breaks the document's structure starts within `range`.
-    pub(super) fn has_structural_syntax_error_in(&self, range: &Range<usize>) -> bool {
+    pub(super) fn has_structural_error(&self, range: &Range<usize>) -> bool {
         let next = self.errors.partition_point(|error| error.range.start < range.start);
         let within = self.errors[next..].iter().take_while(|error| error.range.start < range.end);
         within.take(MAX_ERRORS_PER_TOML_ARRAY).any(|error| error.breaks_structure)
@@ -157,7 +157,7 @@ impl SyntaxError {
             if written.is_empty() {
                 self.message = "a value is missing".to_owned();
             } else {
-                self.clarify_unquoted_value_error(written);
+                self.clarify_unquoted_value(written);
             }
         } else if self.message.starts_with("duplicate key") {
             self.breaks_structure = false;
@@ -173,7 +173,7 @@ impl SyntaxError {
             // The TOML parser guesses a type from the first letter and takes `three` for `true`, so replace its
             // message.
             self.breaks_structure = false;
-            self.clarify_unquoted_value_error(written);
+            self.clarify_unquoted_value(written);
         } else if self.message.starts_with("invalid float") || self.message.starts_with("invalid integer") {
             self.breaks_structure = false;
             self.help = Some("put strings, including versions, in quotes: \"1.14.10\"".to_owned());
@@ -203,7 +203,7 @@ impl SyntaxError {
         }
     }
 
-    fn clarify_unquoted_value_error(&mut self, source_text: &str) {
+    fn clarify_unquoted_value(&mut self, source_text: &str) {
         let plain = source_text.trim_matches(TYPOGRAPHIC_QUOTES);
         let shown = truncate_with_ellipsis(source_text);
         if plain.len() < source_text.len() {
@@ -252,7 +252,7 @@ impl SyntaxError {
 
     /// Labels the first definition of a duplicate key. Renames the duplicate, parses the text again, and looks up the
     /// original name in the table that contains the renamed key.
-    fn label_original_of_duplicate_key(&mut self, text: &str) {
+    fn label_first_definition(&mut self, text: &str) {
         let written = &text[self.range.clone()];
         let Some(name) = decode_toml_key(written) else { return };
         let without = format!("{}{PLACEHOLDER_TOML_KEY}{}", &text[..self.range.start], &text[self.range.end..]);
@@ -266,13 +266,13 @@ impl SyntaxError {
 
 /// The TOML parser stops at a line that has a key but no value. Returns the text with such lines blanked out, or `None`
 /// if there are none. Keeps only their errors in `errors`, because parsing the result finds the others again.
-pub(super) fn blank_out_valueless_toml_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
+pub(super) fn blank_valueless_keys(text: &str, errors: &mut Vec<Error>) -> Option<String> {
     let valueless = errors.iter().filter(|error| error.message().starts_with("key with no value"));
     let mut places = valueless.filter_map(Error::span).map(|span| span.start).collect_vec();
     places.dyn_sort();
     let open = nesting::enclosing_bracket_offsets(text, places.iter().copied());
     let outside = places.into_iter().zip(open).filter(|(at, open)| open.is_none() && text.is_char_boundary(*at));
-    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_TOML_KEYS_TO_SKIP).collect_vec();
+    let lone = outside.map(|(at, _)| at).take(MAX_VALUELESS_KEYS).collect_vec();
     if lone.is_empty() {
         return None;
     }
@@ -327,9 +327,9 @@ fn first_key_definition_range(root: &DeTable<'_>, duplicate_offset: usize, name:
     None
 }
 
-/// Returns the last line of the text, limited to its final [`MAX_BYTES_SCANNED_BACK_FOR_LINE_START`] bytes.
+/// Returns the last line of the text, limited to its final [`MAX_LOOKBACK_BYTES`] bytes.
 fn last_line(text: &str) -> &str {
-    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_BYTES_SCANNED_BACK_FOR_LINE_START))..];
+    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_LOOKBACK_BYTES))..];
     near.rsplit('\n').next().unwrap_or(near)
 }
 

@@ -25,7 +25,7 @@ pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {
         return empty;
     }
     let (first, mut errors) = DeTable::parse_recoverable(text);
-    let patched = syntax::blank_out_valueless_toml_keys(text, &mut errors);
+    let patched = syntax::blank_valueless_keys(text, &mut errors);
     let parsed = match &patched {
         Some(patched) => {
             let (second, more) = DeTable::parse_recoverable(patched);
@@ -151,7 +151,7 @@ impl TomlConverter<'_> {
             match parsed.into_inner() {
                 // Discard an array that contains a structural syntax error, because the parser may have merged or
                 // dropped its elements.
-                DeValue::Array(_) if self.syntax.has_structural_syntax_error_in(&range) => ValueKind::Invalid,
+                DeValue::Array(_) if self.syntax.has_structural_error(&range) => ValueKind::Invalid,
                 DeValue::Array(items) => {
                     ValueKind::Array(items.into_iter().map(|item| self.convert_value(item, depth + 1)).collect_vec())
                 }

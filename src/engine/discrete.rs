@@ -72,14 +72,14 @@ impl Draw {
         } else if p >= 1.0 {
             n
         } else if p > 0.5 {
-            n - self.binomial_for_p_at_most_half(n, 1.0 - p)
+            n - self.binomial_small_p(n, 1.0 - p)
         } else {
-            self.binomial_for_p_at_most_half(n, p)
+            self.binomial_small_p(n, p)
         }
     }
 
     /// Requires `p <= 0.5`.
-    fn binomial_for_p_at_most_half(&mut self, n: u64, p: f64) -> u64 {
+    fn binomial_small_p(&mut self, n: u64, p: f64) -> u64 {
         let trials = n as f64;
         if trials * p < INVERSE_SAMPLING_MAX_MEAN {
             return self.binomial_by_inversion(n, p);
@@ -143,13 +143,13 @@ impl Draw {
         }
         let (marked, taken) = (marked.max(taken), marked.min(taken));
         if taken <= MAX_HYPERGEOM_URN_DRAWS {
-            self.hypergeometric_by_urn_draws(total, marked, taken)
+            self.hypergeometric_urn(total, marked, taken)
         } else {
-            self.hypergeometric_by_ratio_of_uniforms(total, marked, taken)
+            self.hypergeometric_hrua(total, marked, taken)
         }
     }
 
-    fn hypergeometric_by_urn_draws(&mut self, population: u64, successes: u64, sample_size: u64) -> u64 {
+    fn hypergeometric_urn(&mut self, population: u64, successes: u64, sample_size: u64) -> u64 {
         let mut left = successes;
         for already in 0..sample_size {
             if self.below(population - already) < left {
@@ -162,7 +162,7 @@ impl Draw {
     /// Samples a hypergeometric distribution with the HRUA* algorithm. Requires `sample_size <= successes <= population
     /// / 2`. E. Stadlober, "The ratio of uniforms approach for generating discrete random variates", Journal of
     /// Computational and Applied Mathematics 31, 1990.
-    fn hypergeometric_by_ratio_of_uniforms(&mut self, population: u64, successes: u64, sample_size: u64) -> u64 {
+    fn hypergeometric_hrua(&mut self, population: u64, successes: u64, sample_size: u64) -> u64 {
         /// The constant `2 * sqrt(2 / e)` of HRUA*, the ratio-of-uniforms hypergeometric sampler.
         const RATIO_OF_UNIFORMS_SCALE: f64 = 1.715_527_769_921_413_5;
         /// The constant `3 - 2 * sqrt(3 / e)` of HRUA*, the ratio-of-uniforms hypergeometric sampler.

@@ -68,9 +68,7 @@ impl Dist {
             Dist::Uniform { low, high } => low + draw.span_below(high - low),
             Dist::Exponential { base, mean } => base + scale_duration(mean, draw.exponential()),
             Dist::LogNormal { median, p99 } => log_normal_at_z_score(median, p99, draw.normal()),
-            Dist::Weibull { scale, shape_milli } => {
-                weibull_at_cumulative_hazard(scale, shape_milli, draw.exponential())
-            }
+            Dist::Weibull { scale, shape_milli } => weibull_at_hazard(scale, shape_milli, draw.exponential()),
         }
     }
 
@@ -85,9 +83,7 @@ impl Dist {
             Dist::Uniform { low, high } => low + fraction_of_duration(high - low, p),
             Dist::Exponential { base, mean } => base + scale_duration(mean, -libm::log1p(-below)),
             Dist::LogNormal { median, p99 } => log_normal_at_z_score(median, p99, normal::quantile(below)),
-            Dist::Weibull { scale, shape_milli } => {
-                weibull_at_cumulative_hazard(scale, shape_milli, -libm::log1p(-below))
-            }
+            Dist::Weibull { scale, shape_milli } => weibull_at_hazard(scale, shape_milli, -libm::log1p(-below)),
         }
     }
 
@@ -145,9 +141,7 @@ impl PrecomputedDist {
     #[inline]
     pub(crate) fn sample(&self, draw: &mut Draw) -> Span {
         match self.dist {
-            Dist::LogNormal { median, .. } if self.sigma > 0.0 => {
-                multiply_duration_by_exp_of_each(median, [self.sigma * draw.normal()])[0]
-            }
+            Dist::LogNormal { median, .. } if self.sigma > 0.0 => scale_by_exp(median, [self.sigma * draw.normal()])[0],
             dist => dist.sample(draw),
         }
     }
@@ -163,7 +157,7 @@ impl PrecomputedDist {
                 shares.iter_mut().enumerate().for_each(|(place, share)| *share = draw(place).open_unit());
                 let mut powers = normal::standard_normal_quantiles(shares);
                 powers.iter_mut().for_each(|power| *power *= self.sigma);
-                return multiply_duration_by_exp_of_each(median, powers);
+                return scale_by_exp(median, powers);
             }
             Dist::Uniform { low, high } => {
                 places.for_each(|(place, value)| *value = low + draw(place).span_below(high - low))
@@ -177,10 +171,10 @@ impl PrecomputedDist {
 /// Returns `span * exp(power)` for each power, rounded to the microsecond. Uses a fast approximation of `exp`, and
 /// falls back to `libm` if any result is out of its range or close to a rounding boundary.
 #[inline]
-fn multiply_duration_by_exp_of_each<const N: usize>(span: Span, exponents: [f64; N]) -> [Span; N] {
+fn scale_by_exp<const N: usize>(span: Span, exponents: [f64; N]) -> [Span; N] {
     /// Largest result, in microseconds, for which the error of [`approx_exp`] stays below a tenth of
     /// `ROUNDING_TIE_MARGIN_MICROS`.
-    const MAX_MICROS_WHERE_APPROX_EXP_IS_ACCURATE: f64 = 1e6;
+    const MAX_APPROX_MICROS: f64 = 1e6;
     const ROUNDING_TIE_MARGIN_MICROS: f64 = 1e-3;
     /// Adding 2^52 rounds a float to an integer, which can then be read from the low bits of the sum.
     const FLOAT_TO_INT_ROUNDING_BIAS: f64 = (1_u64 << 52) as f64;
@@ -188,7 +182,7 @@ fn multiply_duration_by_exp_of_each<const N: usize>(span: Span, exponents: [f64;
     for (value, power) in spans.iter_mut().zip(exponents) {
         let micros = span.as_nanos() as f64 * 1e-3 * approx_exp(power);
         sure &= (power.abs() <= 4.0)
-            & (micros < MAX_MICROS_WHERE_APPROX_EXP_IS_ACCURATE)
+            & (micros < MAX_APPROX_MICROS)
             & ((micros - (micros + FLOAT_TO_INT_ROUNDING_BIAS - FLOAT_TO_INT_ROUNDING_BIAS)).abs()
                 < 0.5 - ROUNDING_TIE_MARGIN_MICROS);
         *value = Span::nanos(u64::from((micros + FLOAT_TO_INT_ROUNDING_BIAS).to_bits() as u32) * NANOS_PER_MICRO);
@@ -226,7 +220,7 @@ fn log_normal_at_z_score(median: Span, p99: Span, z_score: f64) -> Span {
     if p99 <= median || median.is_zero() {
         return median;
     }
-    multiply_duration_by_exp_of_each(median, [log_normal_sigma(median, p99) * z_score])[0]
+    scale_by_exp(median, [log_normal_sigma(median, p99) * z_score])[0]
 }
 
 /// Returns the standard deviation of the logarithm for a log-normal distribution with this median and p99.
@@ -238,7 +232,7 @@ fn log_normal_sigma(median: Span, p99: Span) -> f64 {
 }
 
 /// Returns the value at which a Weibull distribution's cumulative hazard function equals `hazard`.
-fn weibull_at_cumulative_hazard(scale: Span, shape_milli: u32, hazard: f64) -> Span {
+fn weibull_at_hazard(scale: Span, shape_milli: u32, hazard: f64) -> Span {
     match shape_milli {
         1000 => scale_duration(scale, hazard),
         _ if scale.is_zero() => scale,
@@ -399,11 +393,7 @@ mod tests {
             let exact = libm::exp(power);
             assert!(power.abs() > 4.0 || (approx_exp(power) / exact - 1.0).abs() < 1e-10, "{power}");
             for span in [Span::nanos(1_500), Span::millis(3), Span::secs(40), Span::FOREVER] {
-                assert_eq!(
-                    multiply_duration_by_exp_of_each(span, [power]),
-                    [scale_duration(span, exact)],
-                    "{span} {power}"
-                );
+                assert_eq!(scale_by_exp(span, [power]), [scale_duration(span, exact)], "{span} {power}");
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::{Dist, Draw, Draws, philox};
 use crate::base::{Name, Span};
 
-const SAMPLES_HASHED_PER_RANDOM_SAMPLER: u64 = 64;
+const SAMPLES_PER_SAMPLER: u64 = 64;
 
 /// Returns a hash of the output of every random sampler.
 ///
@@ -13,7 +13,7 @@ pub fn fingerprint() -> [u8; 16] {
     let draws = Draws::new(0, RANDOM_SAMPLERS.len());
     let mut state = [0, 0];
     for (purpose, kind) in (0..).zip(RANDOM_SAMPLERS) {
-        for ordinal in 0..SAMPLES_HASHED_PER_RANDOM_SAMPLER {
+        for ordinal in 0..SAMPLES_PER_SAMPLER {
             let value = kind(&mut draws.at(purpose, Name(ordinal), ordinal));
             state = philox::philox_random_block(value, state);
         }

@@ -6,7 +6,7 @@
 
 const HALF_LN_TAU: f64 = 0.918_938_533_204_672_8;
 /// Smallest argument for which five terms of Stirling's series are accurate to 1e-15.
-const MIN_ARGUMENT_FOR_STIRLING_SERIES: f64 = 16.0;
+const MIN_STIRLING_ARGUMENT: f64 = 16.0;
 /// `poisson_deviance_term` uses a series expansion when `|k - mean|` is less than this fraction of `k + mean`.
 const DEVIANCE_SERIES_THRESHOLD: f64 = 0.1;
 
@@ -15,7 +15,7 @@ pub(super) fn ln_poisson_pmf(k: f64, mean: f64) -> f64 {
     if k <= 0.0 {
         return -mean;
     }
-    -stirling_approximation_error(k) - poisson_deviance_term(k, mean) - HALF_LN_TAU - 0.5 * libm::log(k)
+    -stirling_error(k) - poisson_deviance_term(k, mean) - HALF_LN_TAU - 0.5 * libm::log(k)
 }
 
 /// Returns `ln P(X = k)` for a binomial distribution with `n` trials and success probability `p`. Requires `0 <= k <=
@@ -31,7 +31,7 @@ pub fn ln_binomial(k: f64, n: f64, p: f64) -> f64 {
     if rest <= 0.0 {
         return n * libm::log(p);
     }
-    let bulk = stirling_approximation_error(n) - stirling_approximation_error(k) - stirling_approximation_error(rest);
+    let bulk = stirling_error(n) - stirling_error(k) - stirling_error(rest);
     bulk - poisson_deviance_term(k, n * p)
         - poisson_deviance_term(rest, n * q)
         - HALF_LN_TAU
@@ -47,11 +47,11 @@ pub(super) fn ln_hypergeometric_pmf(k: f64, population: f64, successes: f64, sam
 }
 
 /// Returns the error of Stirling's approximation, `ln k! - ln(sqrt(2 pi k) (k/e)^k)`, for `k > 0`, and 0 for `k = 0`.
-fn stirling_approximation_error(k: f64) -> f64 {
+fn stirling_error(k: f64) -> f64 {
     if k <= 0.0 {
         return 0.0;
     }
-    if k < MIN_ARGUMENT_FOR_STIRLING_SERIES {
+    if k < MIN_STIRLING_ARGUMENT {
         return libm::lgamma(k + 1.0) - (k + 0.5) * libm::log(k) + k - HALF_LN_TAU;
     }
     let square = k * k;

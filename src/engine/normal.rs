@@ -5,7 +5,7 @@
 /// The relative error is about 1e-16. The result is infinite for `p <= 0` and `p >= 1`. M. J. Wichura, "Algorithm AS
 /// 241: The percentage points of the normal distribution", Applied Statistics 37(3), 1988, routine PPND16.
 pub fn quantile(p: f64) -> f64 {
-    if probability_is_in_central_85_percent(p) { central_normal_quantile(p) } else { normal_tail_quantile(p) }
+    if is_central(p) { central_normal_quantile(p) } else { normal_tail_quantile(p) }
 }
 
 /// Returns the standard normal quantiles of several probabilities. Applies the central approximation to all of them in
@@ -13,14 +13,14 @@ pub fn quantile(p: f64) -> f64 {
 pub(super) fn standard_normal_quantiles<const N: usize>(probabilities: [f64; N]) -> [f64; N] {
     let mut all = probabilities;
     all.iter_mut().for_each(|p| *p = central_normal_quantile(*p));
-    for (value, p) in all.iter_mut().zip(probabilities).filter(|(_, p)| !probability_is_in_central_85_percent(*p)) {
+    for (value, p) in all.iter_mut().zip(probabilities).filter(|(_, p)| !is_central(*p)) {
         *value = normal_tail_quantile(p);
     }
     all
 }
 
 /// Whether `p` is in the central 85% of the distribution.
-fn probability_is_in_central_85_percent(p: f64) -> bool {
+fn is_central(p: f64) -> bool {
     (p - 0.5).abs() <= 0.425
 }
 

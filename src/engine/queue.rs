@@ -28,18 +28,18 @@ use crate::base::Time;
 pub use self::PoppedEvent as Popped;
 
 /// Timestamp bits that each level of the ladder queue covers. A level has one bucket for each value of these bits.
-const TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL: u32 = 6;
-const BUCKETS_PER_LADDER_QUEUE_LEVEL: usize = 1 << TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL;
+const BITS_PER_LEVEL: u32 = 6;
+const BUCKETS_PER_LADDER_QUEUE_LEVEL: usize = 1 << BITS_PER_LEVEL;
 /// Number of levels that the ladder queue of events needs to cover a 64-bit timestamp.
-const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL as usize);
+const LADDER_QUEUE_LEVEL_COUNT: usize = 64_usize.div_ceil(BITS_PER_LEVEL as usize);
 /// Largest event queue bucket that is sorted directly. A larger one is first spread over the lower ladder levels.
 const MAX_QUEUE_BUCKET_LEN_TO_SORT: usize = 32;
 /// Above this length, the event queue's sorted list is split before an entry is inserted into its middle.
 const MAX_SORTED_EVENT_LIST_LEN: usize = 64;
 /// Maximum number of queued events that the fast insertion path shifts to make space for an event that is due soon.
-const MAX_ENTRIES_SHIFTED_ON_FAST_INSERT: usize = 8;
+const MAX_SHIFTED_ENTRIES: usize = 8;
 /// An emptied bucket of the event queue is deallocated if its capacity exceeds this many entries.
-const MAX_EMPTY_QUEUE_BUCKET_CAPACITY: usize = 128;
+const MAX_EMPTY_CAPACITY: usize = 128;
 
 /// A priority queue of events, ordered by time and then by push order.
 ///
@@ -145,7 +145,7 @@ impl<E: Copy> Queue<E> {
     /// Schedules an event as if it had been pushed when the [`pushed`](Queue::pushed) count was `earlier_push_count`,
     /// so that it fires before events with the same time that were pushed later. No event earlier than `at` may be
     /// pending or be pushed afterwards.
-    pub(crate) fn push_ahead_of_newer_same_time_events(&mut self, earlier_push_count: u64, at: Time, event: E) {
+    pub(crate) fn push_backdated(&mut self, earlier_push_count: u64, at: Time, event: E) {
         debug_assert!(
             self.next_time().is_none_or(|next| next >= at),
             "cannot advance to {at:?} while an earlier event is pending"
@@ -168,7 +168,7 @@ impl<E: Copy> Queue<E> {
             if self.len == 0 {
                 return None;
             }
-            self.refill_sorted_list_from_buckets();
+            self.refill();
         }
         let entry = self.earliest[self.earliest_head];
         self.earliest_head += 1;
@@ -216,7 +216,7 @@ impl<E: Copy> Queue<E> {
             self.earliest_head = 0;
         }
         match self.earliest.last() {
-            Some(last) if last.time > entry.time => self.insert_by_shifting_earlier_events(entry),
+            Some(last) if last.time > entry.time => self.insert_by_shifting(entry),
             _ => {
                 self.discard_popped_entries();
                 self.earliest.push(entry);
@@ -225,10 +225,10 @@ impl<E: Copy> Queue<E> {
     }
 
     #[inline]
-    fn insert_by_shifting_earlier_events(&mut self, entry: QueuedEvent<E>) {
-        let near = (self.earliest_head + MAX_ENTRIES_SHIFTED_ON_FAST_INSERT).min(self.earliest.len() - 1);
+    fn insert_by_shifting(&mut self, entry: QueuedEvent<E>) {
+        let near = (self.earliest_head + MAX_SHIFTED_ENTRIES).min(self.earliest.len() - 1);
         if self.earliest_head == 0 || self.earliest[near].time <= entry.time {
-            return self.insert_after_shortening_sorted_list(entry);
+            return self.insert_slow(entry);
         }
         // Most new events are due before almost all pending ones. So make space by shifting the few earlier events back
         // by one, into the slot of the last popped event.
@@ -242,9 +242,9 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Inserts an event, first shortening the sorted list if it is too long.
-    fn insert_after_shortening_sorted_list(&mut self, entry: QueuedEvent<E>) {
+    fn insert_slow(&mut self, entry: QueuedEvent<E>) {
         if self.earliest.len() - self.earliest_head > MAX_SORTED_EVENT_LIST_LEN {
-            self.move_later_events_to_buckets(entry.time);
+            self.spill_to_buckets(entry.time);
             // Shortening the sorted list lowered `earliest_max_time`, so the new event may now belong in a bucket.
             return if entry.time > self.earliest_max_time {
                 self.insert_into_ladder(entry)
@@ -281,7 +281,7 @@ impl<E: Copy> Queue<E> {
 
     /// Shortens the sorted list before an insertion at `time`: lowers `earliest_max_time` and moves the later entries
     /// into the ladder queue's buckets. Entries with equal times stay together.
-    fn move_later_events_to_buckets(&mut self, time: u64) {
+    fn spill_to_buckets(&mut self, time: u64) {
         let first = self.earliest[self.earliest_head].time;
         let middle = self.earliest[self.earliest_head + MAX_QUEUE_BUCKET_LEN_TO_SORT].time;
         self.earliest_max_time = if middle > first {
@@ -310,7 +310,7 @@ impl<E: Copy> Queue<E> {
             *first = entry.time.min(*first);
         }
         let highest_bit = 63 - ((entry.time ^ self.ladder_base_time) | 1).leading_zeros();
-        let level = highest_bit / TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL;
+        let level = highest_bit / BITS_PER_LEVEL;
         let digit = ladder_bucket_index(entry.time, level);
         self.occupied_levels |= 1 << level;
         let level = &mut self.levels[level as usize];
@@ -345,9 +345,9 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds
-    /// `MAX_EMPTY_QUEUE_BUCKET_CAPACITY`.
+    /// `MAX_EMPTY_CAPACITY`.
     fn recycle_bucket_allocation(&mut self, level: u32, digit: usize, mut bucket: Vec<QueuedEvent<E>>) {
-        if bucket.capacity() <= MAX_EMPTY_QUEUE_BUCKET_CAPACITY {
+        if bucket.capacity() <= MAX_EMPTY_CAPACITY {
             bucket.clear();
             self.levels[level as usize].buckets[digit] = bucket;
         }
@@ -355,10 +355,10 @@ impl<E: Copy> Queue<E> {
 
     /// Refills the empty sorted list with the events of the earliest bucket. Some bucket must hold events.
     #[inline(never)]
-    fn refill_sorted_list_from_buckets(&mut self) {
+    fn refill(&mut self) {
         self.earliest_head = 0;
         self.earliest.clear();
-        if self.earliest.capacity() > MAX_EMPTY_QUEUE_BUCKET_CAPACITY {
+        if self.earliest.capacity() > MAX_EMPTY_CAPACITY {
             self.earliest = Vec::new();
         }
         loop {
@@ -371,7 +371,7 @@ impl<E: Copy> Queue<E> {
             }
             self.earliest_max_time = match self.occupied_levels {
                 0 => u64::MAX,
-                _ => bucket[0].time | ((1 << (level * TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL)) - 1),
+                _ => bucket[0].time | ((1 << (level * BITS_PER_LEVEL)) - 1),
             };
             if bucket.len() <= MAX_QUEUE_BUCKET_LEN_TO_SORT {
                 self.earliest.extend_from_slice(&bucket);
@@ -405,7 +405,7 @@ impl<E> QueuedEvent<E> {
 
 /// Returns the 6-bit digit of `time` that selects its bucket at `level` of the ladder queue.
 fn ladder_bucket_index(time: u64, level: u32) -> usize {
-    (time >> (level * TIMESTAMP_BITS_PER_LADDER_QUEUE_LEVEL)) as usize % BUCKETS_PER_LADDER_QUEUE_LEVEL
+    (time >> (level * BITS_PER_LEVEL)) as usize % BUCKETS_PER_LADDER_QUEUE_LEVEL
 }
 
 fn earliest_time<E>(bucket: &[QueuedEvent<E>]) -> u64 {
@@ -617,7 +617,7 @@ mod tests {
         let pushed = queue.pushed();
         queue.push(Time::from_nanos(6), 'd');
         queue.push(at, 'c');
-        queue.push_ahead_of_newer_same_time_events(pushed, at, 'b');
+        queue.push_backdated(pushed, at, 'b');
         assert_eq!(std::iter::from_fn(|| queue.pop()).map(|popped| popped.event).collect::<String>(), "abcd");
     }
 }

@@ -1,7 +1,7 @@
 //! Faults of the API servers, their load balancer and their network paths.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
-use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, control_plane_process_stop_fault};
+use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, stop_process_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::constructors::setting;
@@ -25,7 +25,7 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
 };
 
 fn api_server_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::ApiServer)
+    stop_process_fault(values, victim, ControlPlaneProcess::ApiServer)
 }
 
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {

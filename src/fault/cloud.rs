@@ -28,12 +28,12 @@ pub(super) static CLOUD_QUOTA_EXHAUSTED: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a cloud quota stays exhausted: quota increases take hours, or one \
                  hour if an operator follows up",
     }),
-    strike: cloud_quota_exhausted_fault,
+    strike: exhaust_quota,
 };
 
-fn cloud_quota_exhausted_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn exhaust_quota(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Account = victim else { return None };
-    Some(instance_launch_failure_fault(LaunchProblem::Quota))
+    Some(fail_launches(LaunchProblem::Quota))
 }
 
 pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
@@ -57,12 +57,12 @@ pub(super) static ZONE_CAPACITY_SHORTAGE: FaultEntry = FaultEntry {
         default: Span::mins(40),
         source: "Ministry of Justice incident, 2020-08-07: a zone was out of capacity for about 40 minutes",
     }),
-    strike: zone_capacity_shortage_fault,
+    strike: exhaust_zone,
 };
 
-fn zone_capacity_shortage_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn exhaust_zone(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Zone(zone) = victim else { return None };
-    Some(instance_launch_failure_fault(LaunchProblem::Zone(zone)))
+    Some(fail_launches(LaunchProblem::Zone(zone)))
 }
 
 pub(super) static INSTANCE_PROVISIONING_FAILURE: FaultEntry = FaultEntry {
@@ -83,12 +83,12 @@ pub(super) static INSTANCE_PROVISIONING_FAILURE: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long provisioning keeps failing: the time that EKS and Karpenter allow a \
              node to register",
     }),
-    strike: instance_provisioning_failure_fault,
+    strike: fail_provisioning,
 };
 
-fn instance_provisioning_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn fail_provisioning(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Group(pool) = victim else { return None };
-    Some(instance_launch_failure_fault(LaunchProblem::Group(pool)))
+    Some(fail_launches(LaunchProblem::Group(pool)))
 }
 
 pub(super) static BAD_NODE_IMAGE: FaultEntry = FaultEntry {
@@ -202,7 +202,7 @@ fn zone_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<Fau
     Some(FaultActions { disturbance: change(false), repair: Some(change(true)) })
 }
 
-fn instance_launch_failure_fault(trouble: LaunchProblem) -> FaultActions {
+fn fail_launches(trouble: LaunchProblem) -> FaultActions {
     FaultActions {
         disturbance: Disturbance::Cloud(CloudDisturbance::Trouble(trouble)),
         repair: Some(Disturbance::Cloud(CloudDisturbance::Mends(trouble))),

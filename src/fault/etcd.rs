@@ -1,7 +1,7 @@
 //! Faults of etcd members, their data and the network between them.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
-use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, control_plane_process_stop_fault};
+use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, stop_process_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::constructors::setting;
@@ -31,7 +31,7 @@ pub(super) static ETCD_MEMBER_STOP: FaultEntry = FaultEntry {
 };
 
 fn etcd_member_stop_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::Etcd)
+    stop_process_fault(values, victim, ControlPlaneProcess::Etcd)
 }
 
 pub(super) static ETCD_PEER_PARTITION: FaultEntry = FaultEntry {
@@ -83,10 +83,10 @@ pub(super) static ETCD_LEADER_PARTITION: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long an etcd member is cut off from the leader: longer than a leader \
              election, shorter than an operator's response time",
     }),
-    strike: etcd_leader_partition_fault,
+    strike: partition_from_leader,
 };
 
-fn etcd_leader_partition_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn partition_from_leader(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Master(master) = victim else { return None };
     Some(FaultActions {
         disturbance: Disturbance::Etcd(EtcdDisturbance::CutFromLeader(master)),

@@ -49,10 +49,10 @@ pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a kubelet keeps failing: the time for an operator to read its log \
                  and fix its configuration",
     }),
-    strike: kubelet_start_failure_fault,
+    strike: fail_kubelet_start,
 };
 
-fn kubelet_start_failure_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn fail_kubelet_start(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
     Some(FaultActions { disturbance: Disturbance::FailKubelet(node), repair: Some(Disturbance::MendKubelet(node)) })
 }

@@ -1,7 +1,7 @@
 //! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
 
 use super::entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
-use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, control_plane_process_stop_fault};
+use super::process::{PROCESS_KILL_SIGNAL_SETTINGS, STATIC_POD_RESTART_TIME, stop_process_fault};
 use super::target::{FaultTargetKind, ResolvedTarget};
 use crate::base::Span;
 use crate::config::constructors::count_setting;
@@ -24,11 +24,11 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     set: FaultSet::Core,
     aim: FaultTargetKind::Master,
     lasting: Some(STATIC_POD_RESTART_TIME),
-    strike: controller_manager_crash_fault,
+    strike: crash_controller_manager,
 };
 
-fn controller_manager_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::ControllerManager)
+fn crash_controller_manager(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    stop_process_fault(values, victim, ControlPlaneProcess::ControllerManager)
 }
 
 pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
@@ -48,7 +48,7 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
 };
 
 fn scheduler_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
-    control_plane_process_stop_fault(values, victim, ControlPlaneProcess::Scheduler)
+    stop_process_fault(values, victim, ControlPlaneProcess::Scheduler)
 }
 
 pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {

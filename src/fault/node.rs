@@ -52,10 +52,10 @@ pub(super) static NODE_NETWORK_LINK_DOWN: FaultEntry = FaultEntry {
         source: "rollproof's estimate of how long a node stays disconnected: longer than the node monitor grace period \
              (40 s; 50 s from Kubernetes 1.32)",
     }),
-    strike: node_network_link_down_fault,
+    strike: cut_link,
 };
 
-fn node_network_link_down_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn cut_link(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };
     Some(FaultActions { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
 }
@@ -87,7 +87,7 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
 settings! { static NODE_FLAPPING_SETTINGS = [
     FLAP_DOWN: Span = setting(
         "down",
-        NODE_FLAP_ALLOWED_DURATION_RANGE,
+        FLAP_DURATION_RANGE,
         "\"60s\"",
         "How long the node's flapping network link stays down in each cycle.",
         "rollproof's estimate of how long a flapping link stays down: longer than the node monitor grace period (40 s; \
@@ -95,13 +95,13 @@ settings! { static NODE_FLAPPING_SETTINGS = [
     ),
     FLAP_UP: Span = setting(
         "up",
-        NODE_FLAP_ALLOWED_DURATION_RANGE,
+        FLAP_DURATION_RANGE,
         "\"60s\"",
         "How long the node's flapping network link stays up in each cycle.",
         "rollproof's estimate of how long a flapping link stays up: long enough for the node to become Ready again",
     ),
 ]}
-const NODE_FLAP_ALLOWED_DURATION_RANGE: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) };
+const FLAP_DURATION_RANGE: SettingKind = SettingKind::Duration { min: Span::secs(1), max: Span::mins(60) };
 
 fn node_flapping_fault(values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Node(node) = victim else { return None };

@@ -25,7 +25,7 @@ pub(super) const STATIC_POD_RESTART_TIME: FaultDuration = FaultDuration {
 };
 
 /// Builds a fault that stops `process` on the victim node with the configured signal, and restarts it on recovery.
-pub(super) fn control_plane_process_stop_fault(
+pub(super) fn stop_process_fault(
     values: &SettingValues,
     victim: ResolvedTarget,
     process: ControlPlaneProcess,

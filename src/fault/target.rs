@@ -127,7 +127,7 @@ const LEADER_FAULT_TARGETS_BY_NAME: [(&str, FaultTarget); 3] = [
 ];
 
 /// Label prefix that selects the node running a pod, as in `host-of:web-0`.
-const FAULT_TARGET_PREFIX_FOR_NODE_OF_POD: &str = "host-of:";
+const HOST_OF_PREFIX: &str = "host-of:";
 
 /// The name that selects the control plane's node group as a fault target.
 const CONTROL_PLANE_TARGET_NAME: &str = "masters";
@@ -156,7 +156,7 @@ impl FaultTarget {
                 .or_else(|| parse_leader_role(label))
                 .or_else(|| parse_node_target(label, spec))
                 .or_else(|| {
-                    let pod = label.strip_prefix(FAULT_TARGET_PREFIX_FOR_NODE_OF_POD)?;
+                    let pod = label.strip_prefix(HOST_OF_PREFIX)?;
                     host_node_target_of(parse_pod_target(pod, spec)?)
                 }),
             FaultTargetKind::Master => parse_control_plane_node(label, spec).or_else(|| parse_leader_role(label)),
@@ -214,7 +214,7 @@ impl FaultTarget {
             FaultTarget::App(app) => spec.apps[*app].name.clone(),
             FaultTarget::Webhook(webhook) => spec.webhooks[*webhook].name.clone(),
             FaultTarget::HostOf { app, ordinal } => {
-                format!("{FAULT_TARGET_PREFIX_FOR_NODE_OF_POD}{}-{ordinal}", spec.apps[*app].name)
+                format!("{HOST_OF_PREFIX}{}-{ordinal}", spec.apps[*app].name)
             }
             FaultTarget::Zone(zone) => format!("zone-{}", zone.0 + 1),
             FaultTarget::Group(pool) => {
@@ -261,7 +261,7 @@ pub(super) fn split_number_suffix(label: &str) -> Option<(&str, u32)> {
 }
 
 /// Converts a one-based number to a zero-based index, or returns `None` if it is not in `1..=count`.
-pub(super) fn checked_one_based_to_zero_based(number: u32, count: u32) -> Option<u32> {
+pub(super) fn to_zero_based(number: u32, count: u32) -> Option<u32> {
     number.checked_sub(1).filter(|&slot| slot < count)
 }
 
@@ -271,14 +271,14 @@ fn parse_leader_role(label: &str) -> Option<FaultTarget> {
 
 fn parse_control_plane_node(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
-    let slot = checked_one_based_to_zero_based(number, spec.control_plane.replicas)?;
+    let slot = to_zero_based(number, spec.control_plane.replicas)?;
     (stem == "master").then_some(FaultTarget::Master(MasterId(slot)))
 }
 
 fn parse_node_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
     let (pool, found) = spec.pools.entries().find(|(_, pool)| pool.name == stem)?;
-    Some(FaultTarget::Machine { pool, slot: checked_one_based_to_zero_based(number, found.count)? })
+    Some(FaultTarget::Machine { pool, slot: to_zero_based(number, found.count)? })
 }
 
 fn parse_pod_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
@@ -295,7 +295,7 @@ fn zone_count(spec: &Spec) -> u32 {
 
 fn parse_zone_target(label: &str, spec: &Spec) -> Option<FaultTarget> {
     let (stem, number) = split_number_suffix(label)?;
-    let place = checked_one_based_to_zero_based(number, zone_count(spec))?;
+    let place = to_zero_based(number, zone_count(spec))?;
     (stem == "zone").then_some(FaultTarget::Zone(ZoneId(place)))
 }
 
@@ -321,7 +321,7 @@ fn host_node_target_of(pod: FaultTarget) -> Option<FaultTarget> {
 
 /// Returns the valid names of node groups, workloads or webhooks, depending on `target_type`. Leader roles are not
 /// included.
-fn fault_target_names_without_number_suffix(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
+fn unnumbered_names(target_type: FaultTargetKind, spec: &Spec) -> Vec<String> {
     use FaultTargetKind::{Account, Api, App, Cluster, Group, Master, Node, Plan, Pod, VolumeHost, Webhook, Zone};
     match target_type {
         Group => {
@@ -360,7 +360,7 @@ fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> Unkno
         .map(|(name, _)| (*name).to_owned())
         .filter(|_| matches!(aim, Node | VolumeHost | Master));
     let samples = groups.iter().filter(|(_, _, count)| *count > 0).map(|(name, first, _)| format!("{name}-{first}"));
-    let known = samples.chain(roles).chain(fault_target_names_without_number_suffix(aim, spec)).collect_vec();
+    let known = samples.chain(roles).chain(unnumbered_names(aim, spec)).collect_vec();
     let stem = split_number_suffix(label).map_or(label, |(stem, _)| stem);
     let near = nearest(label, known.iter().map(String::as_str)).map(str::to_owned).or_else(|| {
         let (_, number) = split_number_suffix(label)?;

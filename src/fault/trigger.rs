@@ -1,6 +1,6 @@
 //! Fault triggers: a fixed time, the start of an upgrade phase, or random recurrence.
 
-use super::target::{checked_one_based_to_zero_based, split_number_suffix};
+use super::target::{split_number_suffix, to_zero_based};
 use crate::base::{Collect, Id, Span, Time};
 use crate::config::nearest;
 use crate::world::ids::{MasterId, PoolId};
@@ -77,7 +77,7 @@ impl Trigger {
             });
         };
         let phase = parse_upgrade_phase(phase)?;
-        Ok(Trigger::Phase { unit: parse_node_pool_or_cluster_ref(unit, spec)?, phase, offset })
+        Ok(Trigger::Phase { unit: parse_unit(unit, spec)?, phase, offset })
     }
 
     /// Returns the `[[fault]]` keys and values that describe this trigger.
@@ -118,7 +118,7 @@ fn parse_upgrade_phase(name: &str) -> Result<StepPhase, UnknownUpgradeStep> {
     })
 }
 
-fn parse_node_pool_or_cluster_ref(name: &str, spec: &Spec) -> Result<UpgradeUnitRef, UnknownUpgradeStep> {
+fn parse_unit(name: &str, spec: &Spec) -> Result<UpgradeUnitRef, UnknownUpgradeStep> {
     let pool_named = |name: &str| spec.pools.iter().position(|pool| pool.name == name).map(PoolId::from_index);
     let whole = match name {
         "masters" => Some(UpgradeUnitRef::Masters),
@@ -126,11 +126,12 @@ fn parse_node_pool_or_cluster_ref(name: &str, spec: &Spec) -> Result<UpgradeUnit
         pool => pool_named(pool).map(UpgradeUnitRef::Pool),
     };
     let single = || match split_number_suffix(name)? {
-        ("master", number) => checked_one_based_to_zero_based(number, spec.control_plane.replicas)
-            .map(|slot| UpgradeUnitRef::Master(MasterId(slot))),
+        ("master", number) => {
+            to_zero_based(number, spec.control_plane.replicas).map(|slot| UpgradeUnitRef::Master(MasterId(slot)))
+        }
         (stem, number) => {
             let pool = pool_named(stem)?;
-            let slot = checked_one_based_to_zero_based(number, spec.pools[pool].count)?;
+            let slot = to_zero_based(number, spec.pools[pool].count)?;
             Some(UpgradeUnitRef::Machine { pool, slot })
         }
     };

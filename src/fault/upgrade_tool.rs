@@ -53,10 +53,10 @@ pub(super) static CLUSTER_VALIDATION_FALSE_PASS: FaultEntry = FaultEntry {
         default: Span::secs(8),
         source: "kops issue 9983: a node passed validation and failed it 10 s later",
     }),
-    strike: cluster_validation_false_pass_fault,
+    strike: falsify_validation,
 };
 
-fn cluster_validation_false_pass_fault(_values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+fn falsify_validation(_values: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
     let ResolvedTarget::Api = victim else { return None };
     let [disturbance, mended] = [true, false].map(|false_health| Disturbance::Flatter { false_health });
     Some(FaultActions { disturbance, repair: Some(mended) })

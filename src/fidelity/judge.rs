@@ -88,7 +88,7 @@ impl MetricSamples {
 
     /// Returns the largest difference between measured and simulated values that is ignored: milliseconds for times,
     /// and zero for counts.
-    fn measurement_tolerance_in_thousandths(&self) -> i64 {
+    fn tolerance_thousandths(&self) -> i64 {
         match self.unit {
             Unit::Count => 0,
             Unit::Seconds if self.aspect == MetricCategory::Pods => RESOLUTION_OF_WATCHES,
@@ -112,9 +112,9 @@ pub fn test_metrics(samples: &[MetricSamples]) -> MetricTests {
     let mut corrected = holm::adjusted(&tested).into_iter();
     let figures = samples.iter().zip(p_values).map(|(sample, p)| {
         let corrected = p.and_then(|_| corrected.next());
-        metric_summary_and_verdict(sample, p, corrected)
+        metric_result(sample, p, corrected)
     });
-    MetricTests { figures: figures.collect_vec(), coverage: all_interval_coverage_tests(samples) }
+    MetricTests { figures: figures.collect_vec(), coverage: coverage_tests(samples) }
 }
 
 /// Returns the two-sided p-value of the Mann-Whitney test between the metric's measured and simulated values, or `None`
@@ -124,7 +124,7 @@ fn mann_whitney_p_value(sample: &MetricSamples) -> Option<f64> {
     if few.is_empty() || sample.simulated.is_empty() {
         return None;
     }
-    let resolution = sample.measurement_tolerance_in_thousandths();
+    let resolution = sample.tolerance_thousandths();
     let moved = |by: i64| -> Vec<i64> {
         let move_one = |value: &Option<f64>| match value {
             Some(_) => to_sortable_thousandths(*value) + by,
@@ -137,7 +137,7 @@ fn mann_whitney_p_value(sample: &MetricSamples) -> Option<f64> {
     Some((2.0 * low.min(high)).min(1.0))
 }
 
-fn metric_summary_and_verdict(sample: &MetricSamples, p_value: Option<f64>, corrected_p: Option<f64>) -> MetricResult {
+fn metric_result(sample: &MetricSamples, p_value: Option<f64>, corrected_p: Option<f64>) -> MetricResult {
     let mut happened = sample.simulated.iter().copied().flatten().collect_vec();
     happened.sort_by(f64::total_cmp);
     let quantile = |percent: u32| of_floats(&happened, Ratio::from_ppm(percent * 10_000));
@@ -173,15 +173,15 @@ fn metric_summary_and_verdict(sample: &MetricSamples, p_value: Option<f64>, corr
 }
 
 /// Sizes, in percent, of the central intervals of simulated values that measured values are checked against.
-const CENTRAL_INTERVAL_PERCENTS_TO_TEST: [u32; 2] = [50, 90];
+const INTERVAL_PERCENTS: [u32; 2] = [50, 90];
 
 /// Tests whether measured values fall in the central 50% and 90% intervals of the simulated values as often as
 /// expected: first over all metrics, then for each category of metric.
-fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
+fn coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     let mut found = Vec::new();
-    for percent in CENTRAL_INTERVAL_PERCENTS_TO_TEST {
+    for percent in INTERVAL_PERCENTS {
         let aspects = [None].into_iter().chain(MetricCategory::ALL.map(Some));
-        found.extend(aspects.filter_map(|aspect| measure_prediction_interval_coverage(samples, aspect, percent)));
+        found.extend(aspects.filter_map(|aspect| interval_coverage(samples, aspect, percent)));
     }
     let p_values = found.iter().flat_map(|found| [found.p_few, found.p_many]).collect_vec();
     let adjusted = holm::adjusted(&p_values);
@@ -191,11 +191,7 @@ fn all_interval_coverage_tests(samples: &[MetricSamples]) -> Vec<Coverage> {
     found
 }
 
-fn measure_prediction_interval_coverage(
-    samples: &[MetricSamples],
-    aspect: Option<MetricCategory>,
-    percent: u32,
-) -> Option<Coverage> {
+fn interval_coverage(samples: &[MetricSamples], aspect: Option<MetricCategory>, percent: u32) -> Option<Coverage> {
     let share = Ratio::from_ppm(percent * 10_000);
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
     // For each real-cluster run, two lists say whether each measured value is in the simulated interval: the first
@@ -205,7 +201,7 @@ fn measure_prediction_interval_coverage(
         let mut simulated = sample.simulated.iter().map(|value| to_sortable_thousandths(*value)).collect_vec();
         simulated.sort_unstable();
         let Some(central) = PredictionInterval::of(&simulated, share) else { continue };
-        let (resolution, chance) = (sample.measurement_tolerance_in_thousandths(), central.chance);
+        let (resolution, chance) = (sample.tolerance_thousandths(), central.chance);
         for value in sample.measurements_to_compare() {
             let at = to_sortable_thousandths(value.value);
             let near = [0, resolution, -resolution].into_iter().any(|by| central.contains(at + by));

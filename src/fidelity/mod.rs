@@ -99,7 +99,7 @@ pub fn known_cases(
 fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>, Vec<UnusableMeasurement>) {
     let (mut found, mut refused) = (BTreeMap::<(usize, ExperimentScenario), ExperimentConfig>::new(), Vec::new());
     for line in lines {
-        match resolve_experiment_for_measurement(&line) {
+        match resolve_measurement(&line) {
             Ok((place, experiment, plan, rows)) => {
                 let params = params::format_params(&line.params);
                 let key = (place, plan.clone());
@@ -136,7 +136,7 @@ fn problems_of(refused: Vec<UnusableMeasurement>) -> Vec<MeasurementError> {
     refused.into_iter().flat_map(|(UnknownExperimentOrParam(problems) | Invalid(problems))| problems).collect_vec()
 }
 
-fn resolve_experiment_for_measurement(
+fn resolve_measurement(
     measurement: &Measurement,
 ) -> Result<(usize, &'static Experiment, ExperimentScenario, Metrics), UnusableMeasurement> {
     let Some(place) = CATALOG.iter().position(|experiment| experiment.name == measurement.experiment) else {
@@ -153,10 +153,10 @@ fn resolve_experiment_for_measurement(
     let experiment = CATALOG[place];
     let params = ParamReader::of(measurement);
     let mut plan = (experiment.build_plan)(&params, measurement);
-    plan.overrides.extend(experiments::k8s_and_etcd_version_overrides(&params));
+    plan.overrides.extend(experiments::version_overrides(&params));
     let unknown = params.unknown_key_errors();
     let rows = (experiment.measured_metrics)(measurement).map(|mut rows| {
-        requests::drop_metrics_skewed_by_stale_conntrack(measurement, &mut rows);
+        requests::drop_skewed_metrics(measurement, &mut rows);
         rows
     });
     if let Some(problem) = experiments::check_result_keys(experiment, measurement) {
@@ -182,21 +182,17 @@ pub fn compare(
     let samples = simulate::simulate_experiments(cases, work)?;
     let flat = samples.iter().flatten().cloned().collect_vec();
     let judgement = simulate::thread_pool(work.jobs)?.install(|| judge::test_metrics(&flat));
-    let public_cases = if public { simulate::simulate_all_published_test_cases(work)? } else { Vec::new() };
+    let public_cases = if public { simulate::simulate_published(work)? } else { Vec::new() };
     Ok(build_fidelity_report(cases, &samples, judgement, work.seeds, public_cases))
 }
 
 /// Pairs the real-cluster and simulated values of each metric of one experiment configuration. The metrics are in the
 /// order in which the simulation reports them.
-fn pair_measured_and_simulated(
-    case: &ExperimentConfig,
-    simulated: &[Metrics],
-    first_repetition: usize,
-) -> Vec<MetricSamples> {
+fn pair_samples(case: &ExperimentConfig, simulated: &[Metrics], first_repetition: usize) -> Vec<MetricSamples> {
     let mut seen = std::collections::BTreeSet::new();
     let all_rows = simulated.iter().take(1).chain(&case.measured_metrics).flat_map(|rows| &rows.0);
     let distinct_rows = all_rows.filter(|row| seen.insert(row.name.as_str()));
-    let act = longest_measured_experiment_step_secs(case);
+    let act = longest_step_secs(case);
     let on_1_36 = case.measurements.iter().any(|line| experiments::uses_1_36_calibration(&ParamReader::of(line)));
     let own = if on_1_36 { case.experiment.fitted_on_1_36 } else { &[] };
     let fitted = case.experiment.fitted.iter().chain(own).collect_vec();
@@ -228,7 +224,7 @@ fn pair_measured_and_simulated(
 
 /// Returns the longest measured duration of the experiment's action (such as a drain) or of any of its steps. Ignores
 /// measurements from an overloaded host.
-fn longest_measured_experiment_step_secs(case: &ExperimentConfig) -> Option<f64> {
+fn longest_step_secs(case: &ExperimentConfig) -> Option<f64> {
     let judged = case.measurements.iter().zip(&case.measured_metrics).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Metric| row.aspect == row::MetricCategory::Course && row.unit == row::Unit::Seconds;
     row::most(judged.flat_map(|(_, rows)| rows.0.iter().filter(of_course).filter_map(|row| row.value)))
@@ -248,10 +244,10 @@ fn build_fidelity_report(
         let rows = figures.by_ref().take(samples.len()).collect_vec();
         for row in &rows {
             totals.add(row.verdict);
-            worst = keep_worst_sim_vs_measured_mismatch(worst, case, row);
+            worst = worse_mismatch(worst, case, row);
         }
         let Experiment { name, about, .. } = *case.experiment;
-        let repetitions = case.measurements.iter().map(repetition_from_measurement).collect_vec();
+        let repetitions = case.measurements.iter().map(repetition_of).collect_vec();
         let setting = ConfigResult { params: case.params.clone(), repetitions, rows };
         match families.last_mut() {
             Some(family) if family.name == name => family.settings.push(setting),
@@ -298,18 +294,14 @@ fn build_fidelity_report(
     }
 }
 
-fn repetition_from_measurement(measurement: &Measurement) -> Repetition {
+fn repetition_of(measurement: &Measurement) -> Repetition {
     let Measurement { rep, load, .. } = *measurement;
     Repetition { rep, place: measurement.place.clone(), load, judged: measurement.is_judged() }
 }
 
 /// Returns the rank and description of whichever metric matches the real cluster worse: `worst` (so far) or `row`. A
 /// significant difference ranks worst, smallest p-value first. Next comes a simulated spread above the allowed limit.
-fn keep_worst_sim_vs_measured_mismatch(
-    worst: Option<(f64, String)>,
-    case: &ExperimentConfig,
-    row: &MetricResult,
-) -> Option<(f64, String)> {
+fn worse_mismatch(worst: Option<(f64, String)>, case: &ExperimentConfig, row: &MetricResult) -> Option<(f64, String)> {
     let (rank, what) = match row.verdict {
         MetricVerdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),
         MetricVerdict::TooWide => (2.0, "varies too widely in the simulation compared with the measurement"),

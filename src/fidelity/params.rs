@@ -149,14 +149,14 @@ pub fn format_params(params: &BTreeMap<String, Value>) -> String {
         Some(text) if !text.is_empty() => format!("{key} {text}"),
         Some(_) | None => format!("{key} {value}"),
     };
-    params.iter().map(one).collect_vec().join(FORMATTED_EXPERIMENT_PARAMS_SEPARATOR)
+    params.iter().map(one).collect_vec().join(PARAM_SEPARATOR)
 }
 
-const FORMATTED_EXPERIMENT_PARAMS_SEPARATOR: &str = ", ";
+const PARAM_SEPARATOR: &str = ", ";
 
 /// Finds the value of `key` in the output of `format_params`.
-pub(super) fn find_value_in_comma_separated_params<'t>(line: &'t str, key: &str) -> Option<&'t str> {
-    line.split(FORMATTED_EXPERIMENT_PARAMS_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
+pub(super) fn find_param<'t>(line: &'t str, key: &str) -> Option<&'t str> {
+    line.split(PARAM_SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }
 
 #[cfg(test)]
@@ -206,7 +206,7 @@ mod tests {
     #[test]
     fn a_parameter_can_be_read_back_from_a_formatted_param_list() {
         let formatted = format_params(&measurement_with_params(r#"{"etcd": "3.5.30", "version": "1.36.2"}"#).params);
-        assert_eq!(find_value_in_comma_separated_params(&formatted, "version"), Some("1.36.2"));
-        assert_eq!(find_value_in_comma_separated_params(&formatted, "ver"), None);
+        assert_eq!(find_param(&formatted, "version"), Some("1.36.2"));
+        assert_eq!(find_param(&formatted, "ver"), None);
     }
 }

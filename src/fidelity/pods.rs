@@ -60,7 +60,7 @@ pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLi
 impl PodLifecycleEventSecs {
     /// Clears spurious startup times. A pod seen as bound and Ready at the same instant already existed, and the watch
     /// only reported it because of some other update.
-    pub(super) fn clear_startup_times_if_already_running(mut self) -> PodLifecycleEventSecs {
+    pub(super) fn clear_spurious_startup(mut self) -> PodLifecycleEventSecs {
         if self.scheduled.is_some() && self.scheduled == self.ready {
             (self.scheduled, self.ready, self.ep_added) = (None, None, None);
         }
@@ -70,7 +70,7 @@ impl PodLifecycleEventSecs {
 
 /// Appends the pod lifecycle metrics. `surge_pods` is the number of new pods created before the first old one is
 /// deleted: a rollout's surge, or zero for a drain.
-pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleEventSecs], surge_pods: usize, rows: &mut Metrics) {
+pub(super) fn append_lifecycle_metrics(pods: &[PodLifecycleEventSecs], surge_pods: usize, rows: &mut Metrics) {
     let times = |of: EventTimeGetter| pods.iter().filter_map(of);
     let deletions = || times(|pod| pod.deleting);
     rows.seconds(Pods, "first deletion", least(deletions()));
@@ -84,7 +84,7 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleEventSecs], surge
     let between = |from: EventTimeGetter, to: EventTimeGetter| {
         pods.iter().filter_map(|pod| Some(to(pod)? - from(pod)?)).collect_vec()
     };
-    rows.middle_and_most(Pods, "deleted to scheduled", &pod_deletion_to_replacement_secs(pods, surge_pods));
+    rows.middle_and_most(Pods, "deleted to scheduled", &replacement_delay_secs(pods, surge_pods));
     rows.middle_and_most(Pods, "scheduled to ready", &between(|pod| pod.scheduled, |pod| pod.ready));
     rows.middle_and_most(Pods, "ready to endpoint", &between(|pod| pod.ready, |pod| pod.ep_added));
     rows.middle_and_most(Pods, "deleted to unready", &between(|pod| pod.deleting, |pod| pod.unready));
@@ -94,7 +94,7 @@ pub(super) fn append_pod_lifecycle_metrics(pods: &[PodLifecycleEventSecs], surge
 
 /// Returns the seconds from each pod's deletion until its replacement is bound to a node. Deletions and new pods are
 /// paired in time order, after skipping the first `surge_pods` new pods.
-fn pod_deletion_to_replacement_secs(pods: &[PodLifecycleEventSecs], surge_pods: usize) -> Vec<f64> {
+fn replacement_delay_secs(pods: &[PodLifecycleEventSecs], surge_pods: usize) -> Vec<f64> {
     let sorted = |of: EventTimeGetter| {
         let mut times = pods.iter().filter_map(of).collect_vec();
         times.sort_by(f64::total_cmp);
@@ -114,9 +114,9 @@ mod tests {
         let old = |deleting| PodLifecycleEventSecs { deleting: Some(deleting), ..PodLifecycleEventSecs::default() };
         let drained = [old(0.1), old(5.3), new(0.3), new(5.4)];
         let rounded = |found: Vec<f64>| found.into_iter().map(|x| (x * 1000.0).round()).collect::<Vec<_>>();
-        assert_eq!(rounded(pod_deletion_to_replacement_secs(&drained, 0)), [200.0, 100.0]);
+        assert_eq!(rounded(replacement_delay_secs(&drained, 0)), [200.0, 100.0]);
         let rolled = [new(0.1), old(1.6), new(1.9), old(3.4)];
-        assert_eq!(rounded(pod_deletion_to_replacement_secs(&rolled, 1)), [300.0]);
+        assert_eq!(rounded(replacement_delay_secs(&rolled, 1)), [300.0]);
     }
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
             ep_removed: Some(72.4),
             ..PodLifecycleEventSecs::default()
         };
-        append_pod_lifecycle_metrics(&[pod], 0, &mut rows_);
+        append_lifecycle_metrics(&[pod], 0, &mut rows_);
         assert_eq!(rows_.find("deleted to endpoint off (mid)").and_then(|row| row.value), Some(-0.251));
         assert!(rows_.find("deleted to gone (mid)").is_none(), "an unobserved event has no row");
     }

@@ -90,7 +90,7 @@ pub struct ConfigResult {
 impl ConfigResult {
     /// Returns the Kubernetes version of the measured cluster. Measurements that name none are from 1.20.2.
     pub fn version(&self) -> &str {
-        super::params::find_value_in_comma_separated_params(&self.params, "version").unwrap_or("1.20.2")
+        super::params::find_param(&self.params, "version").unwrap_or("1.20.2")
     }
 }
 
@@ -163,7 +163,7 @@ pub struct MetricResult {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Coverage {
     /// The category of metrics tested, or `None` for all metrics.
-    #[serde(serialize_with = "serialize_metric_category_or_all")]
+    #[serde(serialize_with = "serialize_category")]
     pub aspect: Option<MetricCategory>,
     /// The share of the simulated values that the tested central interval contains, in percent.
     pub percent: u32,
@@ -188,10 +188,7 @@ pub struct Coverage {
 }
 
 /// Serializes `None` as `all`.
-fn serialize_metric_category_or_all<S: Serializer>(
-    aspect: &Option<MetricCategory>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
+fn serialize_category<S: Serializer>(aspect: &Option<MetricCategory>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(aspect.map_or("all", MetricCategory::name))
 }
 

@@ -91,22 +91,22 @@ impl LostRequests {
     }
 }
 
-pub(super) fn append_measured_request_metrics(client_stats: &ClientRequestStats, rows: &mut Metrics) {
+pub(super) fn append_measured_requests(client_stats: &ClientRequestStats, rows: &mut Metrics) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for (name, &count) in client_stats.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (client_stats.first.get(name).copied(), client_stats.last.get(name).copied());
         lost.entry(FailureKind::from_result_name(name)).or_default().add_losses(count, first, last);
     }
-    append_request_outcome_metrics(client_stats.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
+    append_outcomes(client_stats.counts.get("ok").copied().unwrap_or_default(), &lost, rows);
     rows.0.retain(|row| {
-        row.aspect != MetricCategory::Losses || row.value.is_none_or(|at| at >= -IN_FLIGHT_REQUEST_TOLERANCE_SECS)
+        row.aspect != MetricCategory::Losses || row.value.is_none_or(|at| at >= -IN_FLIGHT_TOLERANCE_SECS)
     });
 }
 
 /// Removes the metrics on successful and black-holed requests from 1.36.2 measurements that open a connection per
 /// request and do not flush conntrack (`ctflush`). Stale conntrack entries from the previous run make these
 /// measurements lose requests even with an effective preStop hook.
-pub(super) fn drop_metrics_skewed_by_stale_conntrack(measurement: &Measurement, metrics: &mut Metrics) {
+pub(super) fn drop_skewed_metrics(measurement: &Measurement, metrics: &mut Metrics) {
     let opens = measurement.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && measurement.params.contains_key("version") && !measurement.is_set("ctflush") {
         let black_hole = FailureKind::BlackHole.name();
@@ -116,34 +116,29 @@ pub(super) fn drop_metrics_skewed_by_stale_conntrack(measurement: &Measurement, 
 
 /// A request sent up to this many seconds before a drain, restart or signal may still be lost because of it, since the
 /// request was in flight or the clocks differ.
-const IN_FLIGHT_REQUEST_TOLERANCE_SECS: f64 = 0.1;
+const IN_FLIGHT_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `action_time`.
-pub(super) fn append_simulated_request_metrics(
-    outcome: &Outcome,
-    trace: &Trace,
-    action_time: Time,
-    rows: &mut Metrics,
-) {
+pub(super) fn append_simulated_requests(outcome: &Outcome, trace: &Trace, action_time: Time, rows: &mut Metrics) {
     let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
     for record in &trace.records {
         if let Fact::RequestsLost { loss, count, since, .. } = record.fact {
-            let (first, last) = first_and_last_lost_request_send_secs(record, since, count);
+            let (first, last) = send_range_secs(record, since, count);
             let from_act = |at: f64| Some(at - action_time.secs_f64());
             lost.entry(FailureKind::from_loss(loss)).or_default().add_losses(count, from_act(first), from_act(last));
         }
     }
-    append_request_outcome_metrics(outcome.requests.ok, &lost, rows);
+    append_outcomes(outcome.requests.ok, &lost, rows);
 }
 
 /// The requests that the client group with this index lost in a simulated run, with times relative to `action_time`.
-pub(super) fn requests_lost_by_client_group(trace: &Trace, group_index: usize, action_time: Time) -> LostRequests {
+pub(super) fn lost_by_group(trace: &Trace, group_index: usize, action_time: Time) -> LostRequests {
     let mut lost = LostRequests::default();
     for record in &trace.records {
         if let Fact::RequestsLost { group, count, since, .. } = record.fact
             && group.index() == group_index
         {
-            let (first, last) = first_and_last_lost_request_send_secs(record, since, count);
+            let (first, last) = send_range_secs(record, since, count);
             lost.add_losses(count, Some(first - action_time.secs_f64()), Some(last - action_time.secs_f64()));
         }
     }
@@ -152,13 +147,13 @@ pub(super) fn requests_lost_by_client_group(trace: &Trace, group_index: usize, a
 
 /// Estimates when the first and last of `count` lost requests were sent, assuming even spacing from `since` to the
 /// trace event `record`. A single request is placed in the middle.
-fn first_and_last_lost_request_send_secs(record: &Record, since: Time, count: u64) -> (f64, f64) {
+fn send_range_secs(record: &Record, since: Time, count: u64) -> (f64, f64) {
     let (from, to) = (since.secs_f64(), record.at.secs_f64().max(since.secs_f64()));
     let gap = (to - from) / (count + 1) as f64;
     (from + gap, to - gap)
 }
 
-fn append_request_outcome_metrics(success_count: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Metrics) {
+fn append_outcomes(success_count: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Metrics) {
     rows.count(MetricCategory::Requests, SUCCESSFUL_REQUESTS_METRIC, success_count);
     let of = |kind: FailureKind| lost.get(&kind).copied().unwrap_or_default();
     for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other || of(*kind).count > 0) {
@@ -187,7 +182,7 @@ pub(super) const CLIENT_WARM_UP_DURATION: Span = Span::secs(3);
 
 impl ClientRequestLoad {
     /// Returns the scenario overrides that make the simulated clients at `client_key_path` send this load.
-    pub(super) fn overrides_to_simulate_this_load(&self, client_key_path: &str, disruption_time: Span) -> Vec<String> {
+    pub(super) fn to_overrides(&self, client_key_path: &str, disruption_time: Span) -> Vec<String> {
         let from = disruption_time.saturating_sub(CLIENT_WARM_UP_DURATION);
         let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.duration).as_nanos() / 1_000_000);
         let connections = self.uses_keep_alive.map(|kept| if kept { "kept-alive" } else { "new" });
@@ -213,7 +208,7 @@ mod tests {
         let text = r#"{"counts": {"eof": 2, "ok": 90, "reset": 3, "unreachable": 1}, "first": {"eof": 5.0, "ok": -3.0,
             "reset": 2.0, "unreachable": 7.0}, "last": {"eof": 5.5, "ok": 20.0, "reset": 4.0, "unreachable": 7.0}, "sent": 96}"#;
         let mut rows = Metrics::default();
-        append_measured_request_metrics(&serde_json::from_str(text).expect("the text is JSON"), &mut rows);
+        append_measured_requests(&serde_json::from_str(text).expect("the text is JSON"), &mut rows);
         let found = ["ok", "refused", "cut", "black hole"].map(|name| metric_value(&rows, name));
         assert_eq!(found, [Some(90.0), Some(0.0), Some(5.0), Some(1.0)]);
         let times =

@@ -12,7 +12,7 @@ use super::judge::MetricSamples;
 use super::public::{self, PUBLIC, PublishedCase, PublishedCaseError};
 use super::report::PublishedResult;
 use super::row::Metrics;
-use super::{ExperimentConfig, pair_measured_and_simulated};
+use super::{ExperimentConfig, pair_samples};
 use crate::base::Collect;
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
@@ -86,7 +86,7 @@ pub(super) fn simulate_experiments(
         if let Entry::Vacant(place) = simulated.entry((case.experiment.name, &case.plan)) {
             let scenario = experiment_scenario(case)?;
             let one = |seed| {
-                let rows = simulate_experiment_with_seed(case, &scenario, seed, work.stop);
+                let rows = simulate_seed(case, &scenario, seed, work.stop);
                 progress(done.fetch_add(1, Ordering::Relaxed) + 1, total);
                 rows
             };
@@ -94,31 +94,29 @@ pub(super) fn simulate_experiments(
                 pool.install(|| (1..=seeds).into_par_iter().map(one).collect::<Vec<_>>()).into_iter().collect();
             place.insert(found?);
         }
-        samples.push(pair_measured_and_simulated(case, &simulated[&(case.experiment.name, &case.plan)], repetitions));
+        samples.push(pair_samples(case, &simulated[&(case.experiment.name, &case.plan)], repetitions));
         repetitions += case.measurements.len();
     }
     Ok(samples)
 }
 
-fn first_measurement_file_and_line(experiment: &ExperimentConfig) -> String {
+fn first_location(experiment: &ExperimentConfig) -> String {
     experiment.measurements.first().map(|line| line.place.clone()).unwrap_or_default()
 }
 
 fn experiment_scenario(case: &ExperimentConfig) -> Result<Scenario, FidelityError> {
     let ExperimentScenario { name, text, overrides, .. } = &case.plan;
-    scenario::parse(name, text, overrides, None).map_err(|refused| FidelityError::NoScenario {
-        place: first_measurement_file_and_line(case),
-        why: refused.to_string(),
-    })
+    scenario::parse(name, text, overrides, None)
+        .map_err(|refused| FidelityError::NoScenario { place: first_location(case), why: refused.to_string() })
 }
 
-fn simulate_experiment_with_seed(
+fn simulate_seed(
     case: &ExperimentConfig,
     scenario: &Scenario,
     seed: u64,
     stop: Option<&AtomicBool>,
 ) -> Result<Metrics, FidelityError> {
-    let place = || first_measurement_file_and_line(case);
+    let place = || first_location(case);
     let options = RunOptions { trace: true, stop, ..RunOptions::default() };
     let finished = sim::run(scenario, seed, options).map_err(|error| match error {
         sim::RunError::NeverHealthy(_) => FidelityError::NoScenario { place: place(), why: error.to_string() },
@@ -130,9 +128,7 @@ fn simulate_experiment_with_seed(
 
 /// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
 /// that report.
-pub(super) fn simulate_all_published_test_cases(
-    options: FidelityOptions<'_>,
-) -> Result<Vec<PublishedResult>, FidelityError> {
+pub(super) fn simulate_published(options: FidelityOptions<'_>) -> Result<Vec<PublishedResult>, FidelityError> {
     let pool = thread_pool(options.jobs)?;
     let runs = |case: &PublishedCase| case.seeds * case.variants.len() as u64;
     let (total, done) = (PUBLIC.iter().map(|case| runs(case)).sum(), AtomicU64::new(0));

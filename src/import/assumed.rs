@@ -16,9 +16,9 @@ const ASSUMPTIONS_TOML_TABLE_HEADER: &str = "
 /// The scenario's default start-up time, which applies if the import writes no `start_up`.
 const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_CPU_TIME_TOML: &str = "cpu_time = \"5ms\"";
-const DEFAULT_CONNECTION_SETTINGS_TOML: &str = "connections = \"new\", idempotent = true";
+const DEFAULT_CONNECTIONS_TOML: &str = "connections = \"new\", idempotent = true";
 /// The keys of the scenario's `[assumed]` table that each cover one workload setting, paired with that setting.
-const SETTING_KEY_BY_ASSUMPTION_TOPIC: [(&str, &str); 11] = [
+const SETTING_BY_TOPIC: [(&str, &str); 11] = [
     ("catch-up", "replication.catch_up"),
     ("client-retry", "replication.client_retry"),
     ("copies", "replication.copies"),
@@ -64,12 +64,12 @@ impl AssumedValuesByTopic {
     }
 
     fn add_workload_assumptions(&mut self, name: &str, app: &ScenarioTable) {
-        for (topic, key) in SETTING_KEY_BY_ASSUMPTION_TOPIC {
-            if let Some(row) = find_line_if_value_is_assumed(app, key) {
+        for (topic, key) in SETTING_BY_TOPIC {
+            if let Some(row) = assumed_line(app, key) {
                 self.add_assumption(topic, format_toml_assignment(row), Some(name));
             }
         }
-        if let Some(native) = find_line_if_value_is_assumed(app, "sidecar").and_then(|it| it.value.get("native")) {
+        if let Some(native) = assumed_line(app, "sidecar").and_then(|it| it.value.get("native")) {
             self.add_assumption("native-sidecar", format!("native = {native}"), Some(name));
         }
         let mut has_clients = app.has_key("router");
@@ -91,7 +91,7 @@ impl AssumedValuesByTopic {
                 self.add_assumption("request-rate", format!("rps = {rps}"), Some(&subject));
             }
             if assumes_connections {
-                self.add_assumption("keep-alive", DEFAULT_CONNECTION_SETTINGS_TOML.to_owned(), Some(&subject));
+                self.add_assumption("keep-alive", DEFAULT_CONNECTIONS_TOML.to_owned(), Some(&subject));
             }
         }
         if app.lines.iter().any(|row| row.key.starts_with("traffic."))
@@ -136,9 +136,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
             entries.add_workload_assumptions(name, table);
         } else if table.header == Header::NodePool {
             entries.add_pool_assumptions(table);
-        } else if let Some(name) =
-            find_line_if_value_is_assumed(table, "name").filter(|_| table.header == Header::Strategy)
-        {
+        } else if let Some(name) = assumed_line(table, "name").filter(|_| table.header == Header::Strategy) {
             entries.add_assumption("strategy", format_toml_assignment(name), None);
         }
     }
@@ -153,7 +151,7 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
     text
 }
 
-fn find_line_if_value_is_assumed<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
+fn assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
     table.find_line_by_key(key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 

@@ -95,7 +95,7 @@ pub(super) fn build_scenario(
         live::add_initial_pods(app, &inventory, has_quota);
         insert_replicas_key(app);
     }
-    messages.extend(warn_if_no_workload_receives_traffic(&apps));
+    messages.extend(no_traffic_warning(&apps));
     let (node_count, usage) = (node_count(&cluster), Usage::new(objects, &apps, profiles, &mut general));
     let cluster_table = build_cluster_table(&cluster, request, &inventory, general);
     let mut tables = vec![upgrade_plan::top_level_scenario_table(&cluster), cluster_table];
@@ -146,43 +146,37 @@ fn convert_workloads<'p, 'a>(
     let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
     let mut general = ScenarioTable::new(Header::Cluster);
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
-    general.unsimulated_inputs = custom_resources::report_missing_operator_pods(objects, &apps);
+    general.unsimulated_inputs = custom_resources::operator_pod_gaps(objects, &apps);
     let operated = operator_workloads::find_operator_workloads(objects, &apps);
-    add_custom_resource_workloads(&mut apps, operated);
+    add_operator_workloads(&mut apps, operated);
     messages.extend(profiles.warn_about_unused_entries(&apps, objects));
     add_per_workload_settings(&mut apps, lookup, profiles, &start_version(cluster, request));
-    let mut products = profiles.detect_software_installations(objects, &apps, lookup, format_location);
+    let mut products = profiles.detect_installations(objects, &apps, lookup, format_location);
     messages.append(&mut products.warnings);
     let services = services::resolve_services(objects, &mut apps, lookup, &products.workloads_by_role_service);
-    addons::mark_network_addon_workloads(&mut apps, &services, lookup, profiles);
+    addons::mark_addons(&mut apps, &services, lookup, profiles);
     scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
-    let budgets = pdbs::import_pdbs(
-        &mut apps,
-        &products.pdbs_not_managed_by_operator(objects),
-        profiles,
-        &mut general,
-        &mut warn,
-    );
+    let budgets = pdbs::import_pdbs(&mut apps, &products.unmanaged_pdbs(objects), profiles, &mut general, &mut warn);
     let cloud = clouds::detect_cloud(lookup, request.strategy);
     let context = ClientImportContext { objects, object_index: lookup, profiles, cloud };
-    let mut needs_pool = clients::import_clients_and_balancers(&mut apps, &services, &context, &mut general);
+    let mut needs_pool = clients::import_traffic(&mut apps, &services, &context, &mut general);
     let facts = request.facts.map(|facts| UserOverridesByWorkload::new(facts, &apps, &mut general, &mut messages));
     needs_pool |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));
     fields::report_unsupported_fields(objects, &mut apps, &services, &mut general);
     service_options::import_service_options(&mut apps, &services);
     containers::classify(&mut apps, &services, profiles);
     apps.iter_mut().for_each(probes::import_probe_settings);
-    role_evidence::add_inferred_workload_roles(&mut apps, &services, lookup);
+    role_evidence::add_inferred_roles(&mut apps, &services, lookup);
     let version = start_version(cluster, request).value;
     let context = PreStopHookCheckContext { object_index: lookup, profiles, version, format_location };
     messages.extend(termination::import_pod_termination(&mut apps, &context));
     apps.iter_mut().for_each(|app| start::import_container_starts(app, lookup));
     products.add_replication_settings(&mut apps);
-    facts.iter().for_each(|facts| facts.apply_start_and_stop_overrides(&mut apps, &mut messages));
+    facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     apps.iter_mut().for_each(unsimulated::report);
     let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general);
-    products.add_eviction_webhook_settings(&mut webhooks, &mut apps, &mut general);
+    products.configure_webhooks(&mut webhooks, &mut apps, &mut general);
     ImportedWorkloadsAndServices {
         apps,
         services,
@@ -215,11 +209,11 @@ fn add_per_workload_settings<'a>(
         rollout::import_rollout_strategy(app);
         jobs::import_backoff_limit(app);
         volumes::import_volume_placement(app, lookup);
-        eviction_annotations::import_eviction_annotations(app);
+        eviction_annotations::import_annotations(app);
     }
 }
 
-fn warn_if_no_workload_receives_traffic(apps: &[App<'_>]) -> Option<Message> {
+fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.lines.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
         cannot detect dropped requests";
@@ -228,7 +222,7 @@ fn warn_if_no_workload_receives_traffic(apps: &[App<'_>]) -> Option<Message> {
 }
 
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
-fn add_custom_resource_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
+fn add_operator_workloads<'a>(apps: &mut Vec<App<'a>>, operator_workloads: Vec<App<'a>>) {
     let mut names = UniqueNameAllocator::with_reserved(&apps.iter().map(|app| app.name.as_str()).collect_vec());
     for mut app in operator_workloads {
         let name = format!("{}-{}", app.object.kind_name.to_lowercase(), app.object.name);
@@ -279,12 +273,12 @@ fn build_cluster_table(
         None if cluster.settings.iter().any(|line| line.key == "control_plane.replicas") => {}
         None => {
             let reason = "managed control plane (no control-plane nodes found in the input)";
-            table.add_line_with_assumed_value("control_plane.replicas", 3, reason);
+            table.add_assumed("control_plane.replicas", 3, reason);
         }
     }
-    inventory.write_control_plane_names_and_taints(cluster, &mut table);
+    inventory.write_control_plane(cluster, &mut table);
     let reason = "a pod that fits on no node stays Pending, as in Kubernetes";
-    table.add_line_with_assumed_value("allow_pending_pods", true, reason);
+    table.add_assumed("allow_pending_pods", true, reason);
     table.lines.extend(cluster.settings.iter().cloned());
     table.unsimulated_inputs.extend(cluster.unsimulated_inputs.iter().cloned());
     table
@@ -310,7 +304,7 @@ fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory, has_autosca
         table.add_from_input("min_size", min, location);
         table.add_from_input("max_size", max, location);
     }
-    inventory.add_pool_labels_taints_and_nodes(pool, &mut table);
+    inventory.write_pool(pool, &mut table);
     if let Some(location) = pool.lb_exclusion_location {
         table.add_from_input("in_load_balancer", false, location);
     }
@@ -333,7 +327,7 @@ fn client_node_pool_table() -> ScenarioTable {
         ("runs_apps", false.into(), "the nodes that host simulated clients run no workloads"),
         ("in_load_balancer", false.into(), "the nodes that host simulated clients are not load balancer targets"),
     ] {
-        table.add_line_with_assumed_value(key, value, reason);
+        table.add_assumed(key, value, reason);
     }
     table
 }

@@ -84,15 +84,15 @@ impl fmt::Display for Message {
 
 /// Merges messages with the same text, except warnings about unrendered Helm or kustomize templates, each of which must
 /// be reported on its own.
-pub(super) fn dedup_except_unrendered_templates(messages: Vec<Message>) -> Vec<Message> {
+pub(super) fn dedup_messages(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
-    unrendered.extend(merge_messages_with_same_text(others));
+    unrendered.extend(merge_locations(others));
     unrendered
 }
 
 /// Merges messages that differ only in their location into one that names the first few locations.
-pub(super) fn merge_messages_with_same_text(messages: Vec<Message>) -> Vec<Message> {
+pub(super) fn merge_locations(messages: Vec<Message>) -> Vec<Message> {
     const MAX_LOCATIONS_PER_MESSAGE: usize = 3;
     let mut places: BTreeMap<(bool, &str, &str, Option<&str>), Vec<&str>> = BTreeMap::new();
     let mut order = Vec::new();
@@ -135,7 +135,7 @@ impl UnusableInput {
 
 impl fmt::Display for UnusableInput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let texts = merge_messages_with_same_text(self.messages.clone()).iter().map(Message::to_string).collect_vec();
+        let texts = merge_locations(self.messages.clone()).iter().map(Message::to_string).collect_vec();
         f.write_str(&texts.join("\n"))
     }
 }

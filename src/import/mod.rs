@@ -63,7 +63,7 @@ pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEP
 pub(crate) use upgrade_plan::UNNAMED_CLUSTER;
 pub use workload::Workload;
 
-use apps::operator_workloads::is_custom_resource_with_pods;
+use apps::operator_workloads::declares_pods;
 use objects::kinds::Kind;
 use sources::read::filtered_sorted_objects;
 use syntax::tree::YamlRef;
@@ -73,7 +73,7 @@ use crate::world::spec::MAX_WORKLOADS_PER_SPEC;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
-    syntax::versions::parse_version_with_optional_patch(text).map(|(version, _)| version)
+    syntax::versions::parse_partial_version(text).map(|(version, _)| version)
 }
 
 /// Options of an import: the upgrade to simulate, and which objects to include.
@@ -93,11 +93,11 @@ pub struct Options {
 /// # Errors
 /// If the input has no objects, has damaged or conflicting ones, or does not match the options.
 pub fn import(files: &InputFiles, options: &Options) -> Result<Imported, UnusableInput> {
-    import_with_objects_callback(files, options, &mut |_| {})
+    import_with(files, options, &mut |_| {})
 }
 
 /// Imports the files, and also passes the resolved Kubernetes objects to the `inspect` callback.
-fn import_with_objects_callback(
+fn import_with(
     files: &InputFiles,
     options: &Options,
     inspect: patch::ImportedObjectsCallback<'_>,
@@ -114,24 +114,24 @@ fn import_with_objects_callback(
     messages.extend(checks::damaged_objects::remove_incomplete_objects(&mut objects, files));
     messages.extend(checks::duplicates::merge_duplicate_objects(&mut objects, files));
     check_workload_count_limit(&objects)?;
-    let generated = apps::network::gateways::generate_gateway_proxy_objects(&objects, &files.profiles);
+    let generated = apps::network::gateways::generate_data_planes(&objects, &files.profiles);
     let mut generated = objects::FlattenedObjects::from_documents(&generated).objects;
     messages.extend(checks::values::check_field_value_types(&mut objects, files));
     messages.extend(checks::values::check_field_value_types(&mut generated, files));
-    messages.extend(checks::sleep_action::check_sleep_within_grace_period(&objects, files));
-    messages.extend(checks::single_cluster::reject_or_drop_extra_cluster_definitions(&mut objects, files));
+    messages.extend(checks::sleep_action::check_sleep_hooks(&objects, files));
+    messages.extend(checks::single_cluster::enforce_single_cluster(&mut objects, files));
     if messages.iter().any(|message| message.is_error) {
         return Err(UnusableInput { messages });
     }
     let created = files.profiles.generate_operator_objects(&mut objects);
     let (given, objects) = (&objects, profiles::merge_operator_objects(&objects, &created));
     check_workload_count_limit(&objects)?;
-    if !objects.iter().any(|object| object.kind.defines_pods_or_nodes() || is_custom_resource_with_pods(object)) {
+    if !objects.iter().any(|object| object.kind.defines_pods_or_nodes() || declares_pods(object)) {
         messages.push(no_objects_error(&messages, !objects.is_empty()));
         return Err(UnusableInput { messages });
     }
     let place = |at: YamlRef<'_>| at.location().format(&files.file_names);
-    let all_objects = objects::add_controller_generated_objects(&objects, generated);
+    let all_objects = objects::with_generated(&objects, generated);
     let mut preflight = preflight::Problems::default();
     let mut draft = compose::build_scenario(&all_objects, &request, &files.profiles, &place, &mut |found| {
         preflight = preflight::check(given, found.apps, found.current_version, &files.file_names);
@@ -146,13 +146,9 @@ fn import_with_objects_callback(
     let gaps = output::gaps::collect_unsimulated_inputs(&messages, &draft.tables, &files.file_names, &options.wanted);
     if let Some(head) = draft.tables.first_mut() {
         preflight.acceptable.extend_from_slice(&gaps);
-        messages.extend(files.facts.write_user_accepted_finding_ids(
-            head,
-            &preflight.acceptable,
-            &draft.workload_names,
-        ));
+        messages.extend(files.facts.write_accepted(head, &preflight.acceptable, &draft.workload_names));
     }
-    draft.tables.extend(files.facts.upgrade_pass_criteria_table());
+    draft.tables.extend(files.facts.objective_table());
     // Only the first few warnings are shown to the user, so put those about unused `--facts` entries first.
     messages.dyn_sort_by_key(|message| message.code != code::UNUSED_FACT);
     if messages.iter().any(|message| message.is_error) {
@@ -161,7 +157,7 @@ fn import_with_objects_callback(
     let (filter, usage, tables) = (&options.wanted, &draft.usage, &draft.tables);
     let account = ledger::Account { files, filter, imported: given, usage, tables, gaps: &gaps, messages: &messages };
     let ledger = account.ledger();
-    let messages = message::dedup_except_unrendered_templates(messages);
+    let messages = message::dedup_messages(messages);
     let mut imported = summary::build_import_result(files, given, draft, messages, gaps, ledger);
     imported.scenario += &preflight.toml;
     Ok(imported)

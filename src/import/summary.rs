@@ -88,7 +88,7 @@ pub(super) fn build_import_result(
     let kind_counts = kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind));
     Imported {
         scenario: render_scenario(&draft.tables, &ledger.unused, &files.file_names)
-            + &gaps::render_unsimulated_input_toml(&gaps)
+            + &gaps::render_gaps(&gaps)
             + &super::assumed::render_assumptions_toml(&draft.tables),
         messages,
         counts,
@@ -111,7 +111,7 @@ pub(super) fn build_import_result(
 impl Imported {
     /// The warnings, except those that the scenario file already lists as unsimulated input (`[[gap]]` tables).
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
-        self.messages.iter().filter(|message| gaps::unsimulated_input_id_prefix(message).is_none())
+        self.messages.iter().filter(|message| gaps::gap_id_prefix(message).is_none())
     }
 
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.

@@ -1,12 +1,12 @@
 //! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
 use super::cluster::pool_tools::{self, DetectedAndChosenUpgradeStrategy};
-use super::cluster::{Cluster, UpgradeTool, are_same_upgrade_tool_family};
+use super::cluster::{Cluster, UpgradeTool, are_same_family};
 use super::facts::FactsFile;
 use super::message::{Message, code};
 use super::output::tables::{Header, Origin, ScenarioTable, TomlLine, ValueWithOrigin};
 use super::sources::files::ServerVersion;
-use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_version_with_optional_patch};
+use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_partial_version};
 use crate::base::Version;
 use crate::strategy::catalog;
 
@@ -29,7 +29,7 @@ pub(super) fn parse_upgrade_options<'o>(
     target_version: Option<&str>,
     strategy: Option<&'o str>,
 ) -> Result<UpgradeRequest<'o>, Message> {
-    let target = target_version.map(|text| match parse_version_with_optional_patch(text) {
+    let target = target_version.map(|text| match parse_partial_version(text) {
         Some((found, _)) => Ok(found),
         None => Err(Message::error(code::OPTION, "--to", format!("`{text}` is not a valid Kubernetes version"))
             .with_help("use a version such as 1.34 or 1.34.2")),
@@ -58,7 +58,7 @@ pub(super) fn top_level_scenario_table(cluster: &Cluster) -> ScenarioTable {
     let mut table = ScenarioTable::new(Header::TopLevel);
     match &cluster.name {
         Some(name) => table.add_line("name", super::output::naming::to_dns_label(&name.value), name.origin.clone()),
-        None => table.add_line_with_assumed_value("name", UNNAMED_CLUSTER, "no cluster name found in the input"),
+        None => table.add_assumed("name", UNNAMED_CLUSTER, "no cluster name found in the input"),
     }
     table
 }
@@ -122,17 +122,17 @@ pub(super) fn build_strategy_table(cluster: &mut Cluster, request: &UpgradeReque
         origin @ (Origin::Taken(_) | Origin::Asked(_)) => origin,
     };
     table.add_line("name", tools.chosen, origin);
-    if are_same_upgrade_tool_family(tools.detected, tools.chosen) {
+    if are_same_family(tools.detected, tools.chosen) {
         let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
         let is_supported = |row: &TomlLine| settings.iter().any(|setting| setting.key == row.key);
         table.lines.extend(found.setting_lines.into_iter().filter(is_supported));
     }
-    pool_tools::assign_pool_upgrade_settings(&mut cluster.pools, tools, &mut table);
+    pool_tools::assign_upgrade_settings(&mut cluster.pools, tools, &mut table);
     request.facts.iter().for_each(|facts| cluster.apply_strategy_facts(&facts.cluster, tools.chosen, &mut table));
     let from = start_version(cluster, request).value;
     let to = target_version(from, cluster, request).value;
     if to.major == from.major && to.minor > from.minor + 1 {
-        table.add_line_with_assumed_value("hops", "each-minor", "the control plane cannot skip minor versions");
+        table.add_assumed("hops", "each-minor", "the control plane cannot skip minor versions");
     }
     table
 }

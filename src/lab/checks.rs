@@ -14,9 +14,9 @@ pub(super) const EVICTION_EVENT_NAME: &str = "eviction";
 /// The name that a check in `lab.toml` uses for taking an etcd snapshot, with any tool.
 pub(super) const ETCD_SNAPSHOT_EVENT_NAME: &str = "etcd-snapshot";
 /// The name that a check in `lab.toml` uses for starting to upgrade, replace or shut down a control-plane node.
-pub(super) const CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME: &str = "control-plane-upgrade";
+pub(super) const CONTROL_PLANE_UPGRADE_EVENT: &str = "control-plane-upgrade";
 /// The name that a check in `lab.toml` uses for starting to upgrade, replace or shut down a worker node.
-const WORKER_UPGRADE_STARTED_EVENT_NAME: &str = "worker-upgrade";
+const WORKER_UPGRADE_EVENT: &str = "worker-upgrade";
 
 struct ClusterEventOrRunbookCommand<'a> {
     name: &'a str,
@@ -26,8 +26,8 @@ struct ClusterEventOrRunbookCommand<'a> {
 
 /// Checks that the actions that the lab requires, such as an etcd snapshot, occur in the simulated run. Returns the
 /// message of the first check that fails.
-pub(super) fn first_missing_required_event_message(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
-    let occurrences = cluster_events_and_successful_commands(run);
+pub(super) fn check_events(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
+    let occurrences = run_events(run);
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
         let is_wanted = |it: &&ClusterEventOrRunbookCommand<'_>| {
             it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()))
@@ -54,10 +54,7 @@ pub(super) fn first_missing_required_event_message(lab: &LabDefinition, run: &Fi
 ///
 /// # Errors
 /// Returns the formatted syntax errors of a checked file.
-pub(super) fn first_wrong_file_value_message(
-    lab: &LabDefinition,
-    submission: &LabSubmission,
-) -> Result<Option<String>, String> {
+pub(super) fn check_files(lab: &LabDefinition, submission: &LabSubmission) -> Result<Option<String>, String> {
     for check in &lab.checks {
         let LabCheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
         let values = submission.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
@@ -70,21 +67,21 @@ pub(super) fn first_wrong_file_value_message(
 
 /// Lists a run's successful runbook commands, then its evictions, etcd snapshots and node upgrades. Entries with the
 /// same name are in time order.
-fn cluster_events_and_successful_commands(run: &FinishedRun) -> Vec<ClusterEventOrRunbookCommand<'_>> {
+fn run_events(run: &FinishedRun) -> Vec<ClusterEventOrRunbookCommand<'_>> {
     let succeeded = run.outcome.upgrade.commands.iter().filter(|command| command.exit_code == Some(0));
     let commands = succeeded.map(|command| ClusterEventOrRunbookCommand {
         name: &command.name,
         at_s: command.start_s,
         nodes: command.nodes.iter().map(String::as_str).collect_vec(),
     });
-    commands.chain(run.trace.iter().flat_map(eviction_snapshot_and_upgrade_events)).collect_vec()
+    commands.chain(run.trace.iter().flat_map(cluster_events)).collect_vec()
 }
 
 /// The run's evictions, etcd snapshots and node upgrades.
-fn eviction_snapshot_and_upgrade_events(trace: &Trace) -> impl Iterator<Item = ClusterEventOrRunbookCommand<'_>> {
+fn cluster_events(trace: &Trace) -> impl Iterator<Item = ClusterEventOrRunbookCommand<'_>> {
     let upgrade = |node: NodeId| match trace.names.master_of[node] {
-        Some(_) => CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME,
-        None => WORKER_UPGRADE_STARTED_EVENT_NAME,
+        Some(_) => CONTROL_PLANE_UPGRADE_EVENT,
+        None => WORKER_UPGRADE_EVENT,
     };
     trace.records.iter().filter_map(move |record| {
         let (name, node) = if let Fact::Evicted { pod } = record.fact {

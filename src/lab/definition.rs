@@ -178,7 +178,7 @@ impl LabDefinition {
     }
 
     /// Each key or whole file that a student may change, named as by [`key_with_file_prefix`].
-    pub(crate) fn editable_keys_and_files(&self) -> Vec<String> {
+    pub(crate) fn editable_names(&self) -> Vec<String> {
         let of_file = |(file, editable): (&String, &StudentEditableKeys)| match editable {
             StudentEditableKeys::Everything => vec![file.clone()],
             StudentEditableKeys::Keys(keys) => keys.iter().map(|key| key_with_file_prefix(file, key)).collect_vec(),

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::answers::{blank_answers_file, is_answered_correctly, reference_answers_file};
-use super::checks::{CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
+use super::checks::{CONTROL_PLANE_UPGRADE_EVENT, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
 use super::definition::{
     self, FileSet, LAB_SCENARIO_FILE_NAME, LabCheckCondition, LabDefinition, LabHint, SolutionCheck,
     StudentEditableKeys,
@@ -104,7 +104,7 @@ impl Lab {
         if self.slug == exercises::etcd_backup::LAB.slug {
             let message = "no etcd snapshot was taken before the first control-plane node was upgraded, so that step \
                            could not have been undone";
-            checks.push(check(ETCD_SNAPSHOT_EVENT_NAME, 1, Some(CONTROL_PLANE_UPGRADE_STARTED_EVENT_NAME), message));
+            checks.push(check(ETCD_SNAPSHOT_EVENT_NAME, 1, Some(CONTROL_PLANE_UPGRADE_EVENT), message));
         }
         checks
     }

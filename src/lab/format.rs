@@ -120,7 +120,7 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
 
 /// Returns the contents of the file `name` in the lab's `start` folder. If there is no such file, records an error on
 /// `item`, the `lab.toml` value that names it.
-fn find_starting_file_or_record_error<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
+fn starting_file<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<&'f String> {
     if !start.contains_key(name) {
         let help = match nearest(name, start.keys().map(String::as_str)) {
             Some(suggestion) => format!("did you mean \"{suggestion}\"?"),
@@ -134,7 +134,7 @@ fn find_starting_file_or_record_error<'f>(name: &str, item: &Item<'_>, start: &'
 fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, StudentEditableKeys> {
     let mut editable = BTreeMap::new();
     for (file, item) in table.entries() {
-        if find_starting_file_or_record_error(&file.name, &item, start).is_none() {
+        if starting_file(&file.name, &item, start).is_none() {
             continue;
         }
         let part = match item.value().map(|value| &value.kind) {
@@ -170,7 +170,7 @@ fn read_solution_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck 
     let condition = match table.one_of(&["event", "file"]) {
         Some(("file", file)) => {
             if let Some(name) = file.string()
-                && find_starting_file_or_record_error(name, &file, start).is_some()
+                && starting_file(name, &file, start).is_some()
                 && !fields::is_toml_or_yaml(name)
             {
                 file.error(code::VALUE, "only TOML and YAML files have keys; check a runbook with `event`");
@@ -199,7 +199,7 @@ fn read_lab_hint(mut table: Reader<'_>, start: &FileSet) -> LabHint {
 fn read_hint_file_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
     let (file, replace) = (table.required("file"), table.optional("replace"));
     let (name, old) = (file.string(), replace.string().map(unix_newlines));
-    let contents = name.and_then(|name| find_starting_file_or_record_error(name, &file, start));
+    let contents = name.and_then(|name| starting_file(name, &file, start));
     if let (Some(contents), Some(old)) = (contents, &old) {
         let count = contents.matches(old.as_str()).count();
         if count != 1 {

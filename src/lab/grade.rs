@@ -110,7 +110,7 @@ impl<'a> LabGrader<'a> {
         if let Some(shortfall) = self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
             return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..shortfall }));
         }
-        let unmet = checks::first_wrong_file_value_message(lab, submission).map_err(LabGradingError::Invalid)?;
+        let unmet = checks::check_files(lab, submission).map_err(LabGradingError::Invalid)?;
         Ok(unmet.map_or(LabGrade::Passed, |why| LabGrade::GoalMissed(why.into())))
     }
 
@@ -125,11 +125,11 @@ impl<'a> LabGrader<'a> {
         if let Some(known) = self.cached_results.get(&key) {
             return Ok(known.clone());
         }
-        let shortfall = match self.simulate_and_check_goal(lab, scenario) {
+        let shortfall = match self.check_goal(lab, scenario) {
             // If the cluster never becomes healthy, tell the student which keys the lab lets them edit. The usual
             // advice may name keys that they must not change.
             Err(SearchFailure::Broken { why, never_healthy: true, .. }) => {
-                Some(format!("{why}. Choose another value for {}.", lab.editable_keys_and_files().join(" or ")).into())
+                Some(format!("{why}. Choose another value for {}.", lab.editable_names().join(" or ")).into())
             }
             other => other?,
         };
@@ -137,17 +137,13 @@ impl<'a> LabGrader<'a> {
         Ok(shortfall)
     }
 
-    fn simulate_and_check_goal(
-        &self,
-        lab: &LabDefinition,
-        scenario: &Scenario,
-    ) -> Result<Option<MissedLabGoal>, SearchFailure> {
-        if let Some(message) = limits::describe_first_exceeded_limit(&lab.limits, scenario) {
+    fn check_goal(&self, lab: &LabDefinition, scenario: &Scenario) -> Result<Option<MissedLabGoal>, SearchFailure> {
+        if let Some(message) = limits::first_exceeded(&lab.limits, scenario) {
             return Ok(Some(message.into()));
         }
         let proof = grade(scenario, self.explains_failures, self.cancel_flag)?;
         if proof.verdict != Verdict::Holds {
-            return Ok(Some(missed_lab_goal_from_verification(proof)));
+            return Ok(Some(missed_goal(proof)));
         }
         let run_options = RunOptions { trace: true, progress: None, stop: Some(self.cancel_flag) };
         let run = catch_run_failure(LAB_GRADING_RUN_SEED, Vec::new, || {
@@ -155,7 +151,7 @@ impl<'a> LabGrader<'a> {
         })?;
         let start = LabSubmission::from_starting_files(lab).load_scenario(lab).ok().map(|loaded| loaded.scenario);
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
-            .or_else(|| checks::first_missing_required_event_message(lab, &run));
+            .or_else(|| checks::check_events(lab, &run));
         Ok(unmet.map(MissedLabGoal::from))
     }
 }
@@ -166,7 +162,7 @@ fn wrong_answers(lab: &LabDefinition, submission: &LabSubmission) -> Result<Vec<
     Ok(lab.questions.iter().filter(|question| !is_answered_correctly(question, &answers)).cloned().collect_vec())
 }
 
-fn missed_lab_goal_from_verification(proof: Proof) -> MissedLabGoal {
+fn missed_goal(proof: Proof) -> MissedLabGoal {
     let blamed =
         |finding: &Finding| finding.runbook.as_ref().map(|line| format!("{}: {}", line.location, line.command));
     MissedLabGoal {

@@ -8,11 +8,11 @@ use crate::scenario::{self, Scenario};
 
 /// Returns a message about the first of `limits` that a scenario setting exceeds. Settings left at their defaults are
 /// checked too.
-pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &Scenario) -> Option<String> {
+pub(super) fn first_exceeded(limits: &[SettingLimit], scenario: &Scenario) -> Option<String> {
     if limits.is_empty() {
         return None;
     }
-    let fields = scenario_settings_with_defaults(scenario);
+    let fields = resolved_settings(scenario);
     limits.iter().find_map(|limit| {
         let mut values = fields.values_at(&limit.key).filter_map(|value| parse_value_as_limit_type(limit.max, value));
         let (actual, max) = (values.find(|value| *value > limit.max)?, limit.max);
@@ -24,7 +24,7 @@ pub(super) fn describe_first_exceeded_limit(limits: &[SettingLimit], scenario: &
 /// Returns the `limits` that can have no effect, because the scenario has no setting with the limit's key and type
 /// (count or duration).
 pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Scenario) -> Vec<&'a SettingLimit> {
-    let fields = scenario_settings_with_defaults(scenario);
+    let fields = resolved_settings(scenario);
     limits
         .iter()
         .filter(|limit| fields.values_at(&limit.key).all(|value| parse_value_as_limit_type(limit.max, value).is_none()))
@@ -32,7 +32,7 @@ pub(super) fn inapplicable_limits<'a>(limits: &'a [SettingLimit], scenario: &Sce
 }
 
 /// Includes the settings that are left at their defaults.
-fn scenario_settings_with_defaults(scenario: &Scenario) -> FileValuesByKeyPath {
+fn resolved_settings(scenario: &Scenario) -> FileValuesByKeyPath {
     FileValuesByKeyPath::parse("resolved.toml", scenario::resolved(scenario))
         .expect("a resolved scenario is not valid TOML")
 }

@@ -23,16 +23,16 @@ pub(super) fn first_unmet_requirement(
 ) -> Option<String> {
     let trace = run.trace.as_ref()?;
     check_nodes_upgraded(scenario, trace)
-        .or_else(|| check_scheduled_faults_were_injected(&run.outcome))
-        .or_else(|| reject_managed_control_plane_in_etcd_lab(lab, &run.outcome))
-        .or_else(|| check_pdbs_still_protect_workloads(start, scenario))
+        .or_else(|| check_faults_injected(&run.outcome))
+        .or_else(|| check_etcd_visible(lab, &run.outcome))
+        .or_else(|| check_pdb_protection(start, scenario))
         .or_else(|| check_prestop_fits_grace(scenario))
-        .or_else(|| check_no_workload_or_client_removed(start, scenario))
-        .or_else(|| check_cluster_starts_healthy(start, &run.outcome))
+        .or_else(|| check_nothing_removed(start, scenario))
+        .or_else(|| check_healthy_start(start, &run.outcome))
 }
 
 /// Rejects a solution that loses no requests because it removes a workload's pods or its clients.
-fn check_no_workload_or_client_removed(start: &Scenario, scenario: &Scenario) -> Option<String> {
+fn check_nothing_removed(start: &Scenario, scenario: &Scenario) -> Option<String> {
     let is_running = |name: &str| scenario.spec.apps.iter().any(|app| app.name == name && app.replicas > 0);
     if let Some(app) = start.spec.apps.iter().find(|app| app.replicas > 0 && !is_running(&app.name)) {
         return Some(format!("workload {} has no pods, so it is offline for the whole upgrade", app.name));
@@ -43,14 +43,14 @@ fn check_no_workload_or_client_removed(start: &Scenario, scenario: &Scenario) ->
 
 /// Rejects a solution that makes the cluster unhealthy before the upgrade starts. The run's verdict does not catch
 /// this, because it ignores problems that predate the upgrade.
-fn check_cluster_starts_healthy(start: &Scenario, outcome: &Outcome) -> Option<String> {
+fn check_healthy_start(start: &Scenario, outcome: &Outcome) -> Option<String> {
     let problem = outcome.existing_problems.last()?;
     (outcome.existing_problems.len() > sim::pre_upgrade_problems(start, LAB_GRADING_RUN_SEED).len())
         .then(|| format!("the cluster is unhealthy before the upgrade starts: {problem}"))
 }
 
 /// Rejects a solution whose upgrade never triggers the fault that the lab's scenario injects.
-fn check_scheduled_faults_were_injected(outcome: &Outcome) -> Option<String> {
+fn check_faults_injected(outcome: &Outcome) -> Option<String> {
     let fault = outcome.never_struck.first()?;
     Some(format!(
         "the upgrade never reaches the injection point of the lab's fault ({fault}); it must survive that fault, \
@@ -59,7 +59,7 @@ fn check_scheduled_faults_were_injected(outcome: &Outcome) -> Option<String> {
 }
 
 /// Rejects a managed control plane in a lab about etcd quorum, because its etcd cannot be observed.
-fn reject_managed_control_plane_in_etcd_lab(lab: &LabDefinition, outcome: &Outcome) -> Option<String> {
+fn check_etcd_visible(lab: &LabDefinition, outcome: &Outcome) -> Option<String> {
     let is_hidden = lab.violated_invariant.as_deref() == Some("etcd-quorum") && outcome.etcd.is_none();
     is_hidden.then(|| {
         format!(
@@ -101,7 +101,7 @@ fn stopped_nodes(trace: &Trace) -> BTreeSet<NodeId> {
 }
 
 /// Rejects a solution in which a workload that a PodDisruptionBudget used to protect can lose all its pods to a drain.
-fn check_pdbs_still_protect_workloads(start: &Scenario, scenario: &Scenario) -> Option<String> {
+fn check_pdb_protection(start: &Scenario, scenario: &Scenario) -> Option<String> {
     let is_protected_now = |name: &str| {
         scenario.spec.apps.entries().any(|(id, app)| app.name == name && pods_protected_by_pdbs(scenario, id) > 0)
     };

@@ -21,7 +21,7 @@ pub(crate) struct LabWithDefects {
 impl LabWithDefects {
     /// Converts labs of the older [`Lab`] type, and records a defect for each whose reference solution failed. Each
     /// input is `((lab number, lab), whether its reference solution passed)`.
-    pub(crate) fn from_legacy_labs_and_results(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
+    pub(crate) fn from_legacy(labs_and_passed: &[((usize, &Lab), bool)]) -> Vec<LabWithDefects> {
         let convert = |((number, lab), passes): &((usize, &Lab), bool)| LabWithDefects {
             lab: lab.to_numbered_definition(*number),
             defects: (!passes).then(|| "the reference solution does not pass".to_owned()).into_iter().collect_vec(),
@@ -52,7 +52,7 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
     answered.files.insert(LAB_ANSWERS_FILE.to_owned(), reference_answers_file(&lab.questions));
     let mut defects = Vec::new();
     if !lab.editable.is_empty() {
-        defects.extend(describe_defect_in_starting_files(lab, grade(&answered)?));
+        defects.extend(starting_files_defect(lab, grade(&answered)?));
     }
     let mut solved = answered.clone();
     solved.files.extend(lab.solution_files.clone());
@@ -75,7 +75,7 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
 }
 
 /// Says what is wrong with a lab's starting files, such as being invalid or already passing, if anything is.
-fn describe_defect_in_starting_files(lab: &LabDefinition, graded: Result<LabGrade, String>) -> Option<String> {
+fn starting_files_defect(lab: &LabDefinition, graded: Result<LabGrade, String>) -> Option<String> {
     let violated = match graded {
         Err(errors) => return Some(format!("the starting files are invalid: {errors}")),
         Ok(LabGrade::Passed) => return Some("the starting files already pass".to_owned()),

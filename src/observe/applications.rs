@@ -41,7 +41,7 @@ pub(crate) struct ReplicatedAppHistories(pub(crate) BTreeMap<AppId, QuorumAndLea
 impl ReplicatedAppHistories {
     /// Ignores events that are not about an application's quorum or leader.
     #[inline(never)]
-    pub(super) fn record_quorum_or_leader_event(&mut self, trace_event: &ObservedEvent) {
+    pub(super) fn record(&mut self, trace_event: &ObservedEvent) {
         if let Fact::AppQuorumIs { app, up, needed, lagging } = trace_event.fact {
             let history = self.0.entry(app).or_default();
             let state = QuorumState {

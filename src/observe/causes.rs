@@ -91,13 +91,13 @@ fn event_subject(fact: &Fact) -> EventSubject {
 /// cluster, a workload rollout or an injected fault.
 fn can_be_root_cause_event(fact: &Fact) -> bool {
     match fact {
-        Fact::StepBegan { phase, .. } => upgrade_phase_modifies_cluster(*phase),
+        Fact::StepBegan { phase, .. } => modifies_cluster(*phase),
         fact => matches!(fact, Fact::FaultStruck { .. } | Fact::RolloutIs { .. }),
     }
 }
 
 /// Whether the upgrade changes the cluster in this phase. The other phases only wait and cannot cause harm.
-fn upgrade_phase_modifies_cluster(phase: StepPhase) -> bool {
+fn modifies_cluster(phase: StepPhase) -> bool {
     match phase {
         StepPhase::Premarked
         | StepPhase::Cordoned
@@ -128,7 +128,7 @@ impl ObjectsInCausalChain {
     /// Returns the pod, node or workload whose history can explain the trace event `fact`.
     fn from_event(fact: &Fact, trace: &Trace) -> Self {
         use LossCause::{BlackHole, Dns, Refused, Reset, StreamDropped};
-        let mut subjects = Self { request_path: backend_and_proxy_workloads(fact, &trace.names), ..Self::default() };
+        let mut subjects = Self { request_path: serving_workloads(fact, &trace.names), ..Self::default() };
         match pod_and_loss_cause(fact) {
             Some((Some(pod), Refused | Reset | BlackHole | StreamDropped | Dns)) => {
                 subjects.add_event_subject_to_chain(Pod(pod), trace);
@@ -178,7 +178,7 @@ impl ObjectsInCausalChain {
     /// Whether `node` is the node that this causal chain is about, or that node's predecessor or replacement.
     fn involves_node(&self, node: NodeId, names: &DisplayNames) -> bool {
         let master = names.master_of.get(node).copied().flatten();
-        let base_name = |node| node_name_without_replacement_suffix(names, node);
+        let base_name = |node| node_base_name(names, node);
         let same_place = |own: NodeId| own == node || base_name(own) == base_name(node);
         self.node.is_some_and(same_place) || master.is_some() && self.control_plane_node == master
     }
@@ -205,18 +205,18 @@ impl ObjectsInCausalChain {
 }
 
 /// Returns the name that a node shares with its replacements, such as `workers-2` for `workers-2.1`.
-fn node_name_without_replacement_suffix(names: &DisplayNames, node: NodeId) -> Option<&str> {
+fn node_base_name(names: &DisplayNames, node: NodeId) -> Option<&str> {
     names.nodes.get(node).and_then(|label| label.split('.').next())
 }
 
 /// For an event about lost or at-risk requests, returns the workload that answers them and the workload that clients
 /// connect to, such as an ingress controller. `None` for other events.
-fn backend_and_proxy_workloads(fact: &Fact, names: &DisplayNames) -> Option<[AppId; 2]> {
+fn serving_workloads(fact: &Fact, names: &DisplayNames) -> Option<[AppId; 2]> {
     match *fact {
         Fact::RequestsLost { group, .. }
         | Fact::Exposed { group, .. }
         | Fact::ExposureBegan { group, .. }
-        | Fact::ExposureEnded { group, .. } => names.backend_and_proxy_workloads(group),
+        | Fact::ExposureEnded { group, .. } => names.serving_workloads(group),
         _ => None,
     }
 }
@@ -235,7 +235,7 @@ fn pod_and_loss_cause(fact: &Fact) -> Option<(Option<PodId>, LossCause)> {
 pub fn causal_chain_indices(trace: &Trace, last: usize) -> Vec<usize> {
     // Lost requests are reported late, during an unrelated simulation event. So search for causes from the trace event
     // at which requests first could be lost in that way.
-    let search_from = first_index_of_request_loss_window(trace, last).unwrap_or(last);
+    let search_from = loss_window_start(trace, last).unwrap_or(last);
     let mut indices = cause_indices(trace, search_from);
     if let Some(pod) = ObjectsInCausalChain::from_event(&trace.records[last].fact, trace).pod {
         let earliest = indices.first().copied().unwrap_or(search_from);
@@ -264,7 +264,7 @@ fn is_api_access_lost(trace: &Trace, record_index: usize) -> bool {
 }
 
 /// Returns the trace index at which the requests lost at `loss_index` began to be at risk of being dropped.
-fn first_index_of_request_loss_window(trace: &Trace, loss_index: usize) -> Option<usize> {
+fn loss_window_start(trace: &Trace, loss_index: usize) -> Option<usize> {
     let Fact::RequestsLost { group, pod, loss, .. } = trace.records[loss_index].fact else { return None };
     trace.records[..loss_index].iter().rposition(|record| match record.fact {
         Fact::ExposureBegan { group: g, pod: p, loss: l } | Fact::Exposed { group: g, pod: p, loss: l, .. } => {
@@ -298,7 +298,7 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
     let app_of = |pod: PodId| trace.names.app_of.get(pod).copied();
     let fact = &trace.records[effect_index].fact;
     let of_pod = pod_and_loss_cause(fact).and_then(|(pod, _)| app_of(pod?)).map(|app| [app; 2]);
-    let Some(apps) = of_pod.or_else(|| backend_and_proxy_workloads(fact, &trace.names)) else { return BTreeSet::new() };
+    let Some(apps) = of_pod.or_else(|| serving_workloads(fact, &trace.names)) else { return BTreeSet::new() };
     let has_gone = |fact: &Fact| match *fact {
         Fact::EndpointSet { pod, endpoint } => {
             endpoint != Endpoint::Ready && app_of(pod).is_some_and(|app| apps.contains(&app))
@@ -325,7 +325,7 @@ fn collect_cause_indices(mut subjects: ObjectsInCausalChain, trace: &Trace, effe
         event = trace.parent(at);
         for index in emitted.into_iter().rev() {
             let fact = &trace.records[index].fact;
-            let waits = matches!(fact, Fact::StepBegan { phase, .. } if !upgrade_phase_modifies_cluster(*phase));
+            let waits = matches!(fact, Fact::StepBegan { phase, .. } if !modifies_cluster(*phase));
             if waits || !subjects.is_relevant(event_subject(fact), trace) {
                 continue;
             }
@@ -367,7 +367,7 @@ fn pod_creation_event_id(trace: &Trace, created_pod: PodId) -> Option<u64> {
 fn last_upgrade_step_index(subjects: &ObjectsInCausalChain, trace: &Trace, before_index: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
         Fact::StepBegan { unit: UpgradeUnit::Node(node), phase, .. } => {
-            upgrade_phase_modifies_cluster(phase) && subjects.involves_node(node, &trace.names)
+            modifies_cluster(phase) && subjects.involves_node(node, &trace.names)
         }
         _ => false,
     };

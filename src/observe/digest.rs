@@ -129,7 +129,7 @@ fn encode_etcd_member(member: MasterId) -> u64 {
     member.index() as u64
 }
 
-fn encode_optional_etcd_member(member: Option<MasterId>) -> u64 {
+fn encode_optional_member(member: Option<MasterId>) -> u64 {
     member.map_or(0, |member| encode_etcd_member(member) + 1)
 }
 
@@ -156,7 +156,7 @@ fn encode_node_readiness(ready: NodeReady) -> u64 {
 /// Returns the number that stands for this kind of trace event in the run's hash. Never reuse or change a number. Kinds
 /// that share a number differ in how many fields they have.
 #[inline]
-fn event_type_id_for_trace_hash(fact: &Fact) -> u64 {
+fn type_tag(fact: &Fact) -> u64 {
     match fact {
         Fact::PodCreated { .. } => 1,
         Fact::PodBound { .. } => 2,
@@ -227,14 +227,14 @@ fn event_type_id_for_trace_hash(fact: &Fact) -> u64 {
 }
 
 /// Writes `fields` into `words` after the event's type tag. Returns the number of words used, including the tag.
-fn write_fields_after_event_type_id(words: &mut [u64; 6], fields: &[u64]) -> usize {
+fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
     words[1..=fields.len()].copy_from_slice(fields);
     fields.len() + 1
 }
 
 /// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::MemberIs { member, standing } => put(&[encode_etcd_member(member), standing as u64]),
         Fact::MemberCorrupt { member } => put(&[encode_etcd_member(member)]),
@@ -251,7 +251,7 @@ fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
 
 /// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
             put(&[encode_etcd_member(server), u64::from(theirs.minor), u64::from(client.minor)])
@@ -266,7 +266,7 @@ fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
             put(&[encode_component(of), encode_etcd_member(holder)])
         }
         Fact::Probed { probe, target, sent, result, took } => {
-            let (target, result) = (encode_optional_etcd_member(target), encode_api_result(result));
+            let (target, result) = (encode_optional_member(target), encode_api_result(result));
             put(&[names.probe(probe).0, target, sent.nanos(), result, took.as_nanos()])
         }
         Fact::ClientServed { client: of, served } => {
@@ -282,7 +282,7 @@ fn encode_api_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
 
 /// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
 fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::MachineLaunched { node }
         | Fact::MachineStopping { node }
@@ -300,8 +300,8 @@ fn encode_node_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]
 }
 
 /// Encodes the fields of an upgrade or rollout event. Returns the number of words used, including the tag.
-fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+fn encode_upgrade_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
             put(&[actor.index() as u64, encode_upgrade_target(of, names), phase as u64])
@@ -316,7 +316,7 @@ fn encode_upgrade_or_rollout_event(fact: &Fact, names: &impl StableNames, words:
 
 /// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     let (group_name, pod_name) = (|group| names.group(group).0, |pod| encode_optional_pod(pod, names));
     match *fact {
         Fact::RequestsLost { group, pod, loss, count, since } => {
@@ -334,8 +334,8 @@ fn encode_request_loss_event(fact: &Fact, names: &impl StableNames, words: &mut 
 
 /// Encodes the fields of an event about a replicated application or its operator. Returns the number of words used,
 /// including the tag.
-fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+fn encode_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::AppQuorumIs { app, up, needed, lagging } => {
             put(&[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
@@ -348,8 +348,8 @@ fn encode_replicated_app_event(fact: &Fact, names: &impl StableNames, words: &mu
 
 /// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> usize {
-    words[0] = event_type_id_for_trace_hash(fact);
-    let mut put = |fields: &[u64]| write_fields_after_event_type_id(words, fields);
+    words[0] = type_tag(fact);
+    let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
         Fact::PodCreated { pod }
         | Fact::PodStarted { pod }
@@ -403,14 +403,14 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         | Fact::Probed { .. }
         | Fact::SkewBroken { .. }
         | Fact::WebhookFailed { .. } => encode_api_event(fact, names, words),
-        Fact::StepBegan { .. } | Fact::StepEnded { .. } => encode_upgrade_or_rollout_event(fact, names, words),
-        Fact::PlanEnded { .. } | Fact::AppScaled { .. } => encode_upgrade_or_rollout_event(fact, names, words),
-        Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } => encode_upgrade_or_rollout_event(fact, names, words),
+        Fact::StepBegan { .. } | Fact::StepEnded { .. } => encode_upgrade_event(fact, names, words),
+        Fact::PlanEnded { .. } | Fact::AppScaled { .. } => encode_upgrade_event(fact, names, words),
+        Fact::RolloutIs { .. } | Fact::RolloutStalled { .. } => encode_upgrade_event(fact, names, words),
         Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => {
             encode_request_loss_event(fact, names, words)
         }
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::EvictionDenied { .. } => {
-            encode_replicated_app_event(fact, names, words)
+            encode_app_event(fact, names, words)
         }
         Fact::RouterFollows { pod, app } => put(&[names.pod(pod).0, names.app(app).0]),
         Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => put(&[fault.index() as u64]),

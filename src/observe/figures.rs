@@ -10,7 +10,7 @@ use super::identities::StatefulIdentities;
 use super::probed::ProbeResults;
 use super::removals::FaultInducedPodRemovals;
 use super::{ConditionTimer, ObservedEvent};
-use crate::base::vec_growth::push_growing_in_large_steps;
+use crate::base::vec_growth::push_grow_fast;
 use crate::base::{IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
 use crate::world::messages::{Fact, LossCause, StepPhase, UpgradeUnit};
@@ -276,7 +276,7 @@ impl RunStatistics {
                 self.record_upgrade_progress(heard.at);
                 self.steps_in_progress.push((unit, self.steps.len()));
                 let step = StepSpan { actor, unit, phase, start: heard.at, end: None };
-                push_growing_in_large_steps(&mut self.steps, step);
+                push_grow_fast(&mut self.steps, step);
             }
             Fact::StepEnded { actor, unit, phase } => self.on_step_ended(actor, unit, phase, heard.at),
             Fact::RolloutStalled { app } => self.stalled.push((app, first)),
@@ -300,9 +300,7 @@ impl RunStatistics {
                 self.record_upgrade_progress(heard.at);
             }
             Fact::PlanEnded { .. } => self.record_upgrade_progress(heard.at),
-            Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } => {
-                self.replicated_apps.record_quorum_or_leader_event(heard)
-            }
+            Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } => self.replicated_apps.record(heard),
             Fact::OperatorDeletes { .. } => {
                 self.pod_removals.last_operator_deletion_event = Some(heard.event);
                 self.record_upgrade_progress(heard.at);
@@ -409,7 +407,7 @@ impl RunStatistics {
         }
         let healthy = |apps: &[AppId]| {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>()
-                + self.pod_removals.count_pod_failures_just_before_eviction(apps, occurrence)
+                + self.pod_removals.failures_just_before(apps, occurrence)
         };
         let build_index = || Arc::new(pdb_indices_by_workload(self.apps.len(), demands));
         let all = self.pdb_requirements_by_app.get_or_insert_with(build_index);

@@ -157,10 +157,10 @@ impl WorkloadImpactTracker {
             }
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => {
                 self.refused_evictions.remove(&pod);
-                self.record_pdb_breach_or_downtime(state.store.pods().app(pod), trace_event, state.statistics);
+                self.record_disruption(state.store.pods().app(pod), trace_event, state.statistics);
             }
             Fact::PodReady { pod, ready: false } => {
-                self.record_pdb_breach_or_downtime(state.store.pods().app(pod), trace_event, state.statistics);
+                self.record_disruption(state.store.pods().app(pod), trace_event, state.statistics);
             }
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
@@ -240,7 +240,7 @@ impl WorkloadImpactTracker {
     }
 
     /// Records a PDB violation or the workload's downtime, if the event caused one.
-    fn record_pdb_breach_or_downtime(&mut self, app: AppId, trace_event: &ObservedEvent, figures: &RunStatistics) {
+    fn record_disruption(&mut self, app: AppId, trace_event: &ObservedEvent, figures: &RunStatistics) {
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;
             self.workloads.entry(app).or_default().pdb_violation.get_or_insert(*trace_event);

@@ -193,7 +193,7 @@ impl SelfChecks {
             Fact::PodGone { pod } => {
                 self.check_not_deleted(pod, "removed")?;
                 self.pod_history_mut(pod).add(PodLifecycleFlags::OBJECT_REMOVED);
-                self.forget_sigterm_time_if_pod_gone(pod);
+                self.prune_sigterm_time(pod);
             }
             Fact::PodTerminating { pod } => {
                 self.sigterms.insert(pod, heard.at);
@@ -205,7 +205,7 @@ impl SelfChecks {
             Fact::PodExited { pod } => self.on_container_exit(pod),
             Fact::Evicted { pod } => check_eviction(pod, store)?,
             Fact::MachineLaunched { node } => self.unregistered_nodes.push(node),
-            Fact::NodeRegistered { node, .. } => self.check_node_registers_not_ready(node, store)?,
+            Fact::NodeRegistered { node, .. } => self.check_registration(node, store)?,
             Fact::RequestsLost { group, count, .. } => {
                 let groups = self.lost_requests_by_group.len().max(group.index() + 1);
                 self.lost_requests_by_group.resize(groups, 0);
@@ -270,11 +270,11 @@ impl SelfChecks {
 
     fn on_container_exit(&mut self, pod: PodId) {
         self.pod_history_mut(pod).add(PodLifecycleFlags::EXITED);
-        self.forget_sigterm_time_if_pod_gone(pod);
+        self.prune_sigterm_time(pod);
     }
 
     /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
-    fn forget_sigterm_time_if_pod_gone(&mut self, pod: PodId) {
+    fn prune_sigterm_time(&mut self, pod: PodId) {
         let past = *self.pod_history_mut(pod);
         if past.has(PodLifecycleFlags::OBJECT_REMOVED) && past.has(PodLifecycleFlags::EXITED) {
             self.sigterms.remove(&pod);
@@ -282,7 +282,7 @@ impl SelfChecks {
     }
 
     /// Checks that a launched node is not Ready when it registers.
-    fn check_node_registers_not_ready(&mut self, node: NodeId, store: &Store) -> Result<(), SelfCheckFailure> {
+    fn check_registration(&mut self, node: NodeId, store: &Store) -> Result<(), SelfCheckFailure> {
         let Some(index) = self.unregistered_nodes.iter().position(|launched| *launched == node) else { return Ok(()) };
         self.unregistered_nodes.swap_remove(index);
         match store.nodes().now(node).ready {

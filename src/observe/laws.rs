@@ -179,7 +179,7 @@ pub static CATALOG: &[BuiltinInvariant] = &[
             &["rollproof's choice: the time at risk of dropping requests is checked so that the verdict does not \
                  depend on when requests happen to arrive"],
         ),
-        judge: check_time_at_risk_of_request_loss,
+        judge: check_time_at_risk,
         shows: |fact| matches!(fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }),
     },
     BuiltinInvariant {
@@ -217,7 +217,7 @@ pub static CATALOG: &[BuiltinInvariant] = &[
             &["rollproof's choice: API downtime has no default limit, because the acceptable amount is for the \
                  cluster operator to decide"],
         ),
-        judge: check_api_outage_or_degradation,
+        judge: check_api,
         shows: |fact| matches!(*fact, Fact::ApiServes { answering: n, in_rotation } if n == 0 || n < in_rotation),
     },
     BuiltinInvariant {
@@ -242,7 +242,7 @@ pub static CATALOG: &[BuiltinInvariant] = &[
              running.",
             &["Kubernetes documentation, \"Force Delete StatefulSet Pods\""],
         ),
-        judge: check_stateful_pod_identity,
+        judge: check_pod_identity,
         shows: |fact| matches!(fact, Fact::PodStarted { .. } | Fact::PodRestarted { .. }),
     },
     BuiltinInvariant {
@@ -295,7 +295,7 @@ pub fn can_violate(name: &str, fact: &Fact) -> bool {
 }
 
 /// The time reported for an invariant violation whose first occurrence was not recorded: the start of the run.
-const FALLBACK_VIOLATION_TIME_AT_RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
+const RUN_START: Occurrence = Occurrence { at: Time::ZERO, event: 0 };
 
 fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let quorum = &evidence.figures.quorum;
@@ -335,9 +335,9 @@ pub(crate) fn check_app_quorum(
     Some(InvariantViolation { first: Occurrence { at: state.trace_event.at, event: state.trace_event.event }, message })
 }
 
-fn check_time_at_risk_of_request_loss(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
+fn check_time_at_risk(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
-    let first = evidence.figures.first_exposed.unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
+    let first = evidence.figures.first_exposed.unwrap_or(RUN_START);
     let duration = match evidence.exposed < Span::millis(1) {
         true => "less than 1 ms".to_owned(),
         false => format!("{:.3} s", evidence.exposed.as_secs_f64()),
@@ -349,12 +349,12 @@ fn check_time_at_risk_of_request_loss(evidence: &RunEvidence<'_>, objective: &Ob
 fn check_lost_requests(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     objective.max_lost.filter(|most| evidence.lost > *most)?;
     let earliest = evidence.figures.first_lost.iter().flatten().min_by_key(|first| first.at);
-    let first = earliest.copied().unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
+    let first = earliest.copied().unwrap_or(RUN_START);
     Some(InvariantViolation { first, message: format!("{} requests were lost", evidence.lost) })
 }
 
 /// Reports an API outage or, if there is none, a degraded API.
-fn check_api_outage_or_degradation(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
+fn check_api(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     check_api_outage(evidence, objective).or_else(|| check_api_degraded(evidence, objective))
 }
 
@@ -370,7 +370,7 @@ fn check_api_outage(evidence: &RunEvidence<'_>, objective: &Objective) -> Option
 fn check_api_degraded(evidence: &RunEvidence<'_>, objective: &Objective) -> Option<InvariantViolation> {
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
-    let first = evidence.figures.first_degraded.unwrap_or(FALLBACK_VIOLATION_TIME_AT_RUN_START);
+    let first = evidence.figures.first_degraded.unwrap_or(RUN_START);
     let seconds = degraded.as_secs_f64();
     let message =
         format!("some Kubernetes API requests could fail for {seconds:.1} s in total; max_api_degraded allows {most}");
@@ -393,7 +393,7 @@ fn check_pdbs(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViol
     Some(InvariantViolation { first, message })
 }
 
-fn check_stateful_pod_identity(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
+fn check_pod_identity(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let identities = &evidence.figures.identities;
     let (app, ordinal, first) = identities.twice?;
     let (name, times) = (&evidence.spec.apps[app].name, format_occurrence_count(identities.times));

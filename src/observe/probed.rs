@@ -9,7 +9,7 @@ use crate::world::ids::{MasterId, ProbeId};
 pub use self::{ProbeResults as Probed, ProbeSeries as Series};
 
 /// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.
-const SLOW_PROBE_REQUEST_LATENCY_THRESHOLD: Span = Span::millis(500);
+const SLOW_THRESHOLD: Span = Span::millis(500);
 
 /// The results of one synthetic probe against one target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl ProbeResults {
 impl ProbeSeries {
     fn record_probe_success(&mut self, sent: Time, took: Span) {
         self.ok += 1;
-        self.slow += u64::from(took > SLOW_PROBE_REQUEST_LATENCY_THRESHOLD);
+        self.slow += u64::from(took > SLOW_THRESHOLD);
         self.slowest = self.slowest.max(took);
         let at = sent + took;
         let Some(last) = self.last_success_at.replace(at) else { return };

@@ -13,9 +13,9 @@ use crate::world::tables::ClientKind;
 /// An outage of a component such as kube-controller-manager is blamed for dropped requests only if it covers more than
 /// 1/N of the period in which they could be dropped, where N is this value. For example, when a lost node goes
 /// unnoticed for 100 s, a 17 s leader change is blamed, but a brief reconnection is not.
-const MAX_LOSS_TO_BLAMED_OUTAGE_DURATION_RATIO: u64 = 10;
+const MAX_LOSS_TO_OUTAGE_RATIO: u64 = 10;
 /// Two periods at risk of dropping requests count as equally long if they differ by no more than this.
-const REQUEST_LOSS_DURATION_TIE_TOLERANCE: Span = Span::millis(1);
+const TIE_TOLERANCE: Span = Span::millis(1);
 
 /// The period between two trace events. `end_event_index` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,15 +69,15 @@ impl EndpointPropagationOutage {
     /// Finds the kubelet, proxy or kube-controller-manager outage that prolonged the run's longest period at risk of
     /// dropping requests. `None` if no outage covers more than a tenth of that period.
     pub(crate) fn find_in(trace: &Trace) -> Option<EndpointPropagationOutage> {
-        let (pod, exposure) = longest_request_loss_window(trace)?;
+        let (pod, exposure) = longest_loss_window(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
-        let all = pair_into_periods(trace, |fact| component_outage_start_or_end(fact, host));
+        let all = pair_into_periods(trace, |fact| outage_boundary(fact, host));
         let outages = all.into_iter().filter_map(|(component, outage)| {
             let (back, overlap) = (outage.end_event_index?, outage.overlap(exposure, trace));
             let was_awaited = exposure.end_event_index.is_none_or(|end| back < end);
             // A component on the pod's own node fails together with the pod. Blame its outage only if requests
             // could still be dropped when it recovered.
-            let is_to_blame = overlap * MAX_LOSS_TO_BLAMED_OUTAGE_DURATION_RATIO > exposure.duration(trace)
+            let is_to_blame = overlap * MAX_LOSS_TO_OUTAGE_RATIO > exposure.duration(trace)
                 && (was_awaited || !component.runs_on_node(host));
             is_to_blame.then_some(((was_awaited, overlap), outage))
         });
@@ -88,21 +88,20 @@ impl EndpointPropagationOutage {
 
 /// Returns the longest period in which requests could be dropped, and the pod responsible. Stale conntrack entries can
 /// repeat such a period, so among periods of nearly equal length the earliest is returned.
-pub(crate) fn longest_request_loss_window(trace: &Trace) -> Option<(Option<PodId>, TracePeriod)> {
+pub(crate) fn longest_loss_window(trace: &Trace) -> Option<(Option<PodId>, TracePeriod)> {
     let all = pair_into_periods(trace, |fact| match *fact {
         Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
         Fact::ExposureEnded { group, pod, loss } => Some(((group, pod, loss), false)),
         _ => None,
     });
     let longest = all.iter().map(|(_, period)| period.duration(trace)).max()?;
-    let nearly_equal =
-        all.into_iter().filter(|(_, period)| period.duration(trace) + REQUEST_LOSS_DURATION_TIE_TOLERANCE >= longest);
+    let nearly_equal = all.into_iter().filter(|(_, period)| period.duration(trace) + TIE_TOLERANCE >= longest);
     nearly_equal.min_by_key(|(_, period)| period.start_event_index).map(|((_, pod, _), period)| (pod, period))
 }
 
 /// If the event starts or ends an outage of a component that propagates endpoint changes, returns that component and
 /// `true` for a start. The components are the kubelet of node `host`, kube-controller-manager and all proxies.
-fn component_outage_start_or_end(fact: &Fact, host: Option<NodeId>) -> Option<(EndpointPropagationComponent, bool)> {
+fn outage_boundary(fact: &Fact, host: Option<NodeId>) -> Option<(EndpointPropagationComponent, bool)> {
     use EndpointPropagationComponent::{Client, ControllerManager};
     match *fact {
         Fact::ClientServed { client, served } => {

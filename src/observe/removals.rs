@@ -44,7 +44,7 @@ impl FaultInducedPodRemovals {
 
     /// Returns how many pods of `apps` failed so shortly before an eviction that the PDB's status could not show it
     /// yet. Zero if the event `eviction` is not an eviction.
-    pub(super) fn count_pod_failures_just_before_eviction(&self, apps: &[AppId], eviction: Occurrence) -> u32 {
+    pub(super) fn failures_just_before(&self, apps: &[AppId], eviction: Occurrence) -> u32 {
         let races =
             |(app, at): &&(AppId, Time)| apps.contains(app) && eviction.at.since(*at) <= MAX_PDB_STATUS_UPDATE_DELAY;
         let is_eviction = self.last_eviction_event == Some(eviction.event);

@@ -238,7 +238,7 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
 }
 
 /// Describes a trace event about a pod, node, control-plane process, request, launch, API client or operator.
-fn describe_event_of_any_component(fact: &Fact, names: &DisplayNames) -> Option<String> {
+fn describe_component_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
         .or_else(|| describe_control_plane_event(fact))
@@ -250,7 +250,7 @@ fn describe_event_of_any_component(fact: &Fact, names: &DisplayNames) -> Option<
 
 /// Describes a trace event in one sentence.
 pub fn fact(fact: &Fact, names: &DisplayNames) -> String {
-    if let Some(words) = describe_event_of_any_component(fact, names) {
+    if let Some(words) = describe_component_event(fact, names) {
         return words;
     }
     let (pod_name, node_name) = (|pod| pod_name(names, pod), |node| node_name(names, node));

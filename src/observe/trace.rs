@@ -34,14 +34,14 @@ pub struct DisplayNames {
 
 impl DisplayNames {
     /// The name of a client group. The public functions that take only a [`Trace`] have no other way to learn a group's
-    /// workloads, so [`Self::backend_and_proxy_workloads`] must be able to reverse this. All parts are DNS labels.
+    /// workloads, so [`Self::serving_workloads`] must be able to reverse this. All parts are DNS labels.
     pub(crate) fn group_name(backend: &str, group: &str, proxy: Option<&str>) -> String {
         proxy.map_or_else(|| format!("{backend}/{group}"), |proxy| format!("{backend}/{group} via {proxy}"))
     }
 
     /// Returns the workload that answers a client group's requests, and the workload that the clients connect to (such
     /// as an ingress controller).
-    pub(super) fn backend_and_proxy_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
+    pub(super) fn serving_workloads(&self, group: GroupId) -> Option<[AppId; 2]> {
         let (backend, rest) = self.groups.get(group)?.split_once('/')?;
         let entry = rest.split_once(" via ").map_or(backend, |(_, entry)| entry);
         let find = |name: &str| self.apps.entries().find(|(_, known)| *known == name).map(|(app, _)| app);
@@ -103,7 +103,7 @@ mod tests {
         let apps = ["ingress", "web"].map(str::to_owned);
         let names =
             DisplayNames { apps: IdVec::from_iter(apps), groups: IdVec::from_iter(groups), ..Default::default() };
-        assert_eq!(names.backend_and_proxy_workloads(GroupId(0)), Some([AppId(1), AppId(1)]));
-        assert_eq!(names.backend_and_proxy_workloads(GroupId(1)), Some([AppId(1), AppId(0)]));
+        assert_eq!(names.serving_workloads(GroupId(0)), Some([AppId(1), AppId(1)]));
+        assert_eq!(names.serving_workloads(GroupId(1)), Some([AppId(1), AppId(0)]));
     }
 }

@@ -85,7 +85,7 @@ impl ProveOptions {
 
     /// A copy of these options for a helper search, such as one that tests a fix. It injects one fault per run, skips
     /// the static checks and ignores `faults_per_hour`.
-    pub(super) fn with_single_fault_and_no_static_checks(&self) -> ProveOptions {
+    pub(super) fn for_helper_search(&self) -> ProveOptions {
         ProveOptions { faults: 1, statics: false, faults_per_hour: None, ..self.clone() }
     }
 }

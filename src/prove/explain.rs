@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
 use crate::base::{Collect, DynSort};
-use crate::observe::propagation_outage::{EndpointPropagationOutage, longest_request_loss_window};
+use crate::observe::propagation_outage::{EndpointPropagationOutage, longest_loss_window};
 use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
 use crate::sim::FinishedRun;
@@ -50,12 +50,12 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
         return chain_to_first_violation(finished, reason);
     };
     // Explain the longest period at risk of dropping requests. The first one often lasts under a millisecond.
-    let mut steps = match longest_request_loss_window(trace) {
+    let mut steps = match longest_loss_window(trace) {
         Some((_, period)) => causal_chain(trace, period.start_event_index),
         None => chain_to_first_violation(finished, reason),
     };
     if let Some(outage) = EndpointPropagationOutage::find_in(trace) {
-        steps.extend(explain_longest_period_at_risk(trace, outage));
+        steps.extend(explain_prolonged_risk(trace, outage));
     }
     steps
 }
@@ -107,7 +107,7 @@ fn causal_chain_step(trace: &Trace, record_index: usize, depth: usize) -> Causal
 
 /// Explains a period at risk of dropping requests that an outage prolonged. Names the component that could not pass on
 /// pod status updates, why it was down, and when the outage and the risk ended.
-fn explain_longest_period_at_risk(trace: &Trace, found: EndpointPropagationOutage) -> Vec<CausalStep> {
+fn explain_prolonged_risk(trace: &Trace, found: EndpointPropagationOutage) -> Vec<CausalStep> {
     let EndpointPropagationOutage { risk_period, outage_period } = found;
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",

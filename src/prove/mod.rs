@@ -54,7 +54,7 @@ pub(crate) use explore::screening::SampleFaultsBeforeFullSearch;
 pub use options::{
     InjectionCoverage, InjectionCoverage as Reach, SearchOptions, SearchOptions as Manner, Shard, Shard as Part,
 };
-pub(crate) use proof::search::prove_with_optional_fault_sample;
+pub(crate) use proof::search::prove_screened;
 pub use proof::search::{prove, prove_within};
 pub use report::Proof;
 pub use runs::batch::{ExecOptions, ExecOptions as Work, Journal, NoJournal, SearchFailure, SearchFailure as Failed};

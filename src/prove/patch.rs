@@ -51,9 +51,9 @@ use serde::Serialize;
 pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
 use super::options::ENUMERATED_SEED;
-use super::remedies::change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER;
+use super::remedies::change::CUSTOM_RESOURCE_FIELD;
 use super::review::{self, AssumptionReview};
-use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure, catch_run_failure};
 use super::runs::cases::Cases;
 use crate::base::{Collect, DynSort};
 use crate::config::Setting;
@@ -169,7 +169,7 @@ impl Patch {
     /// change's key, such as `app.web.replicas`, using the name in the manifests. If the files cannot be imported, all
     /// changes are manual.
     #[cfg(feature = "cli")]
-    pub(crate) fn from_advice_using_manifest_names(
+    pub(crate) fn with_paths(
         advice: &Advice,
         files: &InputFiles,
         version: crate::base::Version,
@@ -308,14 +308,14 @@ fn review_notes(draft: &PlannedPatches) -> Vec<Note> {
 fn to_setting_change_request(path: String, change: &AdvisedChange) -> SettingChangeRequest {
     // An operator would undo a patch of the objects that it manages. Give such a change an empty path, which matches no
     // field and so becomes a manual change.
-    let path = if change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER { String::new() } else { path };
+    let path = if change.field == CUSTOM_RESOURCE_FIELD { String::new() } else { path };
     SettingChangeRequest { path, value: value_of(&change.value) }
 }
 
 /// Returns the instruction for the user to edit an operator's custom resource or webhook by hand. `None` if the change
 /// concerns neither.
 fn operator_edit_instruction(change: &AdvisedChange, advice: &Advice) -> Option<String> {
-    let is_operators = change.field == CUSTOM_RESOURCE_FIELD_PLACEHOLDER || change.path.starts_with("webhook.");
+    let is_operators = change.field == CUSTOM_RESOURCE_FIELD || change.path.starts_with("webhook.");
     let fix = advice.fixes.iter().find(|fix| is_operators && fix.paths.contains(&change.path))?;
     Some(format!("{}: configure {}.", fix.finding.object, fix.finding.fix))
 }
@@ -406,7 +406,7 @@ impl PatchTrial {
         let (stop, over) = (runner.stop_flag(), runner.is_out_of_time_callback());
         runner.report_progress("testing the patched manifests", 0, seeds);
 
-        let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
+        let review = catch_enumerated_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
         let baseline = review.scenario_to_simulate(scenario);
         let cases = Cases::new(&baseline);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {

@@ -27,10 +27,7 @@ impl TargetedFault {
 
     /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
     /// nothing about the upgrade.
-    pub(in crate::prove) fn all_combinations_sparing_load_generators(
-        kinds: &[&'static FaultEntry],
-        spec: &Spec,
-    ) -> Vec<TargetedFault> {
+    pub(in crate::prove) fn sparing_clients(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
         let is_instrument = |fault: &TargetedFault| match fault.target {
             FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => spec.only_hosts_clients(pool),
             _ => false,
@@ -40,7 +37,7 @@ impl TargetedFault {
 
     /// The fault targets that are interchangeable with `target`: all workers, all control-plane nodes, or the
     /// workload's pods.
-    pub(in crate::prove) fn interchangeable_fault_targets(
+    pub(in crate::prove) fn interchangeable_targets(
         kind: &'static FaultEntry,
         target: FaultTarget,
         spec: &Spec,
@@ -51,7 +48,7 @@ impl TargetedFault {
             (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = TargetedFault::all_combinations_sparing_load_generators(&[kind], spec);
+        let all = TargetedFault::sparing_clients(&[kind], spec);
         let alike = all.iter().map(|fault| fault.target).filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }

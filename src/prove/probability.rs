@@ -3,14 +3,11 @@
 
 use serde::{Serialize, Serializer};
 
-pub(super) fn serialize_probability_as_f32<S: Serializer>(probability: &f64, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize_f32<S: Serializer>(probability: &f64, serializer: S) -> Result<S::Ok, S::Error> {
     (*probability as f32).serialize(serializer)
 }
 
-pub(super) fn serialize_optional_probability_as_f32<S: Serializer>(
-    probability: &Option<f64>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize_optional<S: Serializer>(probability: &Option<f64>, serializer: S) -> Result<S::Ok, S::Error> {
     probability.map(|probability| probability as f32).serialize(serializer)
 }
 
@@ -18,7 +15,7 @@ pub(super) fn serialize_interval_as_f32<S: Serializer>(interval: &[f64; 2], seri
     interval.map(|limit| limit as f32).serialize(serializer)
 }
 
-pub(super) fn serialize_optional_interval_as_f32<S: Serializer>(
+pub(super) fn serialize_optional_interval<S: Serializer>(
     interval: &Option<[f64; 2]>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

@@ -14,19 +14,19 @@ pub(super) const RISK_WINDOWS_PROGRESS_LABEL: &str = "measuring vulnerable windo
 /// The progress message while suggested fixes for the problems that injected faults caused are simulated.
 pub(super) const FIX_TEST_PROGRESS_LABEL: &str = "testing fixes";
 
-const RANDOM_RUNS_PROGRESS_LABEL_PREFIX: &str = "random runs";
+const RANDOM_RUNS_PREFIX: &str = "random runs";
 
 /// The progress label while random seeds are simulated with this many random faults.
 pub(super) fn sampling_progress_label(fault_count: u32) -> String {
     match fault_count {
-        0 => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} without faults"),
-        1 => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} with 1 fault"),
-        _ => format!("{RANDOM_RUNS_PROGRESS_LABEL_PREFIX} with {fault_count} faults"),
+        0 => format!("{RANDOM_RUNS_PREFIX} without faults"),
+        1 => format!("{RANDOM_RUNS_PREFIX} with 1 fault"),
+        _ => format!("{RANDOM_RUNS_PREFIX} with {fault_count} faults"),
     }
 }
 
 /// Whether the progress message `stage` belongs to a stage that simulates random seeds. Such a stage may finish before
 /// it reaches the total number of runs that it reported.
 pub fn is_sampling(stage: &str) -> bool {
-    stage.starts_with(RANDOM_RUNS_PROGRESS_LABEL_PREFIX)
+    stage.starts_with(RANDOM_RUNS_PREFIX)
 }

@@ -34,9 +34,9 @@ pub use self::{
 
 /// The most intermediate steps towards a rare event (such as 2, 1 and 0 Ready pods) at which runs are cloned. More
 /// steps cost more runs than they save.
-const MAX_MULTILEVEL_SPLITTING_THRESHOLDS: u32 = 12;
+const MAX_SPLITTING_LEVELS: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
-const STRATIFIED_SAMPLING_MAX_EXPECTED_FAULTS: f64 = 1.0;
+const MAX_STRATIFIED_FAULTS: f64 = 1.0;
 /// The highest number of faults per upgrade that is sampled. Higher numbers have a probability below 1e-14.
 const MAX_FAULTS_PER_SAMPLED_UPGRADE: u32 = 16;
 /// Sampling stops at `k` faults once more than `k` faults are less likely than this fraction of the estimate's upper
@@ -114,7 +114,7 @@ impl RareEvent {
     }
 
     /// How far a healthy cluster is from the rare event: the number of etcd members or pods that must fail.
-    fn failures_to_trigger_from_healthy_state(self, scenario: &Scenario) -> u32 {
+    fn healthy_distance(self, scenario: &Scenario) -> u32 {
         match self {
             // The number of etcd members that must fail for quorum to be lost.
             RareEvent::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
@@ -123,7 +123,7 @@ impl RareEvent {
     }
 
     /// The closest that the run has come to the rare event so far, as the number of further failures needed.
-    fn fewest_failures_from_triggering_so_far(self, run: &Simulation) -> u32 {
+    fn closest_distance(self, run: &Simulation) -> u32 {
         match self {
             RareEvent::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
             RareEvent::ReadyPods(app) => run.fewest_ready(app),
@@ -156,7 +156,7 @@ pub struct RareProbability {
     /// A description of the rare event, such as `etcd loses quorum`.
     pub of: String,
     /// The probability that the event occurs before the upgrade ends or the simulated time limit is reached.
-    #[serde(serialize_with = "probability::serialize_probability_as_f32")]
+    #[serde(serialize_with = "probability::serialize_f32")]
     pub probability: f64,
     /// The approximate confidence interval of the probability.
     #[serde(serialize_with = "probability::serialize_interval_as_f32")]
@@ -168,7 +168,7 @@ pub struct RareProbability {
     /// The runs behind the estimate, grouped by number of faults or by step towards the event (see [`Estimator`]).
     pub levels: Vec<LevelFigures>,
     /// The highest acceptable probability of the rare event, if one was given.
-    #[serde(serialize_with = "probability::serialize_optional_probability_as_f32")]
+    #[serde(serialize_with = "probability::serialize_optional")]
     pub bound: Option<f64>,
     /// Whether the rare event's probability is below `bound`. Without a bound, `holds` if there is an estimate.
     pub verdict: Verdict,
@@ -227,7 +227,7 @@ impl RareProcess for MultilevelSplittingModel<'_> {
         }
         let (near, seed) = (self.level_thresholds[level - 1], state.seed());
         let reached = catch_run_failure(seed, Vec::new, || {
-            state.reach(self.scenario, |run| self.distance_metric.fewest_failures_from_triggering_so_far(run) <= near)
+            state.reach(self.scenario, |run| self.distance_metric.closest_distance(run) <= near)
         })?;
         reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
@@ -261,9 +261,9 @@ pub fn estimate(
 ) -> Result<RareEstimate, SearchFailure> {
     let runner = BatchRunner::new(exec)?;
     let rates = RandomFaultArrivalModel::for_scenario(scenario, &runner)?;
-    let (estimator, figures) = match rates.expected_faults() <= STRATIFIED_SAMPLING_MAX_EXPECTED_FAULTS {
+    let (estimator, figures) = match rates.expected_faults() <= MAX_STRATIFIED_FAULTS {
         true => (Estimator::ByFaultCount, estimate_by_fault_count(&rates, options, &runner)?),
-        false => (Estimator::Splitting, estimate_by_multilevel_splitting(scenario, options, &runner)?),
+        false => (Estimator::Splitting, estimate_by_splitting(scenario, options, &runner)?),
     };
     Ok(RareEstimate { found: build_rare_event_result(scenario, options, figures), estimator })
 }
@@ -306,12 +306,7 @@ impl<'a> RandomFaultArrivalModel<'a> {
     }
 
     /// Simulates one seed with exactly `fault_count` randomly timed faults, and returns whether the rare event occurs.
-    fn simulate_and_check_for_rare_event(
-        &self,
-        rare_event: RareEvent,
-        fault_count: u32,
-        seed: u64,
-    ) -> Result<bool, SearchFailure> {
+    fn event_occurs(&self, rare_event: RareEvent, fault_count: u32, seed: u64) -> Result<bool, SearchFailure> {
         let arrival = |ordinal: u32| {
             let mut draw = Draws::new(seed, 1).at(0, Name::new("arrival").part(fault_count.into()), ordinal.into());
             let mut pick = draw.unit() * self.expected_faults();
@@ -326,7 +321,7 @@ impl<'a> RandomFaultArrivalModel<'a> {
         let reached = catch_run_failure(seed, Vec::new, || {
             let mut run = Simulation::new(self.scenario, seed, false)?;
             run.set_fixed_injection_times(PredeterminedFaultInjectionTimes { until: Time::ZERO + self.period, times });
-            run.reach(self.scenario, |run| rare_event.fewest_failures_from_triggering_so_far(run) == 0)
+            run.reach(self.scenario, |run| rare_event.closest_distance(run) == 0)
         })?;
         reached.ok_or(SearchFailure::Limit { events: self.scenario.limits.events, seed })
     }
@@ -352,7 +347,7 @@ fn estimate_by_fault_count(
             let seeds = (from + 1..=runs.min(from + RUNS_PER_BATCH)).collect_vec();
             let one = |seed: &u64| match stop.load(Ordering::Relaxed) {
                 true => Err(SearchFailure::Stopped),
-                false => rates.simulate_and_check_for_rare_event(options.distance, faults, *seed),
+                false => rates.event_occurs(options.distance, faults, *seed),
             };
             for occurs in runner.map_parallel(&seeds, one) {
                 reached += u64::from(occurs?);
@@ -379,14 +374,13 @@ fn estimate_by_fault_count(
     Ok(figures)
 }
 
-fn estimate_by_multilevel_splitting(
+fn estimate_by_splitting(
     scenario: &Scenario,
     options: &RareEventOptions,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<RareEventProbability, SearchFailure> {
     let (distance_metric, stop) = (options.distance, runner.stop_flag());
-    let level_thresholds =
-        multilevel_splitting_thresholds(distance_metric.failures_to_trigger_from_healthy_state(scenario));
+    let level_thresholds = splitting_thresholds(distance_metric.healthy_distance(scenario));
     let model = MultilevelSplittingModel { scenario, distance_metric, level_thresholds, stop };
     let seeds = (1..=options.replicates).collect_vec();
     let mut replicates: Vec<Replicate> = Vec::new();
@@ -412,8 +406,8 @@ fn estimate_by_multilevel_splitting(
 
 /// The thresholds for multilevel splitting, as distances from the rare event. They descend from just below
 /// `healthy_distance` to 0.
-fn multilevel_splitting_thresholds(healthy_distance: u32) -> Vec<u32> {
-    let count = healthy_distance.min(MAX_MULTILEVEL_SPLITTING_THRESHOLDS);
+fn splitting_thresholds(healthy_distance: u32) -> Vec<u32> {
+    let count = healthy_distance.min(MAX_SPLITTING_LEVELS);
     (1..=count).map(|level| healthy_distance - healthy_distance * level / count.max(1)).collect_vec()
 }
 
@@ -452,10 +446,10 @@ mod tests {
 
     #[test]
     fn multilevel_splitting_thresholds_descend_to_zero_in_at_most_twelve_steps() {
-        assert_eq!(multilevel_splitting_thresholds(2), [1, 0]);
-        assert_eq!(multilevel_splitting_thresholds(4), [3, 2, 1, 0]);
-        let many = multilevel_splitting_thresholds(100);
+        assert_eq!(splitting_thresholds(2), [1, 0]);
+        assert_eq!(splitting_thresholds(4), [3, 2, 1, 0]);
+        let many = splitting_thresholds(100);
         assert_eq!((many.len(), many[0], many[11]), (12, 92, 0));
-        assert!(multilevel_splitting_thresholds(0).is_empty());
+        assert!(splitting_thresholds(0).is_empty());
     }
 }

@@ -116,7 +116,7 @@ pub struct Proof {
     pub over_after: Option<u64>,
     /// The name and totals of each batch of simulation runs, in order, for the proof certificate. The JSON output has
     /// only a summary of them: see [`ShortcutChecks`](super::shortcuts::ShortcutChecks).
-    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_pruning_cross_check_summary")]
+    #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_checks")]
     pub batches: Vec<(String, RunTotals)>,
     /// The flaws and residual risks of each batch that found some, for a proof certificate.
     #[serde(skip)]
@@ -194,7 +194,7 @@ pub struct NoUpgradeComparison {
 impl NoUpgradeComparison {
     /// Compares each combination of fault kinds in `stages` with and without the upgrade. The combination to which the
     /// upgrade adds the most time at risk of dropping requests comes first.
-    pub(super) fn per_fault_combination_worst_first(stages: &[ProofStage]) -> Vec<NoUpgradeComparison> {
+    pub(super) fn per_combination(stages: &[ProofStage]) -> Vec<NoUpgradeComparison> {
         let mut kinds: BTreeMap<&String, FaultTimeAtRisk> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
             kinds.entry(faults).or_default().merge_keeping_worst(*ordinary);
@@ -296,7 +296,7 @@ impl ProofStage {
 
     /// Builds a search stage from runs that each had one randomly timed fault. Used only if some of these runs failed
     /// although all other runs with one fault passed.
-    pub(super) fn from_runs_with_one_randomly_timed_fault(run_totals: RunTotals, aimed: u64) -> ProofStage {
+    pub(super) fn randomly_timed(run_totals: RunTotals, aimed: u64) -> ProofStage {
         let found = SamplingResult { faults: 1, tally: run_totals, decision: None };
         ProofStage { rate: None, ..ProofStage::sampled(found, aimed, 0.5) }
     }

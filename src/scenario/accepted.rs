@@ -150,7 +150,7 @@ pub(super) fn always_blocks(spec: &Spec, drain: Option<&DrainSettings>, app: App
 }
 
 /// Removes the drain blockers, such as PodDisruptionBudgets, of each workload that `accept` lists as `blocks:NAME`.
-pub(super) fn remove_accepted_drain_blockers(accepted: &AcceptedFindings, spec: &mut Spec, ext: &mut SpecExtension) {
+pub(super) fn remove_accepted_blockers(accepted: &AcceptedFindings, spec: &mut Spec, ext: &mut SpecExtension) {
     let blockers = accepted.iter().filter(|(_, severity)| *severity == Severity::Blocks);
     let blockers = blockers.map(|(app, _)| *app).collect_set();
     if !blockers.is_empty() {

@@ -159,7 +159,7 @@ impl AssumedValueKind {
 
     /// Returns the tables of `root` that can hold this kind of guessed value: workloads, client groups, node pools or
     /// `[strategy]`. Each comes with the name by which `[assumed]` refers to it.
-    pub(crate) fn toml_tables_for_this_setting(self, root: &mut Table) -> Vec<(String, &mut Table)> {
+    pub(crate) fn subject_tables(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
             Self::Strategy | Self::PoolOrder | Self::ExclusionLabel => {
                 let strategy = root.child_table_mut(STRATEGY_TABLE_KEY);
@@ -218,13 +218,13 @@ fn workload_subtables_mut<'t>(root: &'t mut Table, key: &'static str) -> Vec<(St
 /// `[assumed]` lists the values that were guessed when manifests were imported. This removes those that the user has
 /// set since. A value that is not from the scenario `file`, such as a `--set` override, counts as set even if it equals
 /// the guess. Malformed entries are left for [`read_assumed_values_table`] to report.
-pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<SourceId>) {
+pub(super) fn drop_overridden(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY).cloned() else { return };
     let is_override =
         |value: &Value| matches!((value.place, file), (InputLocation::At(from, _), Some(file)) if from != file);
     for topic in AssumedValueKind::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(Value::as_array_mut) else { continue };
-        let subjects = topic.toml_tables_for_this_setting(root).into_iter().collect_map();
+        let subjects = topic.subject_tables(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
             let Some(entry) = entry.as_table_mut() else { return true };
             let values = topic.scenario_keys().iter().map(|key| entry.get(key).map(printed_value)).collect_vec();
@@ -255,7 +255,7 @@ pub(super) fn drop_assumed_values_set_by_user(root: &mut Table, file: Option<Sou
 /// with another guess, which would otherwise count as stated by the user and scale autoscalers.
 pub(crate) fn keep_rates_assumed(root: &mut Table) {
     let topic = AssumedValueKind::RequestRate;
-    let groups = topic.toml_tables_for_this_setting(root).into_iter();
+    let groups = topic.subject_tables(root).into_iter();
     let rates = groups.filter_map(|(name, group)| Some((name, group.get("rps")?.clone()))).collect_map();
     let Some(assumed) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) else { return };
     for entry in assumed.tables_in_array_mut(topic.id()) {
@@ -292,7 +292,7 @@ pub(super) fn forget_subjects(root: &mut Table, topic: AssumedValueKind, subject
 }
 
 /// Whether `[assumed]` lists the upgrade strategy, which means that it was guessed and not chosen by the user.
-pub(super) fn is_upgrade_strategy_guessed(root: &Table) -> bool {
+pub(super) fn is_strategy_assumed(root: &Table) -> bool {
     root.child_table(ASSUMED_VALUES_TOML_KEY).is_some_and(|assumed| assumed.get(STRATEGY_TABLE_KEY).is_some())
 }
 
@@ -335,7 +335,7 @@ fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) ->
     GuessedSettingValues { topic, values, applies_to }
 }
 
-const fn describe_assumed_value_kind(topic: AssumedValueKind) -> &'static str {
+const fn describe_kind(topic: AssumedValueKind) -> &'static str {
     match topic {
         AssumedValueKind::Strategy => "which tool upgrades the cluster",
         AssumedValueKind::PoolOrder => "whether node pools are upgraded at the same time",
@@ -364,7 +364,7 @@ pub(super) fn assumed_values_json_schema() -> Json {
     let of = "The workloads, client groups or containers (WORKLOAD/NAME), or node pools that have the assumed value.";
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
     let entries = |topic: AssumedValueKind| {
-        let subject = describe_assumed_value_kind(topic);
+        let subject = describe_kind(topic);
         let about = format!("The import assumed {subject}, because the manifests do not specify it.");
         let value = |key: &&'static str| {
             let description = format!("{about} This is the value that it chose for the setting `{key}`.");

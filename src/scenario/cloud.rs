@@ -49,7 +49,7 @@ impl ManagedKubernetesCloud {
     /// names.
     pub(crate) fn from_scenario_toml(root: &Table) -> Option<ManagedKubernetesCloud> {
         let platform = Platform::of(strategy_name(root)?);
-        match platform.provider().or_else(|| read_managed_control_plane_provider(root))? {
+        match platform.provider().or_else(|| read_managed_provider(root))? {
             ManagedProvider::Eks if platform == Platform::EksAuto => Some(ManagedKubernetesCloud::AutoMode),
             ManagedProvider::Eks => Some(ManagedKubernetesCloud::Amazon),
             ManagedProvider::Gke => Some(ManagedKubernetesCloud::Google),
@@ -94,7 +94,7 @@ impl ManagedKubernetesCloud {
 }
 
 /// The provider in `cluster.control_plane.managed`, read early because defaults depend on it.
-fn read_managed_control_plane_provider(root: &Table) -> Option<ManagedProvider> {
+fn read_managed_provider(root: &Table) -> Option<ManagedProvider> {
     let name = root.child_table("cluster")?.child_table("control_plane")?.get(MANAGED_CONTROL_PLANE_KEY)?.as_str()?;
     MANAGED_PROVIDERS_BY_NAME.into_iter().find(|(known, _)| *known == name).map(|(_, provider)| provider)
 }
@@ -118,7 +118,7 @@ pub(super) fn use_cloud_balancers(root: &Table) -> Cow<'_, Table> {
         return Cow::Borrowed(root);
     }
     let mut root = root.clone();
-    for (name, balancer) in AssumedValueKind::LoadBalancer.toml_tables_for_this_setting(&mut root) {
+    for (name, balancer) in AssumedValueKind::LoadBalancer.subject_tables(&mut root) {
         balancer.entries.retain(|(key, _)| key.name != "preset" || !names.contains(&name));
     }
     assumed::forget_subjects(&mut root, AssumedValueKind::LoadBalancer, &names);

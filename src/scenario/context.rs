@@ -35,7 +35,7 @@ pub(super) struct ReadContext<'a> {
 impl ReadContext<'_> {
     /// Records in `presets` that a default, such as the load balancer type, was chosen to match the cloud provider.
     /// Does nothing if the scenario names the preset itself, or if the provider is unknown.
-    pub(crate) fn record_cloud_provider_default_if_used(&mut self, setting_label: &str, preset: &SelectedPreset) {
+    pub(crate) fn record_cloud_default(&mut self, setting_label: &str, preset: &SelectedPreset) {
         if self.cloud.is_some() && preset.is_default() {
             self.presets.insert(format!("`{}` {setting_label}", preset.preset));
         }

@@ -89,7 +89,7 @@ impl Extensions {
     }
 
     /// Reports invalid custom definitions, such as a duplicate name or a default value that does not parse.
-    pub(super) fn report_invalid_strategies_and_faults(&self, problems: &Diagnostics) {
+    pub(super) fn check_definitions(&self, problems: &Diagnostics) {
         let report = |message: String, help: &str| {
             problems.report(Diagnostic::error(code::VALUE, message, InputLocation::Nowhere).help(help));
         };

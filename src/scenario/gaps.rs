@@ -60,24 +60,20 @@ impl Gap {
         parts.next() == Some("denied") || parts.next() == Some(&workload.qualified())
     }
 
-    pub(crate) fn message_with_file_and_line(&self) -> String {
+    pub(crate) fn located_message(&self) -> String {
         self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
     }
 
     pub(crate) fn unsimulated_input_warning(&self) -> String {
-        let (summary, fix) = (self.message_with_file_and_line(), self.fix.trim_end_matches('.'));
+        let (summary, fix) = (self.located_message(), self.fix.trim_end_matches('.'));
         format!("{}. Fix: {fix}. Or accept it with --accept {}", summary.trim_end_matches('.'), self.id)
     }
 }
 
 /// Reads the `[[gap]]` and `[[preflight]]` tables, and marks those that `accept` names.
-pub(super) fn read_unsimulated_input_tables(
-    ctx: &mut ReadContext<'_>,
-    root: &mut Reader<'_>,
-) -> (Vec<Gap>, Vec<PreflightProblem>) {
+pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> (Vec<Gap>, Vec<PreflightProblem>) {
     let accept = ctx.read_and_record(root, ACCEPT);
-    let mut gaps =
-        root.get(GAP).tables().into_iter().map(|table| read_unsimulated_input_table(ctx, table)).collect_vec();
+    let mut gaps = root.get(GAP).tables().into_iter().map(|table| read_gap(ctx, table)).collect_vec();
     let mut problems = preflight::read_preflight_tables(ctx, &root.get(PREFLIGHT));
     let known = acceptable_ids(&gaps, &problems);
     let accepted = accept.items().iter().filter_map(|item| validate_accept_list_id(ctx, item, &known)).collect_vec();
@@ -95,7 +91,7 @@ pub(super) fn acceptable_ids<'a>(gaps: &'a [Gap], problems: &'a [PreflightProble
     gaps.iter().map(|gap| gap.id.as_str()).chain(problems.iter().map(|it| it.id.as_str())).collect_set()
 }
 
-fn read_unsimulated_input_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
+fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     ctx.resolved_toml.write_table_header("[[gap]]");
     let read_text = |key| ctx.read_and_record(&mut reader, key).string().unwrap_or_default().to_owned();
     let [id, message, fix] = [ID, MESSAGE, FIX].map(read_text);

@@ -15,7 +15,7 @@ use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS,
 
 /// The settings of a kOps strategy that are kept when a runbook replaces it. Each is renamed to the key at the same
 /// index in [`KOPS_SPEC_SETTING_KEYS`].
-const KOPS_KEYS_CARRIED_OVER_TO_RUNBOOK: [&str; 2] = ["max_surge", "max_unavailable"];
+const KOPS_RUNBOOK_KEYS: [&str; 2] = ["max_surge", "max_unavailable"];
 
 /// The strategy that is assumed for imported manifests that reveal neither a cloud provider nor an upgrade tool.
 const DEFAULT_IMPORTED_STRATEGY_NAME: &str = "eks-managed";
@@ -23,7 +23,7 @@ const DEFAULT_IMPORTED_STRATEGY_NAME: &str = "eks-managed";
 impl Scenario {
     /// Whether the strategy may be only the import's default, which says nothing about the cluster.
     pub(crate) fn has_default_strategy(&self) -> bool {
-        self.strategy.name() == DEFAULT_IMPORTED_STRATEGY_NAME && assumed::is_upgrade_strategy_guessed(&self.table)
+        self.strategy.name() == DEFAULT_IMPORTED_STRATEGY_NAME && assumed::is_strategy_assumed(&self.table)
     }
 }
 
@@ -31,7 +31,7 @@ const MANAGED_CONTROL_PLANE_KEY_PATH: [&str; 3] = ["cluster", "control_plane", c
 
 /// Puts compared scenario variants on the same cloud provider, by setting `cluster.control_plane.managed` where it is
 /// unset and the strategy works on any cluster. Returns a note for the user about each strategy that this affects.
-pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
+pub(super) fn align_providers(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::strategy_name(root).unwrap_or_default().to_owned();
     let is_portable = |root: &Table| Platform::of(&name(root)) == Platform::Any;
     let provider = |root: &Table| {
@@ -46,7 +46,7 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
     let stays_self_hosted =
         base_provider.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
-    for root in variants.iter_mut().filter(|root| is_portable(root) && !sets_managed_control_plane_key(root)) {
+    for root in variants.iter_mut().filter(|root| is_portable(root) && !has_managed_key(root)) {
         if provider(root).map_or(stays_self_hosted, |provider| provider == common_provider) {
             continue;
         }
@@ -58,36 +58,36 @@ pub(super) fn put_variants_on_same_cloud_provider(base: &Scenario, variants: &mu
         };
         let setting = format!("{}={}", MANAGED_CONTROL_PLANE_KEY_PATH.join("."), printed_value(&value));
         notes.insert(format!("{} runs on {cluster} ({setting})", name(root)));
-        set_managed_control_plane_key(root, value);
+        set_managed(root, value);
     }
     notes.into_iter().collect_vec()
 }
 
 /// Sets `cluster.control_plane.managed`, if it is unset, to the cloud provider that `strategy_name` belongs to, or to
 /// `true` if that is not EKS, GKE or AKS.
-fn set_managed_provider_if_unset(root: &mut Table, strategy_name: &str) {
+fn set_default_provider(root: &mut Table, strategy_name: &str) {
     let provider = Platform::of(strategy_name).provider();
     let named = cloud::MANAGED_PROVIDERS_BY_NAME.iter().find(|(_, known)| Some(*known) == provider);
     let value = named.map_or(true.into(), |(name, _)| Value::from(*name));
-    if !sets_managed_control_plane_key(root) {
-        set_managed_control_plane_key(root, value);
+    if !has_managed_key(root) {
+        set_managed(root, value);
     }
 }
 
 /// A strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane. This writes
 /// that into the scenario, so that it is not lost when a runbook replaces `old_strategy`. Call it before the
 /// replacement.
-pub(super) fn keep_provider_implied_by_old_strategy(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
+pub(super) fn keep_implied_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
-        && assumed::is_upgrade_strategy_guessed(root)
+        && assumed::is_strategy_assumed(root)
         && !any_pool_lists_its_nodes(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
-        set_managed_provider_if_unset(root, old_strategy);
+        set_default_provider(root, old_strategy);
     }
     let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
     if let Some(table) = root.child_table_mut("strategy").filter(|_| is_kops) {
         for (key, _) in &mut table.entries {
-            if let Some(index) = KOPS_KEYS_CARRIED_OVER_TO_RUNBOOK.iter().position(|name| *name == key.name) {
+            if let Some(index) = KOPS_RUNBOOK_KEYS.iter().position(|name| *name == key.name) {
                 KOPS_SPEC_SETTING_KEYS[index].clone_into(&mut key.name);
             }
         }
@@ -101,7 +101,7 @@ fn any_pool_lists_its_nodes(root: &Table) -> bool {
     root.tables_in_array("node_pool").any(|pool| pool.get("nodes").is_some())
 }
 
-fn set_managed_control_plane_key(root: &mut Table, value: Value) {
+fn set_managed(root: &mut Table, value: Value) {
     let keys = MANAGED_CONTROL_PLANE_KEY_PATH.map(Key::new);
     Override::from_keys(&keys.each_ref(), value).apply(root, &[], &Diagnostics::new());
 }
@@ -120,7 +120,7 @@ fn common_cloud_provider(
     }
 }
 
-fn sets_managed_control_plane_key(root: &Table) -> bool {
+fn has_managed_key(root: &Table) -> bool {
     let [cluster, plane, key] = MANAGED_CONTROL_PLANE_KEY_PATH;
     root.child_table(cluster).and_then(|cluster| cluster.child_table(plane)?.get(key)).is_some()
 }

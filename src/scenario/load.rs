@@ -125,10 +125,9 @@ impl Scenario {
 
     /// Returns the faults that fire at a percentage of the upgrade, as pairs of an index into `faults` and that
     /// percentage, in index order. Skips a fault whose trigger was changed after loading.
-    pub(crate) fn faults_at_upgrade_percentages(&self) -> impl Iterator<Item = (usize, Ratio)> {
-        let is_unchanged = |index: usize| {
-            self.faults.get(index).is_some_and(|spec| fault::is_upgrade_percentage_trigger(spec.trigger))
-        };
+    pub(crate) fn percentage_faults(&self) -> impl Iterator<Item = (usize, Ratio)> {
+        let is_unchanged =
+            |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_percentage_trigger(spec.trigger));
         self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
     }
 
@@ -150,9 +149,8 @@ impl Scenario {
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
         let pools = Some(self.pool_strategies()).filter(|pools| !pools.is_empty());
         let per_pool = pools.and_then(|pools| self.strategy.descriptor().build(&self.strategy.values, pools));
-        let tool = per_pool
-            .or_else(|| self.build_runbook_executor())
-            .unwrap_or_else(|| self.strategy.build_tool_for_one_version_upgrade());
+        let tool =
+            per_pool.or_else(|| self.build_runbook_executor()).unwrap_or_else(|| self.strategy.single_hop_actor());
         self.strategy.repeat_for_each_version(match self.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
             ControlPlaneHosting::UpgradedBeforeStrategy(_)
@@ -161,7 +159,7 @@ impl Scenario {
                 Box::new(WorkerOnlyUpgradeWrapper::new(tool))
             }
             ControlPlaneHosting::UpgradedBeforeStrategy(provider) => {
-                Box::new(WorkerOnlyUpgradeWrapper::after_control_plane_upgrade(provider, self.strategy.start(), tool))
+                Box::new(WorkerOnlyUpgradeWrapper::after_control_plane(provider, self.strategy.start(), tool))
             }
         })
     }
@@ -398,7 +396,7 @@ fn override_and_build(
     if let Some(name) = strategy {
         strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut texts.sources, &problems);
     }
-    validate_and_build_scenario(root, texts, problems, custom_catalog)
+    build_validated(root, texts, problems, custom_catalog)
 }
 
 /// The TOML texts that a scenario was read from: its file and any overrides.
@@ -412,7 +410,7 @@ pub(super) struct ScenarioSources<'a> {
 
 /// Validates a table, with all overrides applied, and builds the scenario. `problems` holds the errors and warnings
 /// found so far.
-pub(super) fn validate_and_build_scenario(
+pub(super) fn build_validated(
     mut root: Table,
     ScenarioSources { mut sources, file, default_name: stem }: ScenarioSources<'_>,
     problems: Diagnostics,
@@ -421,9 +419,9 @@ pub(super) fn validate_and_build_scenario(
     if super::checks::has_too_many_workloads(&root, &problems) {
         return Err(ScenarioError { sources, problems });
     }
-    assumed::drop_assumed_values_set_by_user(&mut root, Some(file));
+    assumed::drop_overridden(&mut root, Some(file));
     let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, &problems);
-    runbook::parse_runbook_and_add_faults(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
+    runbook::load_runbook(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
     if problems.has_errors() {
         return Err(ScenarioError::from_errors(sources, problems, &root));
     }
@@ -441,9 +439,9 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
         return Err(ScenarioError { sources, problems });
     }
     presets::expand_preset_shorthands(&mut root);
-    assumed::drop_assumed_values_set_by_user(&mut root, None);
+    assumed::drop_overridden(&mut root, None);
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, &problems);
-    runbook::parse_runbook_and_add_faults(&mut parsed_parts, own, None, &problems);
+    runbook::load_runbook(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
         return Err(ScenarioError { sources, problems });
     }

@@ -47,7 +47,7 @@ pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::{scaled_load_overrides, scaled_load_overrides as more_load};
 pub use schema::schema;
 pub use upgrade::actors::{BackgroundActor, BackgroundActor as Beside};
-pub(crate) use upgrade::fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER;
+pub(crate) use upgrade::fault::RUNBOOK_TRIGGER;
 pub use upgrade::objective::{Limits, default_with_faults, default_with_faults as of_any_plan};
 pub use upgrade::strategy::{SelectedStrategy, SelectedStrategy as Chosen};
 pub use workload::objects::ObjectName;

@@ -21,7 +21,7 @@ use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
-use super::workload::workload_limit::loss_risk_limits_by_workload;
+use super::workload::workload_limit::collect_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, IdVec, Span};
@@ -29,7 +29,7 @@ use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostics, Reader, Table};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
-use crate::strategy::hops::target_versions_per_upgrade_step;
+use crate::strategy::hops::hop_targets;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
@@ -48,7 +48,7 @@ pub(super) struct ParsedScenarioTables {
     pub(super) accepted_findings: AcceptedFindings,
     pub(super) time_at_risk_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
     pub(super) strategy: SelectedStrategy,
-    /// The parsed runbook, if the scenario has one. Set by `runbook::parse_runbook_and_add_faults`.
+    /// The parsed runbook, if the scenario has one. Set by `runbook::load_runbook`.
     pub(super) runbook: Option<Arc<Runbook>>,
     pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
@@ -108,7 +108,7 @@ impl InputGapsAndAssumptions {
 }
 
 /// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
-fn nodes_and_workloads_spec(
+fn base_spec(
     cluster: &cluster::ParsedCluster,
     pools: &[pool::ParsedPool],
     apps: &[ParsedWorkload<'_>],
@@ -149,12 +149,12 @@ pub(super) fn read_scenario_tables(
     own: &Extensions,
     problems: &Diagnostics,
 ) -> ParsedScenarioTables {
-    own.report_invalid_strategies_and_faults(problems);
+    own.check_definitions(problems);
     let root = &*cloud::use_cloud_balancers(root);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
-    let (name, description) = ctx.read_name_and_description(&mut reader, name);
-    let mut verdict_settings = ctx.read_input_gaps_and_assumptions(&mut reader);
+    let (name, description) = ctx.read_header(&mut reader, name);
+    let mut verdict_settings = ctx.read_caveats(&mut reader);
     let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.get(keys::CLUSTER));
     let pools = pool::read_node_pools(&mut ctx, &reader.get(keys::NODE_POOL));
     let mut apps = app::read_workloads(&mut ctx, &reader.get(keys::APP), &pools, &cluster.control_plane);
@@ -165,13 +165,12 @@ pub(super) fn read_scenario_tables(
     let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
-    let plane = ctx.resolve_control_plane_hosting(&mut cluster, &mut strategy);
-    let mut spec = Spec { budgets, groups, webhooks, ..nodes_and_workloads_spec(&cluster, &pools, &apps, &limits) };
+    let plane = ctx.resolve_hosting(&mut cluster, &mut strategy);
+    let mut spec = Spec { budgets, groups, webhooks, ..base_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     let controller_limits = cluster.control_plane_options.controller_limits;
     let network = network::build_network_spec(&apps, addressing, verdict_settings.assumed_rates(&spec), problems);
-    let operators =
-        operators::resolve_operators_and_data_replication(&apps, eviction_hooks, &mut spec, &layout, problems);
+    let operators = operators::resolve_operators(&apps, eviction_hooks, &mut spec, &layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     verdict_settings.add_open_settings(&strategy, &spec);
@@ -183,7 +182,7 @@ pub(super) fn read_scenario_tables(
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     preflight::link_workloads(&mut verdict_settings.preflight, &objects);
     let accepted = verdict_settings.accepted_findings(&ctx, &reader.get(gaps::ACCEPT), (&spec, &strategy), &objects);
-    accepted::remove_accepted_drain_blockers(&accepted, &mut spec, &mut ext);
+    accepted::remove_accepted_blockers(&accepted, &mut spec, &mut ext);
     reader.finish();
     ParsedScenarioTables {
         pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
@@ -197,7 +196,7 @@ pub(super) fn read_scenario_tables(
         stress: cluster.stress,
         object_names: objects,
         accepted_findings: accepted,
-        time_at_risk_limits: loss_risk_limits_by_workload(&apps, objectives.without_faults.max_exposed, problems),
+        time_at_risk_limits: collect_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook: None,
@@ -248,7 +247,7 @@ impl<'a> ReadContext<'a> {
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
     /// workers.
-    fn resolve_control_plane_hosting(
+    fn resolve_hosting(
         &self,
         cluster: &mut cluster::ParsedCluster,
         strategy: &mut SelectedStrategy,
@@ -256,12 +255,12 @@ impl<'a> ReadContext<'a> {
         let plane = ControlPlaneHosting::resolve(cluster.control_plane_options.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();
         let skew = strategy.descriptor().skew.under(plane.provider());
-        self.resolve_intermediate_versions(cluster, strategy, skew);
+        self.resolve_upgrade_path(cluster, strategy, skew);
         plane
     }
 
     /// Sets the intermediate Kubernetes versions that the upgrade passes through, in the cluster and the strategy.
-    fn resolve_intermediate_versions(
+    fn resolve_upgrade_path(
         &self,
         cluster: &mut cluster::ParsedCluster,
         strategy: &mut SelectedStrategy,
@@ -272,7 +271,7 @@ impl<'a> ReadContext<'a> {
             return;
         }
         if strategy.is_runbook_strategy() {
-            strategy.hops.apply_runbook_version_path_rules(self, plane.managed);
+            strategy.hops.adapt_to_runbook(self, plane.managed);
         }
         let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
         plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
@@ -281,15 +280,14 @@ impl<'a> ReadContext<'a> {
             intermediate_versions::check_etcd_upgrade(self, plane, target);
         }
         if versions.len() > 1 && !strategy.is_runbook_strategy() {
-            strategy.goals =
-                target_versions_per_upgrade_step(plane.from, &versions, strategy.hops.jump.then_some(skew));
+            strategy.goals = hop_targets(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }
     }
 
-    fn read_input_gaps_and_assumptions(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
+    fn read_caveats(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
         let strict = self.read_and_record(reader, keys::STRICT);
         let unused = self.read_and_record(reader, keys::UNUSED).owned_strings();
-        let (gaps, preflight) = gaps::read_unsimulated_input_tables(self, reader);
+        let (gaps, preflight) = gaps::read_gaps(self, reader);
         let assumed = assumed::read_assumed_values_table(self, &reader.get(keys::ASSUMED));
         InputGapsAndAssumptions {
             assumptions_prevent_pass: strict.bool().unwrap_or(keys::STRICT.of),
@@ -301,10 +299,10 @@ impl<'a> ReadContext<'a> {
     }
 
     /// Returns the scenario's name and description.
-    fn read_name_and_description(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {
+    fn read_header(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {
         let schema = reader.get(keys::FORMAT);
         let _ = schema.u32(SCHEMA..=SCHEMA);
-        let name = reader.get(keys::NAME).name().map_or_else(|| scenario_name_from_file_stem(file_stem), str::to_owned);
+        let name = reader.get(keys::NAME).name().map_or_else(|| name_from_stem(file_stem), str::to_owned);
         let about = reader.get(keys::ABOUT).string().unwrap_or_default().to_owned();
         self.resolved_toml.write_line(&format!("schema = {SCHEMA}"));
         self.resolved_toml.write_string(keys::NAME.name, &name);
@@ -315,7 +313,7 @@ impl<'a> ReadContext<'a> {
 }
 
 /// Derives a default scenario name from a file stem. It must be a DNS label, so that the saved scenario parses again.
-fn scenario_name_from_file_stem(file_stem: &str) -> String {
+fn name_from_stem(file_stem: &str) -> String {
     if is_label(file_stem) {
         file_stem.to_owned()
     } else {

@@ -12,7 +12,7 @@ use crate::config::{
 };
 use crate::fault::FaultSpec;
 use crate::scenario::context::ReadContext;
-use crate::scenario::load::{ScenarioSources, validate_and_build_scenario};
+use crate::scenario::load::{ScenarioSources, build_validated};
 use crate::scenario::read_tables::ParsedScenarioTables;
 use crate::scenario::{Extensions, Scenario, ScenarioError};
 use crate::strategy::Actor;
@@ -83,7 +83,7 @@ impl Scenario {
         overrides.iter().for_each(|change| _ = change.apply(&mut root, &[], &problems));
         strategy::replace_scenario_strategy(&mut root, RUNBOOK_STRATEGY.entry.name, &self.own, &mut sources, &problems);
         let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name };
-        let mut changed = validate_and_build_scenario(root, origin, problems, &self.own)?;
+        let mut changed = build_validated(root, origin, problems, &self.own)?;
         changed.input_title.clone_from(&self.input_title);
         changed.manifest_locations.clone_from(&self.manifest_locations);
         Ok(changed)
@@ -104,7 +104,7 @@ impl Scenario {
 
 /// Parses the scenario's runbook, if it has one, and adds the faults that it injects to `parts`. If the runbook has
 /// errors and `sources` is given, adds its text to `sources` so that the errors can quote it.
-pub(in crate::scenario) fn parse_runbook_and_add_faults(
+pub(in crate::scenario) fn load_runbook(
     parts: &mut ParsedScenarioTables,
     custom_catalog: &Extensions,
     sources: Option<&mut Sources>,
@@ -165,5 +165,5 @@ fn parse_fault_command(
     let table = Table::of(keys.map(|(name, text)| (name, value(text))));
     let mut ctx = ReadContext::new(&table, custom_catalog, problems);
     let (mut specs, _) = fault::read_fault(&mut ctx, Reader::new(&table, problems), cluster)?;
-    Some(FaultSpec { trigger: fault::RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, ..specs.pop()? })
+    Some(FaultSpec { trigger: fault::RUNBOOK_TRIGGER, ..specs.pop()? })
 }

@@ -54,7 +54,7 @@ keys! { pub(super) static ROOT_KEYS = [
 /// The JSON Schema of a scenario.
 pub fn schema() -> Json {
     let mut root = object_schema(Map::new(), &[ROOT_KEYS, ACCEPTANCE_KEYS].concat());
-    for (keyword, decided) in rollout_schema_by_workload_kind() {
+    for (keyword, decided) in rollout_schema_by_kind() {
         set_schema_keyword(&mut root["properties"][APP.name]["additionalProperties"], &keyword, decided);
     }
     set_schema_keyword(&mut root, "$schema", json!("http://json-schema.org/draft-07/schema#"));
@@ -67,7 +67,7 @@ fn cluster_schema() -> Json {
 }
 
 /// Selects the schema of `rollout` by the workload's `kind`, which defaults to Deployment; see [`tagged_union_schema`].
-fn rollout_schema_by_workload_kind() -> Map<String, Json> {
+fn rollout_schema_by_kind() -> Map<String, Json> {
     let held = |at: usize| {
         let place = format!("#/properties/app/additionalProperties/properties/rollout/anyOf/{at}");
         json!({ "properties": { "rollout": { "$ref": place } } })

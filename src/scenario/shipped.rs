@@ -37,7 +37,7 @@ pub fn about(text: &str) -> Option<String> {
 
 /// Looks up a built-in scenario by its name, its path in the repository, or its short name if that is unique.
 pub fn find(name: &str) -> Option<&'static BuiltinScenario> {
-    let name = strip_directory_and_extension(name);
+    let name = bare_name(name);
     let mut short = ALL.iter().filter(|one| one.short() == name);
     let only = short.next().filter(|_| short.next().is_none());
     ALL.iter().find(|one| one.name == name).or(only)
@@ -46,11 +46,11 @@ pub fn find(name: &str) -> Option<&'static BuiltinScenario> {
 /// The built-in scenario name closest to a misspelled one.
 pub fn closest_name(name: &str) -> Option<&'static str> {
     let names = ALL.iter().flat_map(|one| [one.name, one.short()]);
-    nearest(strip_directory_and_extension(name), names.filter(|name| find(name).is_some()))
+    nearest(bare_name(name), names.filter(|name| find(name).is_some()))
 }
 
 /// Strips the `scenarios/` prefix and the `.toml` suffix, if present.
-fn strip_directory_and_extension(name: &str) -> &str {
+fn bare_name(name: &str) -> &str {
     let name = name.strip_prefix("scenarios/").unwrap_or(name);
     name.strip_suffix(".toml").unwrap_or(name)
 }

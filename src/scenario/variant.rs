@@ -43,7 +43,7 @@ pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
                 ctx.problems.report(problem.help("remove this key from the variant"));
             }
             if let Some((name, place)) = value.value().filter(|_| key.name == "strategy").and_then(strategy_name) {
-                strategy::find_strategy_or_report(ctx, place, name);
+                strategy::resolve_strategy(ctx, place, name);
             }
         }
         reader.finish();

@@ -71,7 +71,7 @@ pub(super) struct ToolAndControllerRunners {
 impl ToolAndControllerRunners {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> ToolAndControllerRunners {
         let mut actors = Self {
-            must_reach_target_version: end_state::must_upgrade_to_target_version(scenario),
+            must_reach_target_version: end_state::must_reach_target(scenario),
             zone_rebalancer: Some(scenario.rebalancing.clone()),
             ..Self::default()
         };
@@ -141,14 +141,14 @@ impl ToolAndControllerRunners {
     }
 
     /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
-    pub(super) fn is_upgrade_tool_or_rollout_waiting(&self) -> bool {
+    pub(super) fn has_foreground_work(&self) -> bool {
         let mut tools = self.runners.iter().filter(|runner| runner.background_name.is_none());
         tools.any(|runner| runner.wakeup_at.is_some() || runner.pending_commands > 0)
     }
 
     /// Whether a background controller, such as an autoscaler, has a timer set or a command awaiting a response. Its
     /// work may unblock the upgrade.
-    pub(super) fn has_background_work_pending(&self) -> bool {
+    pub(super) fn has_background_work(&self) -> bool {
         let mut beside = self.runners.iter().filter(|runner| runner.background_name.is_some());
         beside.any(|runner| runner.wakeup_at.is_some() || runner.pending_commands > 0)
     }
@@ -190,7 +190,7 @@ impl ToolAndControllerRunners {
     }
 
     /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
-    pub(super) fn how_pdbs_blocked_last_eviction(&self) -> Option<HowPdbsBlockedUpgrade> {
+    pub(super) fn pdb_blockage(&self) -> Option<HowPdbsBlockedUpgrade> {
         self.wait_reasons().find_map(|reason| match reason {
             WaitReason::BudgetSpent { .. } => Some(HowPdbsBlockedUpgrade::Exhausted),
             WaitReason::SeveralBudgets { .. } => Some(HowPdbsBlockedUpgrade::Overlapping),
@@ -218,7 +218,7 @@ impl ToolAndControllerRunners {
 
     /// Stops the upgrade tool if `disturbance` crashes it, and restarts the tool if `disturbance` repairs that crash.
     /// Ignores any other disturbance.
-    pub(super) fn crash_or_restart_upgrade_tool(
+    pub(super) fn apply_tool_fault(
         &mut self,
         disturbance: Option<Disturbance>,
         figures: &RunStatistics,
@@ -391,7 +391,7 @@ pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World)
     let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
     // Report a webhook's denial of an eviction only if it still matters: the pod still exists, or the upgrade tool's
     // error names the denial.
-    let denial = world.evictions_denied_by_webhooks().find_map(|(webhook, pod)| {
+    let denial = world.denied_evictions().find_map(|(webhook, pod)| {
         let label = world.store().pod_label(pod, world.spec());
         let is_cause = world.store().pods().now(pod).is_live()
             || blocker_message.contains(&format!("{label}: {}", ApiError::Webhook.name()));
@@ -414,7 +414,7 @@ fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) 
 
 /// Returns ", because ..." to explain the first Pending pod under one of `app`'s PodDisruptionBudgets. Empty if there
 /// is no such pod.
-fn pending_pod_explanation_suffix(app: AppId, world: &World) -> String {
+fn pending_pod_clause(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
     describe_first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
@@ -433,7 +433,7 @@ fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> String {
             }
             let budgets = world.store().budgets_of(object.app).iter();
             let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone()).collect_vec();
-            let pending = pending_pod_explanation_suffix(object.app, world);
+            let pending = pending_pod_clause(object.app, world);
             format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
         WaitReason::SeveralBudgets { pod } => {

@@ -61,7 +61,7 @@ pub(crate) fn pre_upgrade_problems(scenario: &Scenario, seed: u64) -> Vec<String
 impl Simulation {
     /// Omits the results that `rollproof prove` does not aggregate: latencies, requests in flight at the end,
     /// per-workload statistics and upgrade steps.
-    pub(crate) fn with_summary_statistics_only(mut self) -> Simulation {
+    pub(crate) fn with_totals_only(mut self) -> Simulation {
         self.totals_only = true;
         self.with_outcome_detail(OutcomeDetailLevel::Totals)
     }

@@ -106,7 +106,7 @@ impl FaultFreeReference {
 
 /// Whether a violation can be trusted in a run that was stopped early. That is so if it records something that already
 /// happened, such as a lost request.
-fn is_violation_valid_after_early_stop(violation: &Reason) -> bool {
+fn is_conclusive(violation: &Reason) -> bool {
     [laws::ETCD_QUORUM, laws::NO_EXPOSURE, laws::NO_LOSS].contains(&violation.law.as_str())
 }
 
@@ -123,7 +123,7 @@ impl Simulation {
         options: RunOptions<'_>,
     ) -> Result<(FinishedRun, bool), RunError> {
         let whole = self.clone();
-        match self.run_until_cluster_recovers_from_fault(scenario, reference, options)? {
+        match self.run_until_recovered(scenario, reference, options)? {
             Some(ended) => Ok(ended),
             None => Ok((whole.complete(scenario, options)?, false)),
         }
@@ -132,14 +132,14 @@ impl Simulation {
     /// Runs until the cluster is as healthy as in the fault-free run (`reference`), or else to the end. The
     /// flag says whether it stopped early. Returns `None` if it stopped early but only a complete run can give the
     /// verdict.
-    pub(crate) fn run_until_cluster_recovers_from_fault(
+    pub(crate) fn run_until_recovered(
         mut self,
         scenario: &Scenario,
         reference: &FaultFreeReference,
         options: RunOptions<'_>,
     ) -> Result<Option<(FinishedRun, bool)>, RunError> {
         if self.fault_has_no_effect(scenario, reference)? {
-            return self.stop_early_if_verdict_is_known(scenario);
+            return self.try_stop_early(scenario);
         }
         let (mut since, mut lagging): (Option<StartedPhase>, _) = (None, None);
         while let PauseReason::Phases(begun) = self.advance(scenario, Time::NEVER)? {
@@ -159,7 +159,7 @@ impl Simulation {
                     (Some(true), None) => since = Some(*phase),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
                     (Some(true), Some(first)) if is_later(first, phase) => {
-                        return self.stop_early_if_verdict_is_known(scenario);
+                        return self.try_stop_early(scenario);
                     }
                     (Some(true), Some(_)) | (None, _) => {}
                 }
@@ -171,11 +171,11 @@ impl Simulation {
     /// Whether the run's only fault is the next event and changes nothing, for example because its target does not
     /// exist. The run can then stop at once. May advance the run past the injection.
     fn fault_has_no_effect(&mut self, scenario: &Scenario, reference: &FaultFreeReference) -> Result<bool, RunError> {
-        let Some((at, strike)) = self.faults.sole_scheduled_fault_time_and_effect(&self.world) else {
+        let Some((at, strike)) = self.faults.sole_scheduled_fault(&self.world) else {
             return Ok(false);
         };
         let is_idle = match strike.repair {
-            Some(mends) => self.world.fault_has_no_further_effect(mends, &reference.final_world),
+            Some(mends) => self.world.is_fault_inert(mends, &reference.final_world),
             None => self.world.is_noop_fault(strike.disturbance),
         };
         if !is_idle || self.world.effects().queue.next_time() != Some(at) {
@@ -190,12 +190,12 @@ impl Simulation {
 
     /// Ends the run now and returns it with `true`, which marks it as stopped early. Returns `None` if only a complete
     /// run can decide whether the upgrade passes.
-    fn stop_early_if_verdict_is_known(mut self, scenario: &Scenario) -> Result<Option<(FinishedRun, bool)>, RunError> {
+    fn try_stop_early(mut self, scenario: &Scenario) -> Result<Option<(FinishedRun, bool)>, RunError> {
         self.end_run_at(self.world.now())?;
         let ended = self.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?;
         let told = match ended.outcome.verdict {
             Verdict::Holds => true,
-            Verdict::Refuted => ended.outcome.reasons.iter().all(is_violation_valid_after_early_stop),
+            Verdict::Refuted => ended.outcome.reasons.iter().all(is_conclusive),
             Verdict::Undecided => false,
         };
         Ok(told.then_some((ended, true)))
@@ -204,8 +204,7 @@ impl Simulation {
     /// Whether the injected faults can still affect the run. They can while an injection, a repair that changes
     /// something, or a conntrack change is pending. Stale conntrack entries drop requests once source ports are reused.
     fn has_active_faults(&self, reference: &FaultFreeReference) -> bool {
-        let is_noop_repair = |mends| self.world.fault_has_no_further_effect(mends, &reference.final_world);
-        self.faults.has_pending_fault_ignoring_noop_repairs(is_noop_repair)
-            || self.world.traffic().will_conntrack_misrouting_start_or_end(self.world.now())
+        let is_noop_repair = |mends| self.world.is_fault_inert(mends, &reference.final_world);
+        self.faults.has_pending_except(is_noop_repair) || self.world.traffic().will_misrouting_change(self.world.now())
     }
 }

@@ -17,7 +17,7 @@ const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;
 const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
-pub(super) fn must_upgrade_to_target_version(scenario: &Scenario) -> bool {
+pub(super) fn must_reach_target(scenario: &Scenario) -> bool {
     let plane = &scenario.spec.control_plane;
     match scenario.strategy.entry.target {
         TargetVersionUse::Needed => true,

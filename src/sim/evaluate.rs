@@ -36,7 +36,7 @@ pub(super) fn build_outcome(
     let workloads = evidence::collect_workload_problems(run, ending);
     let mut reasons = violated_invariants(scenario, run, ending, &requests, &workloads, trace);
     let mut open = judge_custom_invariants(run, trace, &mut reasons);
-    let upgrade = build_upgrade_result_summary(scenario, run, ending);
+    let upgrade = summarize_upgrade(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
     let preflight = preflight::judge(scenario, run, ending, &mut reasons);
     open.extend(simulation_limit_reason(scenario, run, ending, limit));
@@ -74,10 +74,10 @@ pub(super) fn build_outcome(
         upgrade,
         requests,
         etcd: (!scenario.spec.control_plane.managed).then(|| collect_etcd_statistics(run, now)),
-        applications: collect_replicated_app_statistics(run),
-        restores: figures.restores.iter().map(etcd_restore_statistics_from_event).collect_vec(),
+        applications: application_figures(run),
+        restores: figures.restores.iter().map(restore_figures).collect_vec(),
         api: collect_api_statistics(run),
-        probes: collect_synthetic_probe_statistics(run),
+        probes: probe_figures(run),
         pods: collect_pod_statistics(run),
         cost: Cost { extra_node_hours: end_state::span_in_hours(run.world.cloud().extra_machine_time(now)) },
         peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
@@ -99,7 +99,7 @@ fn judge_custom_invariants(run: &Simulation, trace: Option<&Trace>, reasons: &mu
             InvariantFailure::Broken(breach) => (&mut *reasons, breach),
             InvariantFailure::NotExercised(breach) => (&mut open, breach),
         };
-        list.push(invariant_violation_to_failure_reason(law, breach, trace));
+        list.push(violation_reason(law, breach, trace));
     }
     open
 }
@@ -115,7 +115,7 @@ fn collect_api_statistics(run: &Simulation) -> ApiFigures {
     }
 }
 
-fn etcd_restore_statistics_from_event(timed_event: &(Time, Fact)) -> RestoreFigures {
+fn restore_figures(timed_event: &(Time, Fact)) -> RestoreFigures {
     let (at, Fact::Restored { age, writes, gone, back, nodes }) = *timed_event else {
         return RestoreFigures::default();
     };
@@ -132,7 +132,7 @@ fn etcd_restore_statistics_from_event(timed_event: &(Time, Fact)) -> RestoreFigu
 /// The target name under which results are reported for synthetic probes of the API server's load balancer.
 const API_LB_PROBE_TARGET_LABEL: &str = "load-balancer";
 
-fn collect_synthetic_probe_statistics(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
+fn probe_figures(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> {
     let seconds = |times: (Time, Time)| [times.0.secs_f64(), times.1.secs_f64()];
     let series = |probe: ProbeId, target: Option<MasterId>| {
         let counted = run.statistics.probed.of(probe, target);
@@ -161,11 +161,7 @@ fn collect_synthetic_probe_statistics(run: &Simulation) -> BTreeMap<String, BTre
 }
 
 /// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
-fn invariant_violation_to_failure_reason(
-    invariant: &str,
-    violation: InvariantViolation,
-    trace: Option<&Trace>,
-) -> Reason {
+fn violation_reason(invariant: &str, violation: InvariantViolation, trace: Option<&Trace>) -> Reason {
     let at_s = violation.first.at.secs_f64();
     let shows = |record: &Record| record.event == violation.first.event && laws::can_violate(invariant, &record.fact);
     let cause = trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default();
@@ -200,10 +196,8 @@ fn violated_invariants(
     };
     let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))
-        .filter(|(law, _)| {
-            law.name() != laws::AVAILABILITY || !evidence::user_accepts_all_outages_at_run_end(scenario, run)
-        })
-        .map(|(law, breach)| invariant_violation_to_failure_reason(law.name(), breach, trace))
+        .filter(|(law, _)| law.name() != laws::AVAILABILITY || !evidence::accepts_final_outages(scenario, run))
+        .map(|(law, breach)| violation_reason(law.name(), breach, trace))
         .collect_vec();
     if reasons.iter().any(|reason| reason.law == laws::NO_LOSS) {
         reasons.retain(|reason| reason.law != laws::NO_LOSS);
@@ -325,7 +319,7 @@ fn collect_etcd_statistics(run: &Simulation, now: Time) -> EtcdFigures {
     }
 }
 
-fn collect_replicated_app_statistics(run: &Simulation) -> BTreeMap<String, ApplicationFigures> {
+fn application_figures(run: &Simulation) -> BTreeMap<String, ApplicationFigures> {
     let figures = |history: &QuorumAndLeaderHistory| {
         let (lost, _, breaks) = history.without_quorum.figures(run.world.now());
         ApplicationFigures {
@@ -351,7 +345,7 @@ fn collect_pod_statistics(run: &Simulation) -> PodFigures {
     }
 }
 
-fn build_upgrade_result_summary(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Upgrade {
+fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Upgrade {
     let (result, blocker) = match ending {
         UpgradeEnding::Completed => (UpgradeResult::Completed, None),
         UpgradeEnding::Failed(why) => (UpgradeResult::Failed, Some(why.clone())),
@@ -363,7 +357,7 @@ fn build_upgrade_result_summary(scenario: &Scenario, run: &Simulation, ending: &
     let rollback = run.actors.upgrade_ended_at().and_then(|end| end_state::rollback_duration(&run.statistics, end));
     let window = run.actors.maintenance_window();
     let runbook = run.actors.runbook().filter(|_| !run.totals_only);
-    let is_behind = result != UpgradeResult::Completed && end_state::must_upgrade_to_target_version(scenario);
+    let is_behind = result != UpgradeResult::Completed && end_state::must_reach_target(scenario);
     Upgrade {
         result,
         seconds: upgrade_duration(scenario, run, ending).as_secs_f64(),
@@ -422,7 +416,7 @@ fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<HowPdbs
     overlapping
         .then_some(HowPdbsBlockedUpgrade::Overlapping)
         .or_else(|| rejected.then_some(HowPdbsBlockedUpgrade::Exhausted))
-        .or_else(|| run.actors.how_pdbs_blocked_last_eviction())
+        .or_else(|| run.actors.pdb_blockage())
 }
 
 /// Converts upgrade phases to their reported form. `node_names` holds the node names, indexed by node id.

@@ -31,14 +31,14 @@ pub(super) fn collect_workload_problems(run: &Simulation, ending: &UpgradeEnding
     for (app, _) in availability::unavailable_workloads(&run.statistics, spec) {
         all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
     }
-    record_dns_delay_time_per_workload(run, &mut all);
+    record_dns_delays(run, &mut all);
     for (app, history) in &run.statistics.replicated_apps.0 {
         if let Some(state) = history.first_quorum_loss {
             all.entry(*app).or_default().quorum_loss = Some((state, history.without_quorum.figures(world.now()).0));
         }
     }
     if let UpgradeEnding::Failed(why) | UpgradeEnding::Stalled(why) | UpgradeEnding::Horizon(why) = ending {
-        record_workload_states_at_run_end(run, &mut all);
+        record_final_states(run, &mut all);
         // Also blame a webhook if the upgrade tool's final error names its eviction denial. That can be the only
         // evidence, because an operator may have moved the pod after the tool gave up.
         let is_blamed = |id| why.contains(&describe_eviction_denial(id, world));
@@ -87,7 +87,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
     }
 }
 
-fn record_dns_delay_time_per_workload(run: &Simulation, problems: &mut ProblemsByWorkload) {
+fn record_dns_delays(run: &Simulation, problems: &mut ProblemsByWorkload) {
     let (world, now) = (&run.world, run.world.now());
     let mut by_server: BTreeMap<AppId, Vec<IntervalUnion>> = BTreeMap::new();
     for &group in world.store().ext().network.addressing.keys() {
@@ -109,7 +109,7 @@ fn record_dns_delay_time_per_workload(run: &Simulation, problems: &mut ProblemsB
     }
 }
 
-fn record_workload_states_at_run_end(run: &Simulation, problems: &mut ProblemsByWorkload) {
+fn record_final_states(run: &Simulation, problems: &mut ProblemsByWorkload) {
     let (world, store, spec) = (&run.world, run.world.store(), run.world.spec());
     let awaits_drain = |pod: &PodId| {
         let node = store.pods().now(*pod).node.map(|node| &world.cloud().instances()[node]);
@@ -159,7 +159,7 @@ pub(super) fn unaccepted_request_losses(
     let is_accepted = |app: &AppId| {
         let Some(problems) = workloads.get(app) else { return false };
         let severity = problems.request_failure_severity();
-        severity.is_some_and(|severity| problems.scenario_accepts_failed_requests(scenario, *app, severity))
+        severity.is_some_and(|severity| problems.is_loss_accepted(scenario, *app, severity))
     };
     let Some(harms) = run.impact_tracker.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
         let time_at_risk = run.statistics.exposed.total(now);
@@ -174,7 +174,7 @@ pub(super) fn unaccepted_request_losses(
 }
 
 /// Whether the scenario accepts the outage of every workload that is unavailable at the end of the run.
-pub(super) fn user_accepts_all_outages_at_run_end(scenario: &Scenario, run: &Simulation) -> bool {
+pub(super) fn accepts_final_outages(scenario: &Scenario, run: &Simulation) -> bool {
     availability::unavailable_workloads(&run.statistics, &scenario.spec)
         .all(|(app, _)| scenario.accepts_finding(app, Severity::Outage))
 }

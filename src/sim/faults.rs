@@ -6,14 +6,14 @@
 
 use std::sync::Arc;
 
-use super::node_positions::{current_control_plane_replica, nodes_by_position_in_node_group};
+use super::node_positions::{current_replica, nodes_by_position};
 use super::progress::UpgradeProgress;
 use super::result::outcome::FiredFault;
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultActions, FaultSpec, FaultTarget, FaultTargetKind, ResolvedTarget, Trigger, UpgradeUnitRef};
 use crate::observe::ObservedEvent;
-use crate::scenario::{RUNBOOK_FAULT_PLACEHOLDER_TRIGGER, Scenario};
+use crate::scenario::{RUNBOOK_TRIGGER, Scenario};
 use crate::world::cluster::World;
 use crate::world::ids::{FaultId, MasterId};
 use crate::world::messages::{Disturbance, Event, Fact, UpgradeUnit};
@@ -87,7 +87,7 @@ enum FaultState {
 impl FaultInjector {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> FaultInjector {
         let specs: Arc<[FaultSpec]> = scenario.faults.clone().into();
-        let shares: Arc<[(usize, Ratio)]> = scenario.faults_at_upgrade_percentages().collect();
+        let shares: Arc<[(usize, Ratio)]> = scenario.percentage_faults().collect();
         let stream = |index: usize| new_fault_random_stream(&specs[..index], &specs[index], world);
         let mut faults = FaultInjector {
             random_streams: (0..specs.len()).map(stream).collect_vec(),
@@ -120,7 +120,7 @@ impl FaultInjector {
     }
 
     /// The upgrade progress, as a fraction, that triggers this fault. `None` if it has another kind of trigger.
-    fn upgrade_fraction_that_triggers_fault(&self, fault_index: usize) -> Option<Ratio> {
+    fn progress_trigger(&self, fault_index: usize) -> Option<Ratio> {
         let position = self.progress_triggers.binary_search_by_key(&fault_index, |(fault, _)| *fault).ok()?;
         Some(self.progress_triggers[position].1)
     }
@@ -129,9 +129,9 @@ impl FaultInjector {
     pub(super) fn describe_unfired_faults(&self, world: &World) -> Vec<String> {
         let describe = |index: usize| {
             let spec = &self.specs[index];
-            let trigger = match (self.upgrade_fraction_that_triggers_fault(index), spec.trigger) {
+            let trigger = match (self.progress_trigger(index), spec.trigger) {
                 (_, Trigger::Every(_)) => return None,
-                (_, RUNBOOK_FAULT_PLACEHOLDER_TRIGGER) => "a line of the runbook".to_owned(),
+                (_, RUNBOOK_TRIGGER) => "a line of the runbook".to_owned(),
                 (Some(share), _) => format!("{share} of the upgrade"),
                 (None, trigger) => trigger.keys(world.spec()).into_iter().next()?.1,
             };
@@ -169,7 +169,7 @@ impl FaultInjector {
         self.states.len() - 1
     }
 
-    pub(super) fn add_fault_with_backdated_queue_order(
+    pub(super) fn add_backdated_fault(
         &mut self,
         scheduled_event_count: u64,
         fault: FaultSpec,
@@ -179,7 +179,7 @@ impl FaultInjector {
         let index = self.register(fault, world);
         self.replace_fault_state(index, FaultState::Scheduled(at));
         let event = Event::Fault(FaultId::from_index(index));
-        world.effects().queue.push_ahead_of_newer_same_time_events(scheduled_event_count, at, event);
+        world.effects().queue.push_backdated(scheduled_event_count, at, event);
     }
 
     fn schedule_injection(&mut self, fault_index: usize, at: Time, world: &mut World) {
@@ -215,25 +215,20 @@ impl FaultInjector {
 
     pub(super) fn set_fixed_injection_times(&mut self, arrivals: PredeterminedFaultInjectionTimes, world: &mut World) {
         self.fixed_times = Some(Arc::new(arrivals));
-        self.resample_recurring_fault_times(world);
+        self.resample_recurrences(world);
     }
 
-    pub(super) fn schedule_replayed_failover_change(
-        &mut self,
-        at: Time,
-        change: ReplayedFailoverChange,
-        world: &mut World,
-    ) {
+    pub(super) fn schedule_change(&mut self, at: Time, change: ReplayedFailoverChange, world: &mut World) {
         world.effects().queue.push(at, Event::Fault(FaultId(u32::MAX - self.scripted_changes.len() as u32)));
         self.scripted_changes.push(change);
     }
 
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.random_source = Draws::new(seed, Purpose::COUNT);
-        self.resample_recurring_fault_times(world);
+        self.resample_recurrences(world);
     }
 
-    fn resample_recurring_fault_times(&mut self, world: &mut World) {
+    fn resample_recurrences(&mut self, world: &mut World) {
         for index in 0..self.specs.len() {
             if let (Trigger::Every(mean), FaultState::Scheduled(_)) = (self.specs[index].trigger, self.states[index]) {
                 self.schedule_next_recurrence(index, mean, world);
@@ -242,18 +237,18 @@ impl FaultInjector {
     }
 
     /// Whether a fault injection or repair is still scheduled, not counting injections of randomly recurring faults.
-    pub(super) fn has_pending_injection_or_repair(&self) -> bool {
+    pub(super) fn has_pending(&self) -> bool {
         self.scheduled_count > 0
     }
 
     /// Whether a fault injection or repair is still scheduled, ignoring repairs for which `is_noop_repair` is true.
-    pub(super) fn has_pending_fault_ignoring_noop_repairs(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
+    pub(super) fn has_pending_except(&self, is_noop_repair: impl Fn(Disturbance) -> bool) -> bool {
         let past = |state: &&FaultState| matches!(state, FaultState::Injected(Some(mends)) if is_noop_repair(*mends));
         self.scheduled_count > 0 && self.states.iter().filter(past).count() < self.scheduled_count as usize
     }
 
     /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
-    pub(super) fn sole_scheduled_fault_time_and_effect(&self, world: &World) -> Option<(Time, FaultActions)> {
+    pub(super) fn sole_scheduled_fault(&self, world: &World) -> Option<(Time, FaultActions)> {
         let ([spec], [FaultState::Scheduled(at)]) = (&self.specs[..], &self.states[..]) else { return None };
         let (disturbance, repair) = spec.strike(resolve_fault_target(spec.target, spec.kind.aim, world)?)?;
         Some((*at, FaultActions { disturbance, repair: repair.map(|(_, mends)| mends) }))
@@ -261,7 +256,7 @@ impl FaultInjector {
 
     /// The time of the latest injection or repair. Stall detection counts from here, because a fault may have blocked
     /// the upgrade until then.
-    pub(super) const fn last_injection_or_repair_at(&self) -> Time {
+    pub(super) const fn last_activity_at(&self) -> Time {
         self.last_activity_at
     }
 
@@ -276,10 +271,10 @@ impl FaultInjector {
     /// Schedules the faults that this trace event triggers: the start of an upgrade phase, or reaching a percentage of
     /// the upgrade.
     pub(super) fn on_trace_event(&mut self, event: &ObservedEvent, world: &mut World) {
-        if self.progress.count_worker_if_drained_or_upgraded(&event.fact, world) {
+        if self.progress.count_worker(&event.fact, world) {
             for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
                 if self.states[index] == FaultState::AwaitingTrigger
-                    && self.progress.has_processed_worker_fraction(share)
+                    && self.progress.has_reached(share)
                     && let Trigger::Phase { offset, .. } = self.specs[index].trigger
                 {
                     self.schedule_injection(index, event.at + offset, world);
@@ -291,8 +286,8 @@ impl FaultInjector {
             if self.states[index] == FaultState::AwaitingTrigger
                 && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
                 && phase == at
-                && node_or_group_matches_fault_trigger(wanted, unit, world)
-                && self.upgrade_fraction_that_triggers_fault(index).is_none()
+                && unit_matches(wanted, unit, world)
+                && self.progress_trigger(index).is_none()
             {
                 self.schedule_injection(index, event.at + offset, world);
             }
@@ -309,8 +304,7 @@ impl FaultInjector {
             return None;
         }
         let state = *self.states.get(fault.index())?;
-        let is_requested = state == FaultState::AwaitingTrigger
-            && self.specs[fault.index()].trigger == RUNBOOK_FAULT_PLACEHOLDER_TRIGGER;
+        let is_requested = state == FaultState::AwaitingTrigger && self.specs[fault.index()].trigger == RUNBOOK_TRIGGER;
         if state != FaultState::Scheduled(world.now()) && !is_requested {
             return None;
         }
@@ -372,7 +366,7 @@ fn new_fault_random_stream(earlier_faults: &[FaultSpec], spec: &FaultSpec, world
 }
 
 /// Whether `unit`, the node or node group being upgraded, is the one that a fault's trigger waits for (`wanted`).
-fn node_or_group_matches_fault_trigger(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
+fn unit_matches(wanted: UpgradeUnitRef, unit: UpgradeUnit, world: &World) -> bool {
     let instance = match unit {
         UpgradeUnit::Pool(pool) => return wanted == UpgradeUnitRef::Pool(pool),
         UpgradeUnit::Masters => return wanted == UpgradeUnitRef::Masters,
@@ -396,9 +390,9 @@ fn resolve_fault_target(target: FaultTarget, target_kind: FaultTargetKind, world
     let pod_at = |app, ordinal: u32| world.store().pods_of(app).get(ordinal as usize).copied();
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
-        FaultTarget::Master(of) => Some(master(current_control_plane_replica(world, of))),
+        FaultTarget::Master(of) => Some(master(current_replica(world, of))),
         FaultTarget::Machine { pool, slot } => {
-            nodes_by_position_in_node_group(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
+            nodes_by_position(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
         }
         FaultTarget::Pod { app, ordinal } => pod_at(app, ordinal).map(ResolvedTarget::Pod),
         FaultTarget::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),

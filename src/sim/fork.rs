@@ -53,7 +53,7 @@ impl Simulation {
             let before = self.statistics.steps.len();
             self.process_next_event()?;
             if self.statistics.steps.len() > before {
-                let started = self.upgrade_phases_started_since(before);
+                let started = self.phases_since(before);
                 if !started.is_empty() {
                     return Ok(PauseReason::Phases(started));
                 }
@@ -65,15 +65,15 @@ impl Simulation {
     fn ends_before(&mut self, next_event_time: Time, scenario: &Scenario) -> bool {
         next_event_time == Time::NEVER
             || next_event_time > Time::ZERO + scenario.spec.horizon
-            || self.upgrade_ending_if_before_next_event(next_event_time).is_some()
+            || self.ending_before(next_event_time).is_some()
     }
 
     /// Returns the upgrade phases that have started, skipping the first `first_index`. If a phase repeats on the same
     /// node or node group, only its first start is listed. The exception is a runbook, where each repeat is a different
     /// command and is listed with `unit` set to `None`.
-    fn upgrade_phases_started_since(&self, first_index: usize) -> Vec<StartedPhase> {
+    fn phases_since(&self, first_index: usize) -> Vec<StartedPhase> {
         let steps = &self.statistics.steps;
-        let of = |step: &StepSpan| (self.node_or_group_ref_for_fault_trigger(step.unit), step.phase);
+        let of = |step: &StepSpan| (self.unit_ref(step.unit), step.phase);
         let keeps_repeats = self.actors.runbook().is_some();
         let started = |index: usize| {
             let (unit, phase) = of(&steps[index]);
@@ -87,7 +87,7 @@ impl Simulation {
 
     /// Returns how a fault's trigger refers to this node or node group, such as by node pool and index. `None` for a
     /// surge node, to which triggers cannot refer.
-    fn node_or_group_ref_for_fault_trigger(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
+    fn unit_ref(&self, unit: UpgradeUnit) -> Option<UpgradeUnitRef> {
         let node = match unit {
             UpgradeUnit::Pool(pool) => return Some(UpgradeUnitRef::Pool(pool)),
             UpgradeUnit::Masters => return Some(UpgradeUnitRef::Masters),
@@ -140,8 +140,8 @@ impl Simulation {
     }
 
     /// Schedules a cluster change for time `at`. Reports do not list the change as an injected fault.
-    pub(crate) fn schedule_replayed_failover_change(&mut self, at: Time, change: ReplayedFailoverChange) {
-        self.faults.schedule_replayed_failover_change(at, change, &mut self.world);
+    pub(crate) fn schedule_change(&mut self, at: Time, change: ReplayedFailoverChange) {
+        self.faults.schedule_change(at, change, &mut self.world);
     }
 
     /// The seed that the run started with.
@@ -179,19 +179,14 @@ impl Simulation {
     /// simulation up to that time. The result is the same as if the fault had been scheduled earlier. To keep
     /// simultaneous events in the same order, pass the value that [`Simulation::scheduled_event_count`] had at that
     /// earlier point.
-    pub(crate) fn add_fault_with_backdated_queue_order(
-        &mut self,
-        scheduled_event_count: u64,
-        fault: FaultSpec,
-        at: Time,
-    ) {
-        self.faults.add_fault_with_backdated_queue_order(scheduled_event_count, fault, at, &mut self.world);
+    pub(crate) fn add_backdated_fault(&mut self, scheduled_event_count: u64, fault: FaultSpec, at: Time) {
+        self.faults.add_backdated_fault(scheduled_event_count, fault, at, &mut self.world);
     }
 
     /// Clones a simulation that has not started, for a scenario that differs only in its simulated time limit.
     pub(crate) fn clone_with_time_limit_from(&self, scenario: &Scenario) -> Simulation {
         let mut run = self.clone();
-        run.world.replace_spec_to_change_sim_time_limit(scenario.spec.clone());
+        run.world.replace_spec(scenario.spec.clone());
         run
     }
 

@@ -17,7 +17,7 @@ const FAILOVER_ATTRIBUTION_WINDOW: Span = Span::secs(60);
 
 impl Simulation {
     /// Attributes a client group's request failures to the workload that it calls, or to cluster DNS if that was down.
-    fn add_client_failures_by_workload(
+    fn attribute_failures(
         &self,
         group: GroupId,
         mut harm: ClientDisruption,
@@ -31,12 +31,12 @@ impl Simulation {
                 time_at_risk: harm.time_at_risk.min(outages().sum()),
                 longest_outage: harm.longest_outage.min(longest),
             };
-            workloads.entry(dns).or_default().merge_keeping_longest_durations(of_dns);
+            workloads.entry(dns).or_default().merge_max(of_dns);
             harm.time_at_risk -= of_dns.time_at_risk;
             harm.longest_outage = if harm.longest_outage > longest { harm.longest_outage } else { Span::ZERO };
         }
         if harm != ClientDisruption::default() {
-            workloads.entry(called).or_default().merge_keeping_longest_durations(harm);
+            workloads.entry(called).or_default().merge_max(harm);
         }
     }
 
@@ -48,7 +48,7 @@ impl Simulation {
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let harm = ClientDisruption { time_at_risk: ledger.exposed, longest_outage: ledger.longest_outage };
             if harm != ClientDisruption::default() {
-                self.add_client_failures_by_workload(group, harm, &mut workloads);
+                self.attribute_failures(group, harm, &mut workloads);
             }
         }
         // The failovers and fault injections below serve only to explain disrupted clients. Skip collecting them if no

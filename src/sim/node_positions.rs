@@ -10,7 +10,7 @@ use crate::world::cluster::World;
 use crate::world::ids::{MasterId, NodeId, PoolId};
 
 /// The node at each position of a node pool, or of the control plane if `group` is `None`.
-pub(super) fn nodes_by_position_in_node_group(world: &World, group: Option<PoolId>) -> Vec<Option<NodeId>> {
+pub(super) fn nodes_by_position(world: &World, group: Option<PoolId>) -> Vec<Option<NodeId>> {
     let (spec, instances) = (world.spec(), world.cloud().instances());
     let size = group.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
     let (mut positions, mut added) = (vec![None; size as usize], Vec::new());
@@ -34,11 +34,11 @@ pub(super) fn nodes_by_position_in_node_group(world: &World, group: Option<PoolI
 
 /// Returns `master` if its node still runs or has no replacement, and otherwise the control-plane replica that replaced
 /// it.
-pub(super) fn current_control_plane_replica(world: &World, master: MasterId) -> MasterId {
+pub(super) fn current_replica(world: &World, master: MasterId) -> MasterId {
     let instances = world.cloud().instances();
     if instances[world.machine_of(master)].running {
         return master;
     }
-    let occupant = nodes_by_position_in_node_group(world, None).get(master.0 as usize).copied().flatten();
+    let occupant = nodes_by_position(world, None).get(master.0 as usize).copied().flatten();
     occupant.and_then(|node| instances[node].master).unwrap_or(master)
 }

@@ -8,7 +8,7 @@ pub(super) fn ready_pod_count(store: &Store, app: AppId) -> u32 {
     store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).ready).count() as u32
 }
 
-pub(super) fn describe_pre_upgrade_problems(world: &World) -> Vec<String> {
+pub(super) fn describe_problems(world: &World) -> Vec<String> {
     let (store, spec) = (world.store(), world.spec());
     let mut problems = Vec::new();
     for (node, instance) in world.cloud().instances().entries() {

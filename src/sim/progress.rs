@@ -27,7 +27,7 @@ impl UpgradeProgress {
 
     /// Counts a worker as processed if this trace event drains, upgrades or stops it. Returns whether the count grew.
     #[inline]
-    pub(super) fn count_worker_if_drained_or_upgraded(&mut self, trace_event: &Fact, world: &World) -> bool {
+    pub(super) fn count_worker(&mut self, trace_event: &Fact, world: &World) -> bool {
         let (Fact::StepEnded { unit: UpgradeUnit::Node(node), phase: StepPhase::Draining, .. }
         | Fact::StepBegan { unit: UpgradeUnit::Node(node), phase: StepPhase::Transition, .. }
         | Fact::MachineStopping { node }) = *trace_event
@@ -45,7 +45,7 @@ impl UpgradeProgress {
     }
 
     /// Whether at least this fraction of the workers has been drained or upgraded.
-    pub(super) fn has_processed_worker_fraction(&self, worker_fraction: Ratio) -> bool {
+    pub(super) fn has_reached(&self, worker_fraction: Ratio) -> bool {
         self.processed_workers * u64::from(Ratio::ONE.ppm()) >= self.total_workers * u64::from(worker_fraction.ppm())
     }
 }

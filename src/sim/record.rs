@@ -34,7 +34,7 @@ const DETAILED_TRACE_MAX_PODS: usize = 3_000;
 
 /// Whether these trace events are only kube-proxy syncs in a large cluster, and so are left out of the trace. Such a
 /// sync neither starts nor ends a risk of losing requests.
-pub(super) fn is_large_cluster_kube_proxy_sync_only(trace_events: &[Fact], world: &World) -> bool {
+pub(super) fn is_omitted_sync(trace_events: &[Fact], world: &World) -> bool {
     world.cloud().instances().len() > DETAILED_TRACE_MAX_NODES
         && world.store().pods().len() > DETAILED_TRACE_MAX_PODS
         && trace_events.iter().all(|fact| matches!(fact, Fact::RulesProgrammed { .. }))
@@ -89,21 +89,21 @@ impl TraceRecorder {
             masters: world.spec().control_plane.replicas,
             behind: self.missed_changes_by_record,
             logs: self.etcd_log_samples,
-            rates: total_request_rate_timeline(world),
+            rates: rate_timeline(world),
         }
     }
 }
 
 /// The most request rate changes that a trace keeps. Periodic traffic over many days has more than a chart can show.
-const MAX_TRACED_REQUEST_RATE_CHANGES: usize = 10_000;
+const MAX_RATE_CHANGES: usize = 10_000;
 
 /// The request rate summed over all clients, with one entry for each time at which it changes.
-fn total_request_rate_timeline(world: &World) -> Vec<(Time, Rate)> {
+fn rate_timeline(world: &World) -> Vec<(Time, Rate)> {
     let groups = &world.spec().groups;
     let all = |at: Time| groups.iter().fold(0_u64, |sum, group| sum.saturating_add(group.rate_at(at).micros()));
     let next = |at: Time| groups.iter().filter_map(|group| group.next_change(at)).min();
     let moments = std::iter::successors(Some(Time::ZERO), |at| next(*at).filter(|at| *at < world.now()));
-    moments.take(MAX_TRACED_REQUEST_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect_vec()
+    moments.take(MAX_RATE_CHANGES).map(|at| (at, Rate::from_micros(all(at)))).collect_vec()
 }
 
 fn trace_display_names(world: &World) -> DisplayNames {

@@ -39,7 +39,7 @@ impl Upgrade {
     }
 
     /// Returns the first successful `kubectl drain` whose node was not uncordoned afterwards, with that node's name.
-    pub(crate) fn first_drain_without_uncordon(&self) -> Option<(RunbookLine, &str)> {
+    pub(crate) fn drain_left_cordoned(&self) -> Option<(RunbookLine, &str)> {
         self.commands.iter().enumerate().find_map(|(index, drain)| {
             let is_uncordoned = |node: &String| {
                 self.commands[index..].iter().any(|it| it.name == "kubectl uncordon" && it.nodes.contains(node))

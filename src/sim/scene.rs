@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::node_positions::{current_control_plane_replica, nodes_by_position_in_node_group};
+use super::node_positions::{current_replica, nodes_by_position};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec};
 use crate::fault::FaultTarget;
@@ -123,8 +123,7 @@ impl Simulation {
     /// that workloads with nearly the same configuration share.
     pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> RunSnapshot<'r> {
         let (instances, progress) = (self.world.cloud().instances(), self.node_upgrade_status());
-        let machines =
-            self.world.spec().pools.ids().map(|pool| nodes_by_position_in_node_group(&self.world, Some(pool)));
+        let machines = self.world.spec().pools.ids().map(|pool| nodes_by_position(&self.world, Some(pool)));
         let store = self.world.store();
         let ready = |app| store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).is_healthy()).count() as u32;
         let ready_pods = self.world.spec().apps.ids().map(ready).collect();
@@ -159,7 +158,7 @@ impl RunSnapshot<'_> {
     /// Returns the current state of the node, pod or other object that a fault aimed at `target` would hit.
     pub fn of(&self, target: FaultTarget) -> FaultTargetState {
         match target {
-            FaultTarget::Machine { pool, slot } => self.worker_node_fault_target_state(pool, slot),
+            FaultTarget::Machine { pool, slot } => self.worker_state(pool, slot),
             FaultTarget::Pod { app, ordinal } => {
                 let pod = self.run.world.store().pods_of(app).get(ordinal as usize);
                 pod.map_or(FaultTargetState::Alone, |pod| self.classify_pod_state(*pod))
@@ -168,9 +167,7 @@ impl RunSnapshot<'_> {
                 self.equivalence_class_ids[app],
                 self.ready_pods[app].min(MAX_READY_PEERS_TO_COUNT),
             ),
-            FaultTarget::Master(master) => {
-                self.control_plane_node_fault_target_state(current_control_plane_replica(&self.run.world, master))
-            }
+            FaultTarget::Master(master) => self.control_plane_state(current_replica(&self.run.world, master)),
             FaultTarget::EtcdLeader
             | FaultTarget::ControllerManagerLeader
             | FaultTarget::SchedulerLeader
@@ -192,7 +189,7 @@ impl RunSnapshot<'_> {
 
     /// For a pod of a replicated application, returns an ID made from its workload and whether it is the leader. The
     /// effect of losing such a pod depends on its role and on its peers' data. `None` for other pods.
-    fn encode_workload_id_and_is_leader(&self, pod: PodId) -> Option<u32> {
+    fn role_id(&self, pod: PodId) -> Option<u32> {
         let store = self.run.world.store();
         let is_leader = store.replicated_app_status(store.pods().app(pod))?.leader == Some(pod);
         Some(u32::MAX - 2 * store.pods().app(pod).0 - u32::from(is_leader))
@@ -203,18 +200,18 @@ impl RunSnapshot<'_> {
         let host = object.node.map(|node| &self.run.world.cloud().instances()[node]);
         let elsewhere = self.ready_pods[object.app] - u32::from(object.is_healthy());
         FaultTargetState::Pod {
-            app: self.encode_workload_id_and_is_leader(pod).unwrap_or(self.equivalence_class_ids[object.app]),
+            app: self.role_id(pod).unwrap_or(self.equivalence_class_ids[object.app]),
             ready: object.is_healthy(),
             elsewhere: elsewhere.min(MAX_READY_PEERS_TO_COUNT),
             progress: host.map_or(Progress::Ahead, |host| self.progress.node_status(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
-                (true, Some(node)) => self.other_ready_nodes_in_pool_zone(node),
+                (true, Some(node)) => self.ready_peers(node),
                 _ => MAX_READY_PEERS_TO_COUNT,
             },
         }
     }
 
-    fn worker_node_fault_target_state(&self, pool: PoolId, slot: u32) -> FaultTargetState {
+    fn worker_state(&self, pool: PoolId, slot: u32) -> FaultTargetState {
         let Some(Some(node)) = self.nodes_by_pool_slot[pool].get(slot as usize) else { return FaultTargetState::Alone };
         let store = self.run.world.store();
         let mut here: BTreeMap<AppId, u32> = BTreeMap::new();
@@ -228,22 +225,21 @@ impl RunSnapshot<'_> {
         let all = here.iter().filter(|(_, here)| **here > 0).map(elsewhere).collect::<Vec<_>>();
         let fewest = all.iter().map(|(elsewhere, _)| *elsewhere).min().unwrap_or(MAX_READY_PEERS_TO_COUNT);
         let mut apps = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect::<Vec<_>>();
-        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.encode_workload_id_and_is_leader(*pod)));
+        apps.extend(store.pods_on(*node).iter().filter_map(|pod| self.role_id(*pod)));
         apps.dyn_sort();
         apps.dedup();
-        let (progress, neighbours) =
-            (self.progress.node_status(Some(pool), slot), self.other_ready_nodes_in_pool_zone(*node));
+        let (progress, neighbours) = (self.progress.node_status(Some(pool), slot), self.ready_peers(*node));
         FaultTargetState::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
     /// The number of other Ready nodes in the same pool and zone, capped at `MAX_READY_PEERS_TO_COUNT`.
-    fn other_ready_nodes_in_pool_zone(&self, node: NodeId) -> u32 {
+    fn ready_peers(&self, node: NodeId) -> u32 {
         let instance = &self.run.world.cloud().instances()[node];
         let ready = self.ready_nodes_by_pool_zone.get(&(instance.pool, instance.zone));
         ready.map_or(0, |ready| ready.saturating_sub(1)).min(MAX_READY_PEERS_TO_COUNT)
     }
 
-    fn control_plane_node_fault_target_state(&self, master: MasterId) -> FaultTargetState {
+    fn control_plane_state(&self, master: MasterId) -> FaultTargetState {
         let world = &self.run.world;
         let holds = |component| world.store().lease(component).0.holder.is_some_and(|(holder, _)| holder == master);
         let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);

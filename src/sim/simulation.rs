@@ -36,7 +36,7 @@ const EVENTS_PER_PROGRESS_REPORT: u64 = 16_384;
 const MIN_UPGRADE_STALL_TIMEOUT: Span = Span::mins(10);
 /// Upper bound on one cycle of a background controller. The cluster-autoscaler gives up on a node after 15 min and
 /// backs off from its group for up to 30 min. Node auto-repair drains for an hour.
-const MAX_AUTOSCALER_OR_AUTO_REPAIR_CYCLE: Span = Span::mins(60);
+const MAX_BACKGROUND_CYCLE: Span = Span::mins(60);
 
 /// A placeholder simulation event ID, for trace records that no event caused: those of the initial state and the run's
 /// end.
@@ -181,19 +181,17 @@ impl Simulation {
             probes: spec.probes.iter().map(|probe| Name::new(&probe.name)).collect(),
         };
         let mut simulation = Simulation {
-            pdb_requirements: pdb_healthy_pod_requirements(&spec, scenario.runbook().is_some()),
-            existing_problems: pre_upgrade_problems::describe_pre_upgrade_problems(&world).into(),
+            pdb_requirements: pdb_demands(&spec, scenario.runbook().is_some()),
+            existing_problems: pre_upgrade_problems::describe_problems(&world).into(),
             stall_timeout: settles_within(&spec)
-                + (scenario.ext.operators.max_drain_delay_caused_by_operators()
-                    + scenario.ext.longest_container_start())
-                    * 2,
+                + (scenario.ext.operators.max_drain_delay() + scenario.ext.longest_container_start()) * 2,
             world,
             actors,
             faults,
             statistics: figures,
             impact_tracker: Some(Box::default()),
             accepts_findings: scenario.accepted_findings().next().is_some()
-                || !scenario.request_loss_risk_time_limits().is_empty(),
+                || !scenario.time_at_risk_limits().is_empty(),
             custom_invariants: InvariantMonitor::new(scenario.own.laws()),
             invariants: SelfChecks::new(&spec),
             digest: Digest::default(),
@@ -206,7 +204,7 @@ impl Simulation {
         };
         // Creating the cluster emitted trace events for its initial state. Pass them to the statistics and the trace.
         let pushed = simulation.world.effects().queue.pushed();
-        simulation.notify_observers_after_event(NO_EVENT_ID, pushed)?;
+        simulation.notify_observers(NO_EVENT_ID, pushed)?;
         simulation.check_custom_invariants(NO_EVENT_ID);
         if scenario.runbook().is_some() {
             simulation.world.keep_events();
@@ -225,7 +223,7 @@ impl Simulation {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if ending.is_none()
-                && let Some((at, found)) = self.upgrade_ending_if_before_next_event(next)
+                && let Some((at, found)) = self.ending_before(next)
             {
                 end = at + scenario.spec.tail;
                 ending = Some((at, found));
@@ -294,16 +292,13 @@ impl Simulation {
     /// When and how the upgrade ended, if it does so before the event at `next_event_time`. Unrelated events, such as
     /// client traffic, do not affect the time of a stall.
     #[inline]
-    pub(super) fn upgrade_ending_if_before_next_event(
-        &mut self,
-        next_event_time: Time,
-    ) -> Option<(Time, UpgradeEnding)> {
+    pub(super) fn ending_before(&mut self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
         let is_running = self.actors.upgrade_result().is_none()
             && next_event_time <= self.statistics.last_progress + self.stall_timeout;
-        if is_running { None } else { self.detect_upgrade_end_or_stall(next_event_time) }
+        if is_running { None } else { self.detect_ending(next_event_time) }
     }
 
-    fn detect_upgrade_end_or_stall(&self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
+    fn detect_ending(&self, next_event_time: Time) -> Option<(Time, UpgradeEnding)> {
         let now = self.world.now();
         if let Some(ended) = self.actors.upgrade_result() {
             let ending = match ended {
@@ -312,11 +307,9 @@ impl Simulation {
             };
             return Some((now, ending));
         }
-        let others =
-            if self.actors.has_background_work_pending() { MAX_AUTOSCALER_OR_AUTO_REPAIR_CYCLE } else { Span::ZERO };
-        let given_up =
-            self.statistics.last_progress.max(self.faults.last_injection_or_repair_at()) + self.stall_timeout + others;
-        let waits = !self.actors.is_upgrade_tool_or_rollout_waiting() && !self.faults.has_pending_injection_or_repair();
+        let others = if self.actors.has_background_work() { MAX_BACKGROUND_CYCLE } else { Span::ZERO };
+        let given_up = self.statistics.last_progress.max(self.faults.last_activity_at()) + self.stall_timeout + others;
+        let waits = !self.actors.has_foreground_work() && !self.faults.has_pending();
         (waits && next_event_time > given_up)
             .then(|| (now.max(given_up), UpgradeEnding::Stalled(self.actors.describe_upgrade_blocker(&self.world))))
     }
@@ -326,11 +319,11 @@ impl Simulation {
         let Some(popped) = self.world.effects().queue.pop() else { return Ok(()) };
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
         self.event_count += 1;
-        self.enforce_max_events_at_same_time(popped.at)?;
+        self.check_zero_time_loop(popped.at)?;
         if let Some(outside) = self.world.step(popped) {
-            self.handle_actor_or_fault_event(outside);
+            self.handle_external(outside);
         }
-        if self.world.has_changes_unseen_by_upgrade_tools() {
+        if self.world.has_unseen_changes() {
             let changes = self.world.take_changes();
             if changes.is_something() {
                 self.actors.on_cluster_change(&changes, &mut self.world);
@@ -339,11 +332,11 @@ impl Simulation {
         if self.recorder.is_none() && self.world.effects().facts.is_empty() {
             return Ok(());
         }
-        self.notify_observers_after_event(seq, pushed)
+        self.notify_observers(seq, pushed)
     }
 
     #[inline(never)]
-    fn handle_actor_or_fault_event(&mut self, event: ExternalEvent) {
+    fn handle_external(&mut self, event: ExternalEvent) {
         match event {
             ExternalEvent::Alarm { actor, alarm } => self.actors.on_timer(actor, alarm, &mut self.world),
             ExternalEvent::Answer { actor, order, result } => {
@@ -351,17 +344,17 @@ impl Simulation {
             }
             ExternalEvent::Strike(fault) => {
                 let happens = self.faults.inject_fault(fault, &mut self.world);
-                self.actors.crash_or_restart_upgrade_tool(happens, &self.statistics, &mut self.world);
+                self.actors.apply_tool_fault(happens, &self.statistics, &mut self.world);
             }
             ExternalEvent::Repair(fault) => {
                 let repairs = self.faults.repair_fault(fault, &mut self.world);
-                self.actors.crash_or_restart_upgrade_tool(repairs, &self.statistics, &mut self.world);
+                self.actors.apply_tool_fault(repairs, &self.statistics, &mut self.world);
             }
         }
     }
 
     /// Counts an event, and fails if too many have had the same time.
-    fn enforce_max_events_at_same_time(&mut self, at: Time) -> Result<(), RunError> {
+    fn check_zero_time_loop(&mut self, at: Time) -> Result<(), RunError> {
         self.events_at_instant =
             if self.events_at_instant.0 == at { (at, self.events_at_instant.1 + 1) } else { (at, 1) };
         match self.events_at_instant.1 > MAX_EVENTS_PER_INSTANT {
@@ -376,24 +369,23 @@ impl Simulation {
 
     /// Passes the trace events of one simulation event to the observers that collect statistics and record the run.
     #[inline]
-    fn notify_observers_after_event(&mut self, event_id: u64, scheduled_before: u64) -> Result<(), RunError> {
+    fn notify_observers(&mut self, event_id: u64, scheduled_before: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
         if let Some(recorder) = &mut self.recorder {
             recorder.record_event_parent(event_id, scheduled_before, scheduled);
             recorder.sample_etcd_logs(now, self.world.etcd());
         }
-        if self.world.effects().facts.is_empty() { Ok(()) } else { self.dispatch_trace_events_to_observers(event_id) }
+        if self.world.effects().facts.is_empty() { Ok(()) } else { self.dispatch_trace_events(event_id) }
     }
 
     /// Passes the pending trace events of simulation event number `event` to each observer and to the fault injector.
     #[inline(never)]
-    fn dispatch_trace_events_to_observers(&mut self, event: u64) -> Result<(), RunError> {
+    fn dispatch_trace_events(&mut self, event: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
-        let is_recorded =
-            self.recorder.is_some() && !record::is_large_cluster_kube_proxy_sync_only(&facts, &self.world);
+        let is_recorded = self.recorder.is_some() && !record::is_omitted_sync(&facts, &self.world);
         for fact in &facts {
             let observed = ObservedEvent { at: now, event, fact: *fact };
             self.digest.hear(&observed, &StableNamesForTraceHash { world: &self.world, hashes: &self.name_hashes });
@@ -436,7 +428,7 @@ impl Simulation {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
-        self.notify_observers_after_event(NO_EVENT_ID, pushed)?;
+        self.notify_observers(NO_EVENT_ID, pushed)?;
         self.check_raft_invariants()?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let (sent, lost, told) = (ledger.sent, ledger.lost_in_all(), self.invariants.told(group));
@@ -456,7 +448,7 @@ impl Simulation {
 
 /// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up. A runbook
 /// can change that count, but scaling below a whole-number `minAvailable` violates the PDB as deleting pods does.
-fn pdb_healthy_pod_requirements(spec: &Spec, has_runbook: bool) -> Arc<[PdbDemand]> {
+fn pdb_demands(spec: &Spec, has_runbook: bool) -> Arc<[PdbDemand]> {
     let demand = |budget: &PdbSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
         let is_relative = !matches!(budget.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));

@@ -59,7 +59,7 @@ impl WorkloadRedundancy {
         Self { ready_pods: ready, ready_after_node_loss: MAX_READY_PEERS_TO_COUNT.min(ready - at_stake.unwrap_or(0)) }
     }
 
-    fn is_at_least_as_redundant_as(self, other: WorkloadRedundancy) -> bool {
+    fn is_at_least(self, other: WorkloadRedundancy) -> bool {
         self.ready_pods >= other.ready_pods && self.ready_after_node_loss >= other.ready_after_node_loss
     }
 }
@@ -102,9 +102,7 @@ impl HealthEnvelope {
     /// a pod, so they need not all be whole at the same time.
     pub(super) fn settle(&self, run: &Simulation, lagging: &mut Vec<AppId>) -> bool {
         let mut hosts = ready_pods_per_node(run);
-        lagging.retain(|app| {
-            !WorkloadRedundancy::from_pods_per_node(&hosts(*app)).is_at_least_as_redundant_as(self.floors[*app])
-        });
+        lagging.retain(|app| !WorkloadRedundancy::from_pods_per_node(&hosts(*app)).is_at_least(self.floors[*app]));
         lagging.is_empty() && self.infrastructure.contains(&InfrastructureHealth::measure(run))
     }
 }
@@ -154,7 +152,7 @@ mod tests {
     fn redundancy_drops_with_fewer_pods_or_all_pods_on_one_undrained_node() {
         let reaches = |hosts: UpgradeStatusAndReadyPodsPerNode| {
             WorkloadRedundancy::from_pods_per_node(&hosts)
-                .is_at_least_as_redundant_as(WorkloadRedundancy::from_pods_per_node(&vec![(Ahead, 1), (Ahead, 1)]))
+                .is_at_least(WorkloadRedundancy::from_pods_per_node(&vec![(Ahead, 1), (Ahead, 1)]))
         };
         assert!(reaches(vec![(Ahead, 1), (Behind, 1)]) && reaches(vec![(Behind, 2)]));
         assert!(!reaches(vec![(Ahead, 2)]) && !reaches(vec![(Behind, 1)]));

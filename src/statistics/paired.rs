@@ -32,7 +32,7 @@ pub fn sign(differences: &[i64]) -> Tails {
 /// approximation with tie and continuity corrections, which is accurate to three digits. The p-value `high` is small if
 /// positive differences dominate. F. Wilcoxon, Biometrics Bulletin 1, 1945.
 pub fn signed_rank(differences: &[i64]) -> Tails {
-    let (ranks, positive) = wilcoxon_doubled_ranks_and_w_plus(differences);
+    let (ranks, positive) = signed_ranks(differences);
     if ranks.is_empty() {
         return Tails::CERTAIN;
     }
@@ -56,7 +56,7 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
 
 /// Returns the doubled mid-ranks of the absolute non-zero differences, and the sum of those ranks over the positive
 /// differences.
-fn wilcoxon_doubled_ranks_and_w_plus(differences: &[i64]) -> (Vec<usize>, usize) {
+fn signed_ranks(differences: &[i64]) -> (Vec<usize>, usize) {
     let mut sizes: Vec<(u64, bool)> =
         differences.iter().filter(|one| **one != 0).map(|one| (one.unsigned_abs(), *one > 0)).collect();
     sizes.sort_unstable();
@@ -138,9 +138,8 @@ mod tests {
                 let signed = |signs: u32| -> Vec<i64> {
                     sizes.iter().enumerate().map(|(i, size)| if signs >> i & 1 == 1 { *size } else { -size }).collect()
                 };
-                let observed = wilcoxon_doubled_ranks_and_w_plus(&signed(signs)).1;
-                let sums: Vec<usize> =
-                    (0..1 << sizes.len()).map(|signs| wilcoxon_doubled_ranks_and_w_plus(&signed(signs)).1).collect();
+                let observed = signed_ranks(&signed(signs)).1;
+                let sums: Vec<usize> = (0..1 << sizes.len()).map(|signs| signed_ranks(&signed(signs)).1).collect();
                 let share = |holds: &dyn Fn(usize) -> bool| {
                     sums.iter().filter(|sum| holds(**sum)).count() as f64 / sums.len() as f64
                 };
@@ -173,7 +172,7 @@ mod tests {
     fn the_normal_approximation_agrees_with_the_exact_distribution() {
         for shift in [-40, -10, 0, 25] {
             let differences: Vec<i64> = (0..300).map(|i| (i * 7919 % 601) - 300 + shift).collect();
-            let (ranks, positive) = wilcoxon_doubled_ranks_and_w_plus(&differences);
+            let (ranks, positive) = signed_ranks(&differences);
             let (exact, near) = (signed_rank(&differences), signed_rank_normal_tails(&ranks, positive));
             assert!((exact.low - near.low).abs() < 1e-3 && (exact.high - near.high).abs() < 1e-3, "{exact:?} {near:?}");
         }

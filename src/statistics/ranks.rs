@@ -95,7 +95,7 @@ fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize,
         powers[score & (length - 1)].re += 1.0;
     }
     fft_in_place(&mut powers);
-    let ratios = newton_identity_coefficients(scores.len(), subset_size);
+    let ratios = newton_coefficients(scores.len(), subset_size);
     let mut image = vec![Complex::default(); length];
     let mut power_sums_here = vec![Complex::default(); subset_size];
     let mut sums = vec![Complex::ONE; subset_size + 1];
@@ -126,7 +126,7 @@ fn subset_sum_distribution(scores: &[usize], subset_size: usize, min_sum: usize,
 ///
 /// The identity is `e_m = 1/m sum (-1)^(k-1) e_(m-k) p_k`. Each `e_m` is divided by the number of subsets of size `m`
 /// to prevent overflow.
-fn newton_identity_coefficients(score_count: usize, subset_size: usize) -> Vec<Vec<f64>> {
+fn newton_coefficients(score_count: usize, subset_size: usize) -> Vec<Vec<f64>> {
     let of_size = |size: usize| {
         let mut choices = -1.0 / size as f64;
         let terms = (0..size).map(|i| {

@@ -15,7 +15,7 @@ const JEFFREYS_PRIOR: f64 = 0.5;
 
 /// The prior probability that the sequential test gives to a failure rate of exactly zero. Any value keeps the test
 /// valid; this one is our choice. If no run fails, 0.9 costs `ln(10 / 9) / bound` (about `0.11 / bound`) extra runs.
-const ZERO_FAILURE_RATE_PRIOR_PROBABILITY: f64 = 0.9;
+const ZERO_RATE_PRIOR: f64 = 0.9;
 
 /// The number of runs and of failures so far, counted in seed order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -119,16 +119,15 @@ impl RateTest {
             Decision::Below => beta::beta_cdf(self.bound, a, b),
             Decision::Above => beta::beta_cdf(1.0 - self.bound, b, a),
         };
-        let spread = log_mixture_likelihood_ratio(count, self.bound) + libm::log(part(a, b))
+        let spread = log_mixture_ratio(count, self.bound) + libm::log(part(a, b))
             - libm::log(part(JEFFREYS_PRIOR, JEFFREYS_PRIOR));
         match on {
             Decision::Above => spread,
             // A failed run rules out a failure rate of zero, so only the prior weight of the non-zero rates remains.
-            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_FAILURE_RATE_PRIOR_PROBABILITY),
+            Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ZERO_RATE_PRIOR),
             Decision::Below => {
-                let zero =
-                    libm::log(ZERO_FAILURE_RATE_PRIOR_PROBABILITY) - count.runs as f64 * libm::log1p(-self.bound);
-                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_FAILURE_RATE_PRIOR_PROBABILITY))
+                let zero = libm::log(ZERO_RATE_PRIOR) - count.runs as f64 * libm::log1p(-self.bound);
+                log_sum_exp(zero, spread + libm::log(1.0 - ZERO_RATE_PRIOR))
             }
         }
     }
@@ -143,7 +142,7 @@ pub fn confidence_sequence(count: TrialCounts, confidence: f64) -> Interval {
     let enough = -libm::log(1.0 - confidence);
     // Bisect on each side of the observed failure rate, where the convex likelihood ratio has its minimum.
     let observed = if count.runs == 0 { 0.5 } else { count.failed as f64 / count.runs as f64 };
-    let refuted = |rate: f64| log_mixture_likelihood_ratio(count, rate) >= enough;
+    let refuted = |rate: f64| log_mixture_ratio(count, rate) >= enough;
     let low = binomial::bisect(|rate| rate >= observed || !refuted(rate));
     let high = binomial::bisect(|rate| rate > observed && refuted(rate));
     Interval {
@@ -159,7 +158,7 @@ fn log_sum_exp(one: f64, other: f64) -> f64 {
 }
 
 /// Returns the log-likelihood ratio of the Jeffreys mixture over all failure rates to the single failure rate `rate`.
-fn log_mixture_likelihood_ratio(count: TrialCounts, rate: f64) -> f64 {
+fn log_mixture_ratio(count: TrialCounts, rate: f64) -> f64 {
     let (failed, passed) = (count.failed as f64, count.passed_run_count() as f64);
     let log_beta = |a: f64, b: f64| libm::lgamma(a) + libm::lgamma(b) - libm::lgamma(a + b);
     let times = |n: f64, log: f64| if n == 0.0 { 0.0 } else { n * log };

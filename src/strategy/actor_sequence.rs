@@ -40,7 +40,7 @@ impl UpgradeToolSequence {
         wait
     }
 
-    pub(super) fn switch_to_next_upgrade_tool(&mut self, actor: Box<dyn Actor>, orders: &mut Orders) {
+    pub(super) fn switch_to(&mut self, actor: Box<dyn Actor>, orders: &mut Orders) {
         orders.ended = None;
         (self.current_tool, self.command_id_offset) = (actor, self.next_command_id);
     }

@@ -30,12 +30,12 @@ pub fn check_upgrade_path(from: Version, hops: &[Version]) -> Result<(), Version
 /// `jump` is true, workers skip versions: they are upgraded only when the next step would violate the version skew
 /// policy, and at the end.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<TargetVersions> {
-    target_versions_per_upgrade_step(from, hops, jump.then_some(SkewPolicy::Kubernetes))
+    hop_targets(from, hops, jump.then_some(SkewPolicy::Kubernetes))
 }
 
 /// Returns the control-plane and worker versions of each step of a multi-version upgrade, like [`goals`]. Workers skip
 /// as many minor versions as `worker_skew_policy` allows.
-pub(crate) fn target_versions_per_upgrade_step(
+pub(crate) fn hop_targets(
     initial_version: Version,
     control_plane_versions: &[Version],
     worker_skew_policy: Option<SkewPolicy>,
@@ -89,7 +89,7 @@ impl Actor for MultiVersionUpgrade {
             self.goal_index += 1;
             let (step, steps) = (self.goal_index, self.goals.len());
             orders.remarks.push(format!("upgrade step {step} of {steps} finished at version {}", seen.goal.plane));
-            self.current_strategy.switch_to_next_upgrade_tool(self.initial_strategy.clone(), orders);
+            self.current_strategy.switch_to(self.initial_strategy.clone(), orders);
         }
     }
 

@@ -37,7 +37,7 @@ impl WorkerOnlyUpgradeWrapper {
 
     /// Creates a tool that runs `tool` after the provider has upgraded the control plane. The control-plane upgrade
     /// begins at `start_delay` and respects the maintenance window of `tool`.
-    pub(crate) fn after_control_plane_upgrade(
+    pub(crate) fn after_control_plane(
         provider: ManagedProvider,
         start_delay: Span,
         tool: Box<dyn Actor>,
@@ -62,7 +62,7 @@ impl Actor for WorkerOnlyUpgradeWrapper {
             let Some(tool) = self.pending_worker_upgrade.take_if(|_| matches!(orders.ended, Some(Ok(())))) else {
                 return wait;
             };
-            self.sequence.switch_to_next_upgrade_tool(tool, orders);
+            self.sequence.switch_to(tool, orders);
         }
         self.sequence.run_current_actor(&ReportedState { workers_only: true, ..*seen }, answers, orders)
     }

@@ -4,7 +4,7 @@ use crate::base::{Collect, Version};
 
 /// The final patch release of each end-of-life minor version, as `(minor, patch)`. These are the default intermediate
 /// versions. Source: kubernetes.io/releases/patch-releases, non-active branch history.
-const LAST_PATCH_RELEASE_OF_EOL_MINORS: [(u16, u16); 19] = [
+const FINAL_PATCHES: [(u16, u16); 19] = [
     (12, 10),
     (13, 12),
     (14, 10),
@@ -28,9 +28,7 @@ const LAST_PATCH_RELEASE_OF_EOL_MINORS: [(u16, u16); 19] = [
 
 /// Returns the upgrade path for `hops = "each-minor"`: one version for each intermediate minor version, then `to`.
 pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
-    let last = |minor: u16| {
-        LAST_PATCH_RELEASE_OF_EOL_MINORS.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch)
-    };
+    let last = |minor: u16| FINAL_PATCHES.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch);
     let between = (from.minor + 1..to.minor).map(|minor| Version::new(to.major, minor, last(minor)));
     between.chain([to]).collect_vec()
 }

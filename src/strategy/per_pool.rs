@@ -40,7 +40,7 @@ impl Descriptor {
         Some(match self.pool_tool? {
             PoolTool::Actor(build) => build(values, &pools.iter().map(|own| (own.pool, &own.values)).collect_vec()),
             PoolTool::Plan(build) => Box::new(pools.iter().fold(build(values), |run, own| match own.tool.pool_tool {
-                Some(PoolTool::Plan(build)) => run.with_executor_for_node_pool(own.pool, &build(&own.values)),
+                Some(PoolTool::Plan(build)) => run.with_pool_executor(own.pool, &build(&own.values)),
                 Some(PoolTool::Actor(_)) | None => run,
             })),
         })

@@ -6,7 +6,7 @@ use crate::engine::Dist;
 use crate::strategy::drain::{DELETION_POLL, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 
-pub(crate) const SHELL_COMMAND_STARTUP_TIME_SETTING: Setting = Setting {
+pub(crate) const COMMAND_TIME_SETTING: Setting = Setting {
     key: "command_time",
     about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
             process start, loading the configuration, the TLS handshake and API discovery.",
@@ -27,7 +27,7 @@ pub(crate) const DRAIN_METHOD_SETTING: Setting = Setting {
     source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
 };
 
-pub(crate) const EXTRA_EVICTION_RETRY_DELAY_SETTING: Setting = Setting {
+pub(crate) const RETRY_TIME_SETTING: Setting = Setting {
     key: "retry_time",
     about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
             delay and `command_time`. Applies only with `drain_by = \"requests\"`.",
@@ -60,9 +60,9 @@ pub(crate) const DELETE_EMPTYDIR_DATA_SETTING: Setting = Setting {
              nodes\", does not use this flag",
 };
 
-pub(crate) const COMMAND_TIME: Handle<Dist> = Handle::of(&SHELL_COMMAND_STARTUP_TIME_SETTING);
+pub(crate) const COMMAND_TIME: Handle<Dist> = Handle::of(&COMMAND_TIME_SETTING);
 const DRAIN_BY: Handle<&str> = Handle::of(&DRAIN_METHOD_SETTING);
-const RETRY_TIME: Handle<Dist> = Handle::of(&EXTRA_EVICTION_RETRY_DELAY_SETTING);
+const RETRY_TIME: Handle<Dist> = Handle::of(&RETRY_TIME_SETTING);
 const FORCE: Handle<bool> = Handle::of(&DRAIN_FORCE_SETTING);
 const DELETE_EMPTYDIR_DATA: Handle<bool> = Handle::of(&DELETE_EMPTYDIR_DATA_SETTING);
 /// Whether nodes are drained, in a strategy that can skip it.

@@ -8,13 +8,13 @@ use crate::config::{Handle, Setting, SettingKind};
 pub use self::waits_for_start as waits_for;
 
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
-const MAX_DELAY_BEFORE_UPGRADE_STARTS: Span = Span::mins(365 * 24 * 60);
+const MAX_START_DELAY: Span = Span::mins(365 * 24 * 60);
 
 /// The `start` setting that strategies share: the delay from the start of the simulation until the upgrade begins.
 pub const START: Setting = Setting {
     key: "start",
     about: "Time from the start of the simulation until the upgrade starts.",
-    kind: SettingKind::Duration { min: Span::ZERO, max: MAX_DELAY_BEFORE_UPGRADE_STARTS },
+    kind: SettingKind::Duration { min: Span::ZERO, max: MAX_START_DELAY },
     default: "\"1m\"",
     unit: "",
     source: "rollproof's choice: the upgrade starts after one minute, so that the cluster is first observed in a \

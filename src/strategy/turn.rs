@@ -77,7 +77,7 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     }
     /// If exactly one API response has just arrived and it is a 429 (an eviction blocked by a PodDisruptionBudget),
     /// returns the ID of its request.
-    pub(super) fn request_id_if_only_response_is_429(&self) -> Option<u32> {
+    pub(super) fn sole_denied_request(&self) -> Option<u32> {
         let [CommandResponse { order, result: Err(ApiError::TooManyRequests) }] = self.command_results else {
             return None;
         };

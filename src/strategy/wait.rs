@@ -153,7 +153,7 @@ pub(super) struct TaskWakeupConditions {
 const POD_BLOOM_FILTER_U64_WORDS: usize = 8;
 
 /// Returns a pod's word index and bit mask in the Bloom-style filter of pods whose deletion a drain awaits.
-fn pod_bloom_filter_word_and_mask(pod: PodId) -> (usize, u64) {
+fn filter_bit(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % POD_BLOOM_FILTER_U64_WORDS, 1 << (pod.0 % u64::BITS))
 }
 
@@ -179,7 +179,7 @@ impl TaskWakeupConditions {
     pub(super) fn wake_on_change(&mut self, poll: Poll, watched_changes: WatchedState) {
         match watched_changes {
             WatchedState::End(pod) => {
-                let (word, bit) = pod_bloom_filter_word_and_mask(pod);
+                let (word, bit) = filter_bit(pod);
                 self.pod_bloom_filter[word] |= bit;
                 self.pod_deletion_polls.push((pod, poll));
             }
@@ -217,7 +217,7 @@ impl SubtaskWakeups {
         let passes = |(word, bit): (usize, u64)| self.0.pod_bloom_filter[word] & bit != 0;
         cluster_changes.api
             || !self.0.cluster_state_polls.is_empty()
-            || cluster_changes.ended.iter().any(|pod| passes(pod_bloom_filter_word_and_mask(*pod)))
+            || cluster_changes.ended.iter().any(|pod| passes(filter_bit(*pod)))
     }
 
     /// Returns the time at which this subtask (such as a drain) must run even if nothing in the cluster has changed.
@@ -249,11 +249,11 @@ impl SubtaskWakeups {
         }
         let concerned = self.0.cluster_state_polls.iter().filter(|(_, sight)| changes.concern(*sight));
         let others = concerned.map(|(poll, _)| poll.from(from));
-        others.chain(changes.ended.iter().filter_map(|pod| self.next_poll_time_for_pod_deletion(*pod, from))).min()
+        others.chain(changes.ended.iter().filter_map(|pod| self.next_deletion_poll(*pod, from))).min()
     }
 
     /// Returns the earliest poll time at or after `not_before` of any polling loop that waits for `pod` to disappear.
-    fn next_poll_time_for_pod_deletion(&self, pod: PodId, not_before: Time) -> Option<Time> {
+    fn next_deletion_poll(&self, pod: PodId, not_before: Time) -> Option<Time> {
         self.0.pod_deletion_polls.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(not_before)).min()
     }
 }

@@ -23,10 +23,10 @@ use crate::cli::storage::files::{OutputDir, read_text};
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.
-const DEFAULT_FIX_TESTING_BUDGET_SIM_EVENTS: u64 = 10_000_000;
+const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
 /// Maximum number of workloads for which the patched manifests are simulated even without --patch. An estimate of what
 /// takes a few seconds.
-const MAX_WORKLOADS_TO_AUTO_TEST_MANIFEST_FIX: usize = 50;
+const AUTO_TEST_WORKLOAD_LIMIT: usize = 50;
 
 /// Searches for fixes, writes the requested files and prints the suggested changes.
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -54,14 +54,13 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     advise_options.faults = options.faults;
     match options.seeds {
         Some(seeds) => advise_options.seeds = seeds,
-        None => advise_options.events = Some(DEFAULT_FIX_TESTING_BUDGET_SIM_EVENTS),
+        None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
-    let advice = scenario.advise_with_progress_and_cancel(&advise_options, &mut exec_options)?;
+    let advice = scenario.advise_with(&advise_options, &mut exec_options)?;
     let needs_patch = options.patch.is_some() || !advice.changes.is_empty();
     let plan = |manifests| patch::patch_from_advice(&advice, &scenario, manifests, &exec_options);
     let patch = manifests.filter(|_| needs_patch).map(plan).transpose()?;
-    let to_verify =
-        manifests.filter(|it| options.patch.is_some() || it.imported.apps <= MAX_WORKLOADS_TO_AUTO_TEST_MANIFEST_FIX);
+    let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= AUTO_TEST_WORKLOAD_LIMIT);
     let verify = |(patch, manifests)| {
         patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut exec_options)
     };
@@ -75,7 +74,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         init::create_file(file, &rollproof::report::json::render(&patch.source_edits(&manifests.files)))?;
     }
     let delivery = patch.as_ref().map(|patch| WrittenPatch::new(patch, verified.as_ref()));
-    write_fixes_and_print_advice(args, options, &source, advice, delivery, terminal)
+    report_advice(args, options, &source, advice, delivery, terminal)
 }
 
 #[derive(Serialize)]
@@ -88,7 +87,7 @@ struct AdviceJsonOutput<'a> {
 
 /// Writes the suggested fixes to files and prints them. The exit code reflects the verdict on the patched manifests if
 /// `--patch` is given, or else on the scenario with all suggested changes.
-fn write_fixes_and_print_advice(
+fn report_advice(
     args: &Args,
     options: &AdviseArgs,
     source: &ScenarioSource,
@@ -96,7 +95,7 @@ fn write_fixes_and_print_advice(
     mut delivery: Option<WrittenPatch<'_>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let scenario_text = options.apply.as_ref().map(|file| (file, scenario_toml_with_fixes_applied(source, &advice)));
+    let scenario_text = options.apply.as_ref().map(|file| (file, fixed_toml(source, &advice)));
     let mut result = advice.clone();
     if let Some(WrittenPatch { patch, verified: Some(PatchVerdicts { patch_only, with_manual, .. }), .. }) = &delivery {
         let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
@@ -137,7 +136,7 @@ fn write_patch(
     patch::write_folder_atomically(folder, &files)?;
     delivery.folder = Some(folder.to_string_lossy().into_owned());
     // The instructions resolve the folder's path, so the report can only be added once the folder exists.
-    delivery.apply = patch::instructions_to_apply_patch(delivery.patch, folder, input);
+    delivery.apply = patch::apply_instructions(delivery.patch, folder, input);
     let report = advise_text::screen(advice, Some(delivery), None, false.into(), Detail::Full);
     OutputDir::from_path_unchecked(folder).write(patch_text::REPORT_FILE, report.as_bytes())?;
     terminal.print_written_path(folder);
@@ -145,7 +144,7 @@ fn write_patch(
 }
 
 /// The scenario's TOML with the suggested changes, keeping the layout of the original text.
-fn scenario_toml_with_fixes_applied(source: &ScenarioSource, advice: &Advice) -> String {
+fn fixed_toml(source: &ScenarioSource, advice: &Advice) -> String {
     let original = match source {
         ScenarioSource::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
         // Read the scenario's path a second time only if it is a regular file, because a pipe can be read only once.
@@ -157,9 +156,9 @@ fn scenario_toml_with_fixes_applied(source: &ScenarioSource, advice: &Advice) ->
 }
 
 /// Returns a `rollproof advise` command line for the scenario in `scenario_args`, to suggest after a failed run.
-pub(crate) fn suggested_advise_command_line(scenario_args: &ScenarioArgs) -> Vec<String> {
+pub(crate) fn suggested_command(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = ["rollproof", "advise"].map(str::to_owned).to_vec();
-    words.extend(source::input_and_override_args(scenario_args));
+    words.extend(source::to_argv(scenario_args));
     let output = match source::input_is_scenario(scenario_args) {
         true => ["--apply", "fixed.toml"],
         false => ["--patch", "fixes/"],
@@ -171,12 +170,7 @@ pub(crate) fn suggested_advise_command_line(scenario_args: &ScenarioArgs) -> Vec
 /// Suggests fixes for a scenario whose run with `seed` failed, and tests them on that seed. Returns nothing if that run
 /// processed more than `SHORT_RUN` simulator events, to avoid a long wait. Errors are ignored, because the run's
 /// verdict is already final.
-pub(crate) fn suggest_fixes_if_run_is_short(
-    scenario: &Scenario,
-    seed: u64,
-    sim_event_count: u64,
-    terminal: &Terminal,
-) -> Vec<String> {
+pub(crate) fn quick_fixes(scenario: &Scenario, seed: u64, sim_event_count: u64, terminal: &Terminal) -> Vec<String> {
     if sim_event_count > SHORT_RUN {
         return Vec::new();
     }

@@ -9,7 +9,7 @@ use rollproof::{scenario, sim};
 use serde_json::json;
 
 use crate::cli::args::{Args, OutputFormat, ValidateScenarioArgs};
-use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::input::source::load_scenario;
 use crate::cli::output::terminal::Terminal;
 
@@ -23,7 +23,7 @@ pub(crate) fn run_check_command(
     terminal.print_warnings(&scenario);
     grid::expand(&scenario, &GridRequest::default())?;
     // Set up a simulation without running it, to check that the pods fit on the nodes. The seed hardly affects this.
-    sim::Simulation::new(&scenario, 1, false).map_err(|error| single_run_error_to_failure(&error, 1))?;
+    sim::Simulation::new(&scenario, 1, false).map_err(|error| run_failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&scenario))?;
     } else if args.output == OutputFormat::Json {

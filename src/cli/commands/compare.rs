@@ -41,9 +41,9 @@ pub(crate) fn run_compare_command(
     shards: Option<MergedShards<RunMetrics>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let risk = fault_risk_ranking_options_from_flags(flags)?;
+    let risk = risk_options(flags)?;
     let ScenarioVariantsToCompare { base, varied_settings: grid, variants } = match &shards {
-        Some(shards) => variants_recorded_in_shards(shards)?,
+        Some(shards) => recorded_variants(shards)?,
         None => load_variants(flags, terminal)?,
     };
     let search = ResumableProveOrCompareCommand {
@@ -59,16 +59,16 @@ pub(crate) fn run_compare_command(
         let simulate = |exec_options: &mut ExecOptions<'_>| run_shard(&variants, flags.seeds, part, exec_options);
         let runs = with_progress_bar(terminal, flags.jobs, &mut journal, simulate).map_err(search_error_to_failure)?;
         let scenarios = std::iter::once(&base).chain(variants.iter().map(|variant| &variant.plan)).collect_vec();
-        let words = command_line_to_rerun_comparison(flags);
+        let words = rerun_command(flags);
         let metadata = ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, words, &scenarios) };
         return shard::finish_shard(&folder?, &metadata, &format!("{runs} runs"), terminal);
     }
     let mut comparison = with_progress_bar(terminal, flags.jobs, &mut journal, |exec_options| {
         let CompareArgs { seeds, confidence, .. } = *flags;
-        base.compare_with_progress_and_cancel(&variants, &grid, seeds, confidence, risk.as_ref(), exec_options)
+        base.compare_with(&variants, &grid, seeds, confidence, risk.as_ref(), exec_options)
     })?;
     comparison.settings.clone_from(&flags.input.overrides);
-    comparison.command = command_line_to_rerun_comparison(flags);
+    comparison.command = rerun_command(flags);
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
         write_compare_reports(&folder, &comparison, flags)?;
         index::update_results_index(&flags.out)?;
@@ -82,7 +82,7 @@ pub(crate) fn run_compare_command(
 }
 
 /// The options for ranking variants by their risk under one injected fault, or `None` without `--faults 1`.
-fn fault_risk_ranking_options_from_flags(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
+fn risk_options(flags: &CompareArgs) -> Result<Option<RiskOptions>, Failure> {
     let mut options = RiskOptions::default();
     if flags.faults == 0 {
         let help = "add --faults 1 to rank the variants by their risk under one fault";
@@ -120,9 +120,9 @@ fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &Compa
     identity.to_string()
 }
 
-fn command_line_to_rerun_comparison(flags: &CompareArgs) -> Vec<String> {
+fn rerun_command(flags: &CompareArgs) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
-    words.extend(source::input_and_override_args(&flags.input));
+    words.extend(source::to_argv(&flags.input));
     let mut option = |name: &str, value: String| {
         if !value.is_empty() {
             words.extend([name.to_owned(), value]);
@@ -156,7 +156,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
     // and a single runbook, every compared scenario uses that runbook.
     if !flags.strategies.is_empty() || base_args.runbook.len() > 1 || flags.vary.is_empty() {
         for path in base_args.runbook.drain(..) {
-            request.runbooks.push(runbook::read_runbook_from_file_or_builtin(&path)?);
+            request.runbooks.push(runbook::read_runbook(&path)?);
         }
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
@@ -164,7 +164,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
         // Loading failed, so retry without the `--set strategy.*` overrides. They may be valid only for the strategies
         // that are being compared.
         (request.strategy_settings, base_args.overrides) =
-            base_args.overrides.drain(..).partition(|it| is_strategy_setting_override(it));
+            base_args.overrides.drain(..).partition(|it| is_strategy_override(it));
         if request.strategy_settings.is_empty() {
             return Err(failure);
         }
@@ -190,13 +190,13 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
 }
 
 /// Whether a `--set KEY=VALUE` argument sets a key in `[strategy]` other than `name` and `hops`.
-fn is_strategy_setting_override(override_text: &str) -> bool {
+fn is_strategy_override(override_text: &str) -> bool {
     let path = override_text.split_once('=').map_or(override_text, |(path, _)| path).trim();
     path.starts_with("strategy.") && !matches!(path, "strategy.name" | "strategy.hops")
 }
 
-fn variants_recorded_in_shards(shards: &MergedShards<RunMetrics>) -> Result<ScenarioVariantsToCompare, Failure> {
-    let (base, scenarios) = shards.base_scenario_and_variants()?;
+fn recorded_variants(shards: &MergedShards<RunMetrics>) -> Result<ScenarioVariantsToCompare, Failure> {
+    let (base, scenarios) = shards.split_scenarios()?;
     // Parse the JSON request saved by the `--shard` processes, because older releases store the names of the compared
     // scenarios only there.
     let saved_request: serde_json::Value = serde_json::from_str(&shards.request_key).unwrap_or_default();

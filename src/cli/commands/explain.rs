@@ -11,7 +11,7 @@ use rollproof::{scenario, sim};
 use serde_json::{Value as Json, json};
 
 use crate::cli::args::{Args, ExplainArgs, OutputFormat};
-use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
 
@@ -39,8 +39,7 @@ pub(crate) fn run_explain_command(
     let overrides = saved_result["overrides"].as_array().into_iter().flatten().filter_map(Json::as_str);
     let scenario = scenario::load(&folder.join(file), &overrides.map(str::to_owned).collect_vec(), None)?;
     let run_options = sim::RunOptions { trace: true, progress: None, stop: Some(terminal.ctrl_c_flag().flag()) };
-    let finished =
-        review::run(&scenario, seed, run_options).map_err(|error| single_run_error_to_failure(&error, seed))?;
+    let finished = review::run(&scenario, seed, run_options).map_err(|error| run_failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
         let replayed = &finished.outcome.digest;

@@ -49,8 +49,7 @@ pub(crate) fn run_fidelity_command(
     // Also compare the simulator with the built-in public reports of real cluster behaviour, unless `--measured` or
     // `--only` is given.
     let includes_published_cases = options.measured.is_empty() && options.only.is_none();
-    let fidelity_report =
-        fidelity::compare(&cases, includes_published_cases, fidelity_options).map_err(fidelity_error_to_cli_failure)?;
+    let fidelity_report = fidelity::compare(&cases, includes_published_cases, fidelity_options).map_err(to_failure)?;
     drop(progress);
     let written = OutputDir::create_subdir(&options.out, "fidelity").and_then(|folder| {
         write_fidelity_files(&folder, &fidelity_report)?;
@@ -92,7 +91,7 @@ fn bad_measurement_failure(unreadable: &MeasurementErrors) -> Failure {
     Failure::Input(safe.join("\n"))
 }
 
-fn fidelity_error_to_cli_failure(failed: FidelityError) -> Failure {
+fn to_failure(failed: FidelityError) -> Failure {
     match failed {
         FidelityError::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
         FidelityError::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },

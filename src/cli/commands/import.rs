@@ -50,7 +50,7 @@ fn import_manifests(flags: &ImportArgs, terminal: &Terminal) -> Result<Imported,
     let (namespaces, selector) = (flags.namespace.clone(), flags.selector.clone());
     let wanted = ObjectFilter { namespaces, selector, exclude: flags.exclude.clone() };
     let options = Options { to: flags.to.clone(), strategy: flags.strategy.clone(), wanted };
-    let mut input = manifests::manifest_import_input_from_args(paths, &flags.sources);
+    let mut input = manifests::import_input(paths, &flags.sources);
     input.exclude.clone_from(&flags.exclude);
     input.from = source::parse_version("--from", flags.from.as_deref())?;
     input.to.clone_from(&flags.to);

@@ -48,16 +48,14 @@ struct LabExerciseToGrade {
 fn select_lab_to_grade(dir: &Path, lab_argument: Option<&Path>) -> Result<LabExerciseToGrade, Failure> {
     let without_conflict = |lab| LabExerciseToGrade { lab, different_lab_in_student_dir: None };
     let Some(lab_argument) = lab_argument else {
-        return student_dir::load_lab_identified_by_student_dir(dir).map(without_conflict);
+        return student_dir::load_claimed_lab(dir).map(without_conflict);
     };
-    let lab = lab_folder::load_single_lab_from_cli_argument(lab_argument)?;
+    let lab = lab_folder::load_lab(lab_argument)?;
     // Ignore errors from reading which lab the student's directory holds, because `--lab` already names the lab.
     let Ok(Some(claim)) = LabIdInStudentDir::read(dir) else { return Ok(without_conflict(lab)) };
-    Ok(match claim.lab_definition_if_name_matches(&lab) {
+    Ok(match claim.version_of(&lab) {
         Some(lab) => without_conflict(lab),
-        None => {
-            LabExerciseToGrade { lab, different_lab_in_student_dir: Some(claim.builtin_lab_number_or_custom_name()) }
-        }
+        None => LabExerciseToGrade { lab, different_lab_in_student_dir: Some(claim.lab_id()) },
     })
 }
 
@@ -126,7 +124,7 @@ fn grade_student_dir(
 /// Prints notes on which files are not graded and which lab definition is used. `is_lab_from_dir` is true if the lab
 /// was identified from the directory's files instead of `--lab`.
 pub(super) fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, terminal: &Terminal) {
-    for file in student_dir::extra_manifests_and_scripts(dir, lab) {
+    for file in student_dir::ungraded_files(dir, lab) {
         let editable = lab.files_to_edit().join(" or ");
         let note = format!("note: {file} is not graded; put your solution in {editable}");
         terminal.print_note(&escaped(&note));
@@ -164,7 +162,7 @@ pub(super) fn show_hint(
 /// Tests the labs and prints their reference solutions. Exits 1 if any lab has a defect.
 fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut reviewed = Vec::new();
-    for lab in lab_argument.map_or_else(|| Ok(builtin::all_labs().to_vec()), lab_folder::load_labs_from_cli_argument)? {
+    for lab in lab_argument.map_or_else(|| Ok(builtin::all_labs().to_vec()), lab_folder::load_labs)? {
         let mut defects =
             review::find_lab_defects(&lab, terminal.ctrl_c_flag().flag()).map_err(search_error_to_failure)?;
         if let Some((folder, next)) = lab.folder.as_ref().zip(lab.next_lab.as_ref())
@@ -176,7 +174,7 @@ fn show_solutions(lab_argument: Option<&Path>, format: OutputFormat, terminal: &
     }
     terminal.print(&match format {
         OutputFormat::Text => lab_text::render_lab_solutions(&reviewed, terminal.color_and_width()),
-        OutputFormat::Json => json::render(&lab_json::training_lab_solutions_json(&reviewed)),
+        OutputFormat::Json => json::render(&lab_json::lab_solutions_json(&reviewed)),
     })?;
     Ok(if reviewed.iter().all(|one| one.defects.is_empty()) { Exit::Success } else { Exit::CheckFailed })
 }

@@ -34,7 +34,7 @@ pub(super) fn set_up_student_dirs(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let labs = lab_folder::load_labs_from_cli_argument(start.lab.as_deref().unwrap_or(Path::new("all")))?;
+    let labs = lab_folder::load_labs(start.lab.as_deref().unwrap_or(Path::new("all")))?;
     let here = [PathBuf::from(".")];
     let dirs = Some(start.all.as_ref().unwrap_or(&start.dirs).as_slice()).filter(|it| !it.is_empty()).unwrap_or(&here);
     let own_dir = |dir: &PathBuf, lab: &LabDefinition| match labs.len() {
@@ -46,7 +46,7 @@ pub(super) fn set_up_student_dirs(
     planned.iter().try_for_each(|one| write_files(&one.dir, &one.missing_files))?;
     let to_json = |one: &StudentDirSetup| {
         let file = one.dir.join(one.lab.files_to_edit().first().copied().unwrap_or(README_FILE));
-        lab_json::lab_start_command_output_json(&one.lab, &file.to_string_lossy())
+        lab_json::start_json(&one.lab, &file.to_string_lossy())
     };
     match (format, planned.as_slice()) {
         (OutputFormat::Json, [one]) => terminal.print(&json::render(&to_json(one))),
@@ -73,10 +73,10 @@ pub(super) fn set_up_student_dirs(
 fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDirSetup, Failure> {
     let claim = LabIdInStudentDir::read(&dir)?;
     if let Some(other) = claim.as_ref().filter(|claim| claim.lab != lab.name) {
-        let message = format!("already exists and holds lab {}", escaped(&other.builtin_lab_number_or_custom_name()));
+        let message = format!("already exists and holds lab {}", escaped(&other.lab_id()));
         return Err(path_error(&dir, &message, "choose another directory"));
     }
-    let resumed = claim.and_then(|claim| claim.lab_definition_if_name_matches(lab));
+    let resumed = claim.and_then(|claim| claim.version_of(lab));
     let (is_resumed, lab) = (resumed.is_some(), resumed.unwrap_or_else(|| lab.clone()));
     let mut missing = lab.starting_files.clone();
     missing.insert(README_FILE.to_owned(), lab_readme::render_lab_readme(&lab));

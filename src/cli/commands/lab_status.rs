@@ -17,7 +17,7 @@ use rollproof::report::{class_csv, class_text, json};
 use self::SubmissionSearchResult::{LabDir, Ungradable};
 use crate::cli::args::OutputFormat;
 use crate::cli::exit::Failure;
-use crate::cli::input::lab_folder::{self, file_name, sorted_non_hidden_dir_entries};
+use crate::cli::input::lab_folder::{self, file_name, visible_entries};
 use crate::cli::input::student_dir::{self, LabIdInStudentDir};
 use crate::cli::output::progress::TaskCountProgressBar;
 use crate::cli::output::terminal::Terminal;
@@ -44,7 +44,7 @@ pub(super) fn print_class_progress(
     format: OutputFormat,
     terminal: &mut Terminal,
 ) -> Result<(), Failure> {
-    let loaded = arguments.iter().map(|argument| lab_folder::load_labs_from_cli_argument(argument));
+    let loaded = arguments.iter().map(|argument| lab_folder::load_labs(argument));
     let labs = lab_folder::all_or_errors(loaded)?.concat();
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
@@ -53,9 +53,7 @@ pub(super) fn print_class_progress(
     let mut rows = Vec::new();
     for one in &submissions {
         rows.push(match one {
-            LabDir(folder) => {
-                grade_student_and_update_progress_row(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?
-            }
+            LabDir(folder) => grade_student(ungraded_status_row(dir, folder), folder, &labs, &mut grader)?,
             Ungradable(path, problem) => {
                 StudentProgressRow { problem: Some(problem.clone()), ..ungraded_status_row(dir, path) }
             }
@@ -78,15 +76,15 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
         return Ok(vec![LabDir(class_dir.to_owned())]);
     }
     let mut submissions = Vec::new();
-    let entries = sorted_non_hidden_dir_entries(class_dir)?;
-    for path in entries.into_iter().filter(|path| !should_skip_when_finding_student_dirs(path)) {
+    let entries = visible_entries(class_dir)?;
+    for path in entries.into_iter().filter(|path| !should_skip(path)) {
         let before = submissions.len();
         collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut submissions);
         if submissions.len() == before && path.is_dir() {
             submissions.push(Ungradable(path, "no lab found".to_owned()));
         }
     }
-    if contains_lab_exercise_files(class_dir) {
+    if has_lab_files(class_dir) {
         submissions.push(LabDir(class_dir.to_owned()));
     }
     Ok(submissions)
@@ -109,13 +107,13 @@ fn collect_submissions_under(
     if !fs::canonicalize(path).is_ok_and(|real| visited.insert(real)) {
         return;
     }
-    if contains_lab_exercise_files(path) {
+    if has_lab_files(path) {
         submissions.push(LabDir(path.to_owned()));
     }
-    let Ok(inside) = sorted_non_hidden_dir_entries(path) else {
+    let Ok(inside) = visible_entries(path) else {
         return submissions.push(Ungradable(path.to_owned(), "this directory cannot be read".to_owned()));
     };
-    for inner in inside.iter().filter(|inner| !should_skip_when_finding_student_dirs(inner)) {
+    for inner in inside.iter().filter(|inner| !should_skip(inner)) {
         match depth_left.checked_sub(1) {
             Some(depth_left) => collect_submissions_under(inner, depth_left, visited, submissions),
             None if inner.is_dir() => submissions.push(Ungradable(inner.clone(), "nested too deeply".to_owned())),
@@ -125,11 +123,11 @@ fn collect_submissions_under(
 }
 
 /// Whether `path` holds results or a teacher's lab folder rather than a student's work.
-fn should_skip_when_finding_student_dirs(path: &Path) -> bool {
-    (path.ends_with(RESULTS_DIR) || lab_folder::is_lab_folder(path)) && !contains_lab_exercise_files(path)
+fn should_skip(path: &Path) -> bool {
+    (path.ends_with(RESULTS_DIR) || lab_folder::is_lab_folder(path)) && !has_lab_files(path)
 }
 
-fn contains_lab_exercise_files(dir: &Path) -> bool {
+fn has_lab_files(dir: &Path) -> bool {
     [LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, RUNBOOK_FILE].iter().any(|name| dir.join(name).exists())
         || student_dir::find_misnamed_file(dir, LAB_SCENARIO_FILE_NAME).is_some()
 }
@@ -150,7 +148,7 @@ fn ungraded_status_row(class_dir: &Path, student_path: &Path) -> StudentProgress
 }
 
 /// Grades one student's lab exercise. An invalid directory is noted in its status row and stops no other grading.
-fn grade_student_and_update_progress_row(
+fn grade_student(
     mut row: StudentProgressRow,
     folder: &Path,
     teacher_labs: &[LabDefinition],
@@ -169,7 +167,7 @@ fn grade_student_and_update_progress_row(
     row.name = Some(claim.lab.clone());
     // Look for the lab only among the teacher's `--lab` arguments and the built-in labs. A lab path stored in the
     // student's directory is never loaded, because the student could have changed it.
-    let teachers_lab = teacher_labs.iter().find_map(|lab| claim.lab_definition_if_name_matches(lab));
+    let teachers_lab = teacher_labs.iter().find_map(|lab| claim.version_of(lab));
     let Some(lab) = teachers_lab.or_else(|| claim.builtin_lab_definition()) else {
         return unchecked(row, format!("pass the folder of lab {} with --lab", claim.lab));
     };

@@ -14,9 +14,7 @@ use crate::cli::args::{Args, Command, MergeArgs};
 use crate::cli::environment::parse_args_ignoring_env;
 use crate::cli::exit::{Exit, Failure, escaped_path};
 use crate::cli::output::terminal::Terminal;
-use crate::cli::storage::shard::{
-    self, CompletedShard, MergedShards, SHARD_METADATA_FILE, describe_shard_options_difference,
-};
+use crate::cli::storage::shard::{self, CompletedShard, MergedShards, SHARD_METADATA_FILE, describe_mismatch};
 
 /// Checks that the results of all `--shard` processes are present and match, then resumes their command from them.
 pub(crate) fn run_merge_command(args: &Args, options: &MergeArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -64,7 +62,7 @@ fn missing_shards_error(parts: &[CompletedShard]) -> Option<String> {
 fn shard_mismatch_message(first: &CompletedShard, other: &CompletedShard) -> String {
     let why = match first.request_key == other.request_key {
         true => format!("the total shard counts differ ({} and {})", first.metadata.of, other.metadata.of),
-        false => describe_shard_options_difference(&first.request_key, &other.request_key),
+        false => describe_mismatch(&first.request_key, &other.request_key),
     };
     format!(
         "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \

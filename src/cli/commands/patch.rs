@@ -25,10 +25,10 @@ const MAX_FILES_IN_PRINTED_COMMAND: usize = 20;
 const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// Prefixes of the fields that kustomize applies after a kustomization's components. They can override a patch, or
 /// rename the objects so that it does not find them.
-const KUSTOMIZE_FIELDS_RUN_AFTER_COMPONENTS: [&str; 6] =
+const FIELDS_AFTER_COMPONENTS: [&str; 6] =
     ["namePrefix", "nameSuffix", "patches", "replicas", "replacements", "transformers"];
 
-fn patched_manifest_import_error(error: &dyn std::fmt::Display) -> Failure {
+fn import_failure(error: &dyn std::fmt::Display) -> Failure {
     Failure::Internal { message: format!("the patched manifests cannot be imported: {error}"), seed: None }
 }
 
@@ -40,8 +40,8 @@ pub(crate) fn patch_from_advice(
     exec: &ExecOptions<'_>,
 ) -> Result<Patch, Failure> {
     let ImportedManifests { files, options, .. } = manifests;
-    let mut patch = Patch::new(advice, scenario, files, options).map_err(|it| patched_manifest_import_error(&it))?;
-    patch.deliver_through_helm(advice, files, options, exec).map_err(|it| patched_manifest_import_error(&it))?;
+    let mut patch = Patch::new(advice, scenario, files, options).map_err(|it| import_failure(&it))?;
+    patch.deliver_through_helm(advice, files, options, exec).map_err(|it| import_failure(&it))?;
     Ok(patch)
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn simulate_patched_manifests(
     seeds: u64,
     work: &mut ExecOptions<'_>,
 ) -> Result<PatchVerdicts, Failure> {
-    let imported = patch.import(&manifests.options).map_err(|it| patched_manifest_import_error(&it))?;
+    let imported = patch.import(&manifests.options).map_err(|it| import_failure(&it))?;
     let mut scenario_args = scenario_args.clone();
     // Drop the `--set` overrides of keys that the manifest patch changes, because they would override the patched
     // values.
@@ -65,10 +65,10 @@ pub(crate) fn simulate_patched_manifests(
     let accepted_ids = std::mem::take(&mut scenario_args.accept);
     let reimported = ImportedManifests { imported, files: Default::default(), options: manifests.options.clone() };
     let source = ScenarioSource::Manifests(Box::new(reimported));
-    let patched = source.scenario(&scenario_args).map_err(|it| patched_manifest_import_error(&it))?;
+    let patched = source.scenario(&scenario_args).map_err(|it| import_failure(&it))?;
     let still_open = |id: &String| patched.gaps.iter().any(|gap| gap.id == *id);
     let accepted_ids = accepted_ids.into_iter().filter(still_open).collect_vec();
-    let patched = patched.accepting(&accepted_ids).map_err(|it| patched_manifest_import_error(&it))?;
+    let patched = patched.accepting(&accepted_ids).map_err(|it| import_failure(&it))?;
     patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
 }
 
@@ -103,22 +103,18 @@ fn write_file(path: &Path, text: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-fn argv_from_command_and_paths<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
-    let paths = paths.into_iter().map(|path| prefix_dot_slash_if_starts_with_dash(path).to_string_lossy().into_owned());
+fn argv<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
+    let paths = paths.into_iter().map(|path| escape_leading_dash(path).to_string_lossy().into_owned());
     command_prefix.split(' ').map(str::to_owned).chain(paths).collect_vec()
 }
 
 /// Prefixes `./` to a path that starts with `-`, so that programs do not parse the path as an option.
-fn prefix_dot_slash_if_starts_with_dash(path: &Path) -> PathBuf {
+fn escape_leading_dash(path: &Path) -> PathBuf {
     if path.to_string_lossy().starts_with('-') { Path::new(".").join(path) } else { path.to_owned() }
 }
 
 /// Returns instructions for applying the patch in `folder`, suited to the kind of manifests named on the command line.
-pub(crate) fn instructions_to_apply_patch(
-    patch: &Patch,
-    folder: &Path,
-    scenario_args: &ScenarioArgs,
-) -> Vec<PatchProcedure> {
+pub(crate) fn apply_instructions(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs) -> Vec<PatchProcedure> {
     let mut procedures = steps_without_helm(patch, folder, scenario_args);
     let Some(helm) = patch.helm() else { return procedures };
     if let Some(first) = procedures.first_mut() {
@@ -130,12 +126,12 @@ pub(crate) fn instructions_to_apply_patch(
 }
 
 fn steps_without_helm(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs) -> Vec<PatchProcedure> {
-    let mut commands = patch.kubectl_commands(&prefix_dot_slash_if_starts_with_dash(folder));
+    let mut commands = patch.kubectl_commands(&escape_leading_dash(folder));
     if commands.is_empty() {
         return Vec::new();
     }
     if commands.len() > MAX_PRINTED_KUBECTL_COMMANDS {
-        commands = vec![argv_from_command_and_paths("sh", [&folder.join(Patch::SCRIPT)])];
+        commands = vec![argv("sh", [&folder.join(Patch::SCRIPT)])];
     }
     let ScenarioArgs { scenario, more, sources, .. } = scenario_args;
     let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
@@ -145,12 +141,12 @@ fn steps_without_helm(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs
     }
     // Cluster definitions and facts files do not decide how the manifests are applied.
     let holds = |path: &Path, source: &String| {
-        Path::new(source).starts_with(path) || *source == rendered_label(kustomization_or_chart_dir(path))
+        Path::new(source).starts_with(path) || *source == rendered_label(source_dir(path))
     };
     let arguments = scenario.iter().chain(more).filter(|path| patch.sources().iter().any(|it| holds(path, it)));
-    let arguments = arguments.map(|path| kustomization_or_chart_dir(path)).collect_vec();
+    let arguments = arguments.map(|path| source_dir(path)).collect_vec();
     let directory = arguments.first().copied().filter(|_| arguments.len() == 1);
-    if let Some(procedure) = directory.and_then(|it| steps_to_patch_kustomization(it, folder, sources.render)) {
+    if let Some(procedure) = directory.and_then(|it| kustomization_steps(it, folder, sources.render)) {
         return vec![procedure];
     }
     if sources.render && arguments.iter().any(|it| it.join("Chart.yaml").is_file()) {
@@ -166,7 +162,7 @@ fn steps_without_helm(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs
         rendered.map_or_else(|| source.clone(), |directory| directory.display().to_string())
     };
     let resources = patch.sources().iter().map(resource).collect_vec();
-    if let Some(procedure) = steps_to_create_kustomization(&resources, folder) {
+    if let Some(procedure) = new_kustomization_steps(&resources, folder) {
         return vec![procedure, PatchProcedure::new("Or patch the objects that are in the cluster:", commands)];
     }
     let purpose = "Add the folder to `components` in a new overlay, or patch the objects that are in the cluster:";
@@ -175,7 +171,7 @@ fn steps_without_helm(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs
 
 /// Returns the parent directory if `path` is a kustomization file or `Chart.yaml`, and `path` itself in all other
 /// cases.
-fn kustomization_or_chart_dir(path: &Path) -> &Path {
+fn source_dir(path: &Path) -> &Path {
     let is_root_file = KUSTOMIZATION_FILE_NAMES.iter().chain(&["Chart.yaml"]).any(|name| path.ends_with(name));
     if is_root_file { parent_dir(path) } else { path }
 }
@@ -184,15 +180,14 @@ fn kustomization_or_chart_dir(path: &Path) -> &Path {
 ///
 /// If the component was computed from rendered manifests (`is_rendered`) and the kustomization could override it, the
 /// commands create a new overlay instead.
-fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<PatchProcedure> {
+fn kustomization_steps(directory: &Path, patch_dir: &Path, is_rendered: bool) -> Option<PatchProcedure> {
     let text = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| fs::read_to_string(directory.join(name)).ok())?;
-    let overrides = |line: &str| {
-        KUSTOMIZE_FIELDS_RUN_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field))
-    };
+    let overrides =
+        |line: &str| FIELDS_AFTER_COMPONENTS.iter().any(|field| line.trim_start_matches([' ', '"']).starts_with(field));
     let (base, patch_dir) = (directory.canonicalize().ok()?, patch_dir.canonicalize().ok()?);
-    let add = |from: &Path| commands_to_add_component_and_apply(&patch_dir, from);
+    let add = |from: &Path| component_commands(&patch_dir, from);
     if !(is_rendered && text.lines().any(overrides)) {
-        let enter = (directory != Path::new(".")).then(|| argv_from_command_and_paths("cd", [directory]));
+        let enter = (directory != Path::new(".")).then(|| argv("cd", [directory]));
         let commands = enter.into_iter().chain(add(&base)).collect_vec();
         return Some(PatchProcedure::new("Add the patch to your kustomization, and apply it:", commands));
     }
@@ -201,9 +196,9 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
     let overlay = overlays.find(|path| path.symlink_metadata().is_err())?;
     let shown = relative_path(&overlay, &Path::new(".").canonicalize().ok()?);
     let create = [
-        argv_from_command_and_paths("mkdir", [&shown]),
-        argv_from_command_and_paths("cd", [&shown]),
-        argv_from_command_and_paths("kustomize create --resources", [&relative_path(&base, &overlay)]),
+        argv("mkdir", [&shown]),
+        argv("cd", [&shown]),
+        argv("kustomize create --resources", [&relative_path(&base, &overlay)]),
     ];
     let purpose =
         "Your kustomization renames or patches objects after its components, so apply the patch in an overlay:";
@@ -212,7 +207,7 @@ fn steps_to_patch_kustomization(directory: &Path, patch_dir: &Path, is_rendered:
 
 /// Returns the steps that create a kustomization in the working directory. `None` if one exists already, if there are
 /// too many files to list, or if kustomize could not load all the files from there.
-fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option<PatchProcedure> {
+fn new_kustomization_steps(sources: &[String], patch_dir: &Path) -> Option<PatchProcedure> {
     let current_dir = Path::new(".").canonicalize().ok()?;
     let local = |name: &String| {
         let path = Path::new(name).canonicalize().ok()?.strip_prefix(&current_dir).ok()?.to_str()?.to_owned();
@@ -225,15 +220,14 @@ fn steps_to_create_kustomization(sources: &[String], patch_dir: &Path) -> Option
         return None;
     }
     let resources = sources.iter().map(local).collect::<Option<Vec<_>>>()?.join(",");
-    let mut commands = vec![argv_from_command_and_paths("kustomize create --resources", [Path::new(&resources)])];
-    commands.extend(commands_to_add_component_and_apply(&patch_dir.canonicalize().ok()?, &current_dir));
+    let mut commands = vec![argv("kustomize create --resources", [Path::new(&resources)])];
+    commands.extend(component_commands(&patch_dir.canonicalize().ok()?, &current_dir));
     Some(PatchProcedure::new("Apply your manifests with the patch:", commands))
 }
 
-fn commands_to_add_component_and_apply(patch_dir: &Path, kustomization_dir: &Path) -> [Vec<String>; 2] {
-    let add =
-        argv_from_command_and_paths("kustomize edit add component", [&relative_path(patch_dir, kustomization_dir)]);
-    [add, argv_from_command_and_paths("kubectl apply -k .", [])]
+fn component_commands(patch_dir: &Path, kustomization_dir: &Path) -> [Vec<String>; 2] {
+    let add = argv("kustomize edit add component", [&relative_path(patch_dir, kustomization_dir)]);
+    [add, argv("kubectl apply -k .", [])]
 }
 
 /// The path from the directory `from` to `path`. Both are absolute. kustomize accepts no absolute directories.

@@ -42,7 +42,7 @@ use crate::cli::storage::{baseline, index};
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
 
 /// How often to check for a timeout or Ctrl-C.
-const TIMEOUT_AND_CTRL_C_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs `rollproof prove`, reusing the runs in `merged_shards`, which separate `--shard` processes computed.
 pub(crate) fn run_prove_command(
@@ -51,9 +51,9 @@ pub(crate) fn run_prove_command(
     merged_shards: Option<MergedShards<SavedRunBatchResults>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let prove_options = prove_options_from_cli_args(options)?;
+    let prove_options = parse_options(options)?;
     let scenario = match &merged_shards {
-        Some(merged_shards) => merged_shards.base_scenario_and_variants()?.0,
+        Some(merged_shards) => merged_shards.split_scenarios()?.0,
         None => load_with_budget(options, terminal)?,
     };
     terminal.print_warnings(&scenario);
@@ -77,7 +77,7 @@ pub(crate) fn run_prove_command(
     });
     let mut proof = run_proof_search(&scenario, &prove_options, options, screening, terminal, &mut journal)?;
     if let Some(part) = options.shard {
-        let words = prove_command_line(&source::input_and_override_args(&options.input), options);
+        let words = prove_command_line(&source::to_argv(&options.input), options);
         let done = format!("{} batches of runs", proof.batches.len());
         return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&scenario]), &done, terminal);
     }
@@ -89,14 +89,13 @@ pub(crate) fn run_prove_command(
     if let Some(counterexample) = proof.counterexample.as_ref().filter(|counterexample| counterexample.faults == 0) {
         let tally = &proof.stages[0].tally;
         let events_per_run = tally.events / tally.runs.max(1);
-        proof.next =
-            advise::suggest_fixes_if_run_is_short(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
+        proof.next = advise::quick_fixes(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
     }
     let judged =
         if options.gate.is_set() { judge(&mut proof, &scenario, &prove_options, options, terminal) } else { Ok(()) };
     let written = judged.and(journal.ensure_writes_succeeded()).and(folder).and_then(|folder| {
         save(&folder, &scenario, &prove_options, options, &proof, terminal)?;
-        Ok(command_line_to_replay_counterexample(&folder, &proof))
+        Ok(replay_command(&folder, &proof))
     });
     let style = Style { color: terminal.uses_color(), command: written.clone().unwrap_or_default() };
     let page = |on: &Terminal| prove_text::screen(&proof, &style, on.color_and_width().columns, on.detail());
@@ -135,7 +134,7 @@ fn judge(
         Some(_) => Survey::default(),
         None => survey::complete_proof(proof, scenario, request, &mut exec).map_err(|it| proof_failure(it.into()))?,
     };
-    let input: Arc<[String]> = source::input_and_override_args(&options.input).into();
+    let input: Arc<[String]> = source::to_argv(&options.input).into();
     proof.findings.iter_mut().flat_map(|it| &mut it.replay).for_each(|replay| replay.input = Arc::clone(&input));
     proof.gate = Some(baseline::apply(&options.gate, &Observation::of_proof(proof, survey))?);
     Ok(())
@@ -151,9 +150,9 @@ fn save(
     terminal: &Terminal,
 ) -> Result<(), Failure> {
     folder.write("certificate.json", json::render(&CertificateFile::new(scenario, request, proof)).as_bytes())?;
-    let command = prove_command_line(&source::scenario_args_for_rerun_command(&options.input, folder), options);
+    let command = prove_command_line(&source::rerun_args(&options.input, folder), options);
     result::write_formats(folder, &options.write, RenderedResult::Proof(proof), &options.input, &command)?;
-    let plain = Style { color: false, command: command_line_to_replay_counterexample(folder, proof) };
+    let plain = Style { color: false, command: replay_command(folder, proof) };
     write_proof_reports(folder, proof, &plain)?;
     index::update_results_index(&options.out)?;
     terminal.print_written_path(folder.path());
@@ -177,7 +176,7 @@ pub(crate) fn parse_invariant_names(names: &[String]) -> Result<Option<Vec<&'sta
     Ok((!laws.is_empty()).then_some(laws))
 }
 
-fn prove_options_from_cli_args(options: &ProveArgs) -> Result<ProveOptions, Failure> {
+fn parse_options(options: &ProveArgs) -> Result<ProveOptions, Failure> {
     let prove_options = ProveOptions {
         faults: options.faults,
         kinds: parse_fault_kinds(&options.kinds)?,
@@ -238,7 +237,7 @@ fn run_proof_search(
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTarget::from_prove_options(request);
     let on_progress = |stage_name: &str, done, total| {
-        let (stage_name, done, total) = stages.progress_toward_required_passing_runs(stage_name, done, total);
+        let (stage_name, done, total) = stages.adjust(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
     let journal = &mut CounterexampleAnnouncingJournal { journal, progress_bar: &progress };
@@ -253,14 +252,14 @@ fn run_proof_search(
         let _watcher = std::thread::Builder::new().spawn_scoped(scope, || {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.is_set() || is_over_budget(), Ordering::Relaxed);
-                std::thread::sleep(TIMEOUT_AND_CTRL_C_POLL_INTERVAL);
+                std::thread::sleep(STOP_POLL_INTERVAL);
             }
         });
         let _watched = SetOnDrop(&done);
         let mut exec_options =
             ExecOptions { jobs, progress: &on_progress, stop: &stop, over: &is_over_budget, journal };
         scenario
-            .prove_with_progress_and_cancel(request, search_mode_from_flags(options), screening, &mut exec_options)
+            .prove_with(request, search_mode_from_flags(options), screening, &mut exec_options)
             .map_err(proof_failure)
     })
 }
@@ -275,7 +274,7 @@ fn proof_failure(error: SearchError) -> Failure {
 }
 
 /// The command that replays the counterexample. Empty if there is none.
-fn command_line_to_replay_counterexample(folder: &OutputDir, proof: &Proof) -> Vec<String> {
+fn replay_command(folder: &OutputDir, proof: &Proof) -> Vec<String> {
     let Some(found) = &proof.counterexample else { return Vec::new() };
     let file: &Path = &folder.path().join(COUNTEREXAMPLE_FILE);
     ["rollproof", "run", &file.to_string_lossy(), "--seed", &found.seed.to_string()].map(str::to_owned).to_vec()

@@ -18,7 +18,7 @@ use rollproof::sim::{FinishedRun, RunOptions};
 use super::advise;
 use crate::base::Collect;
 use crate::cli::args::{Args, RunArgs};
-use crate::cli::exit::{Exit, Failure, search_error_to_failure, single_run_error_to_failure};
+use crate::cli::exit::{Exit, Failure, run_failure, search_error_to_failure};
 use crate::cli::input::source::{self, load_scenario};
 use crate::cli::output::progress::RunSpinner;
 use crate::cli::output::result;
@@ -47,13 +47,13 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
     let judged = judged.map(|gate| outcome.gate = gate);
     let needs_advice = outcome.findings.iter().any(|finding| !finding.accepted && !finding.is_preflight());
     if outcome.verdict == Verdict::Refuted && needs_advice {
-        outcome.next_command = advise::suggested_advise_command_line(&run.input);
+        outcome.next_command = advise::suggested_command(&run.input);
         outcome.next = vec![format!("Test and write the fixes: {}", reproduce(&outcome.next_command))];
     }
     let folder = (!run.no_out).then(|| OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, seed));
     let input: Arc<[String]> = match &folder {
-        Some(Ok(folder)) => source::scenario_args_for_rerun_command(&run.input, folder).into(),
-        Some(Err(_)) | None => source::input_and_override_args(&run.input).into(),
+        Some(Ok(folder)) => source::rerun_args(&run.input, folder).into(),
+        Some(Err(_)) | None => source::to_argv(&run.input).into(),
     };
     outcome.findings.iter_mut().flat_map(|it| &mut it.replay).for_each(|replay| replay.input = Arc::clone(&input));
     let command = [rerun_command(&input, run.seed, run.runs), run.gate.words()].concat();
@@ -85,8 +85,8 @@ fn simulate(run: &RunArgs, scenario: &Scenario, terminal: &Terminal) -> Result<(
     let stop = terminal.ctrl_c_flag().flag();
     let options = RunOptions { trace, progress: Some(&report), stop: Some(stop) };
     if let Some(seed) = run.seed {
-        let finished = scenario.run_with_options_and_progress(seed, options, progress);
-        let finished = finished.map_err(|error| single_run_error_to_failure(&error, seed))?;
+        let finished = scenario.run_with(seed, options, progress);
+        let finished = finished.map_err(|error| run_failure(&error, seed))?;
         return Ok((finished, run.gate.is_set().then(Survey::default)));
     }
     let jobs = run.jobs.unwrap_or_default() as usize;
@@ -171,7 +171,7 @@ mod tests {
                 strict: false,
             };
             let folder = OutputDir::from_path_unchecked("out/x".as_ref());
-            rerun_command(&source::scenario_args_for_rerun_command(&scenario_args, &folder), Some(7), None)
+            rerun_command(&source::rerun_args(&scenario_args, &folder), Some(7), None)
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(rerun_command_for("my plan.toml"), [&start[..], &["--seed", "7"]].concat());

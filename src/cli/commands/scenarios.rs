@@ -36,9 +36,9 @@ fn scenario_names() -> BTreeSet<String> {
     let mut names = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
     names.insert(shop::NAME.to_owned());
     for entry in file_names(Path::new("scenarios")) {
-        names.extend(scenario_name_from_file_name(&entry));
+        names.extend(scenario_name(&entry));
         let inside = file_names(Path::new(&format!("scenarios/{entry}")));
-        names.extend(inside.iter().filter_map(|file| scenario_name_from_file_name(&format!("{entry}/{file}"))));
+        names.extend(inside.iter().filter_map(|file| scenario_name(&format!("{entry}/{file}"))));
     }
     names
 }
@@ -50,7 +50,7 @@ fn file_names(folder: &Path) -> Vec<String> {
 }
 
 /// The scenario name for a file name, or `None` if it does not end in `.toml`.
-fn scenario_name_from_file_name(file_name: &str) -> Option<String> {
+fn scenario_name(file_name: &str) -> Option<String> {
     file_name.strip_suffix(".toml").map(str::to_owned)
 }
 

@@ -26,18 +26,17 @@ pub(crate) fn run_verify_command(
     let text = read_text(&options.certificate).map_err(unusable)?;
     let file = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
     let (scenario, prove_options) =
-        file.recorded_scenario_and_prove_options(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
+        file.recorded_inputs(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
     let progress = StageProgress::new(terminal.shows_progress());
     let stages = ProofProgressTarget::from_prove_options(&prove_options);
     let shown = |stage_name: &str, done, total| {
-        let (stage_name, done, total) = stages.progress_toward_required_passing_runs(stage_name, done, total);
+        let (stage_name, done, total) = stages.adjust(stage_name, done, total);
         progress.set_stage_progress(stage_name, done, total);
     };
     let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.ctrl_c_flag().flag());
     let work = ExecOptions { jobs, progress: &shown, stop, over: &|| false, journal: &mut NoJournal };
-    let checked = file
-        .verify_with_progress_and_cancel(&scenario, &prove_options, options.every as usize, &work)
-        .map_err(search_error_to_failure)?;
+    let checked =
+        file.verify_runs(&scenario, &prove_options, options.every as usize, &work).map_err(search_error_to_failure)?;
     drop(progress);
     let certificate = &file.certificate;
     match args.output {

@@ -31,7 +31,7 @@ pub(crate) fn builtin_lab_by_number(number: usize) -> Result<&'static LabDefinit
 
 /// Returns the labs that an argument names: a number, a range such as `1-7`, `all`, a lab folder or a folder of those.
 /// A number never means a directory of that name.
-pub(crate) fn load_labs_from_cli_argument(argument: &Path) -> Result<Vec<LabDefinition>, Failure> {
+pub(crate) fn load_labs(argument: &Path) -> Result<Vec<LabDefinition>, Failure> {
     let text = argument.to_str().unwrap_or_default();
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     if let (Ok(first), Ok(last)) = (first.parse::<usize>(), last.parse::<usize>()) {
@@ -46,7 +46,7 @@ pub(crate) fn load_labs_from_cli_argument(argument: &Path) -> Result<Vec<LabDefi
     if is_lab_folder(argument) {
         return Ok(vec![load_lab_folder(argument)?]);
     }
-    let children = if argument.is_dir() { sorted_non_hidden_dir_entries(argument)? } else { Vec::new() };
+    let children = if argument.is_dir() { visible_entries(argument)? } else { Vec::new() };
     let labs = all_or_errors(children.iter().filter(|path| is_lab_folder(path)).map(|path| load_lab_folder(path)))?;
     if labs.is_empty() {
         let help = format!("`rollproof lab` lists the numbers, and\n        {LAB_FOLDER_FORMAT_HELP}");
@@ -56,11 +56,11 @@ pub(crate) fn load_labs_from_cli_argument(argument: &Path) -> Result<Vec<LabDefi
     ensure_distinct_lab_names(&labs).map(|()| labs)
 }
 
-/// Returns the lab exercise that `argument` names, like [`load_labs_from_cli_argument`], but fails unless it names
+/// Returns the lab exercise that `argument` names, like [`load_labs`], but fails unless it names
 /// exactly one.
-pub(crate) fn load_single_lab_from_cli_argument(argument: &Path) -> Result<LabDefinition, Failure> {
+pub(crate) fn load_lab(argument: &Path) -> Result<LabDefinition, Failure> {
     let several = |_| path_error(argument, "names several labs", "pass one lab number or one lab folder");
-    <[LabDefinition; 1]>::try_from(load_labs_from_cli_argument(argument)?).map(|[lab]| lab).map_err(several)
+    <[LabDefinition; 1]>::try_from(load_labs(argument)?).map(|[lab]| lab).map_err(several)
 }
 
 /// Fails if two labs share a name, because students' directories identify their lab by it.
@@ -84,7 +84,7 @@ pub(crate) fn load_lab_folder(folder: &Path) -> Result<LabDefinition, Failure> {
     for subfolder in subfolders.into_iter().filter(|name| folder.join(name).exists()) {
         // List the subfolder's files except `output`, a directory that `rollproof run` creates if someone runs it
         // there.
-        let entries = sorted_non_hidden_dir_entries(&folder.join(subfolder))?;
+        let entries = visible_entries(&folder.join(subfolder))?;
         let files = entries.iter().filter(|path| !path.ends_with("output"));
         names.extend(files.map(|path| format!("{subfolder}/{}", file_name(path))));
     }
@@ -119,7 +119,7 @@ fn cannot_read_failure(path: &Path, why: &str, help: &str) -> Failure {
 }
 
 /// The entries of `dir` that are not hidden, sorted.
-pub(crate) fn sorted_non_hidden_dir_entries(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+pub(crate) fn visible_entries(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let listed = fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut paths: Vec<PathBuf> =
         listed.map_err(|error| cannot_read_failure(dir, &error.to_string(), "pass a directory that you may read"))?;

@@ -11,7 +11,7 @@ use crate::cli::args::ManifestInputArgs;
 use crate::cli::exit::Failure;
 use crate::cli::output::terminal::Terminal;
 
-pub(crate) fn manifest_import_input_from_args(paths: Vec<PathBuf>, sources: &ManifestInputArgs) -> Input {
+pub(crate) fn import_input(paths: Vec<PathBuf>, sources: &ManifestInputArgs) -> Input {
     let mut input = Input::default();
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
     input.values.clone_from(&sources.values);
@@ -54,7 +54,7 @@ pub(crate) fn manifest_read_failure(error: &UnusableInput, terminal: &Terminal) 
 }
 
 /// Returns the command-line options, such as `--context`, that make another command read the same manifests.
-pub(crate) fn manifest_input_flags_as_argv(sources: &ManifestInputArgs) -> Vec<String> {
+pub(crate) fn input_flags(sources: &ManifestInputArgs) -> Vec<String> {
     let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     let option = |name: &str, path: &PathBuf| [name.to_owned(), path.to_string_lossy().into_owned()];
     let values = sources.values.iter().flat_map(|path| option("--values", path));

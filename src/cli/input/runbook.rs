@@ -14,7 +14,7 @@ use crate::cli::exit::Failure;
 const FIRST_WORDS: [&str; 8] = ["kubectl", "kops", "kubeadm", "ssh", "sudo", "for", "sleep", "fault"];
 
 /// Reads a runbook from a file or, if there is no such file, the built-in runbook of that name.
-pub(crate) fn read_runbook_from_file_or_builtin(path: &Path) -> Result<RunbookFile, Failure> {
+pub(crate) fn read_runbook(path: &Path) -> Result<RunbookFile, Failure> {
     let built_in = path.to_str().filter(|_| !path.is_file()).and_then(shipped::find_runbook);
     if let Some(runbook) = built_in {
         let name = format!("scenarios/runbooks/{}.sh", runbook.name);
@@ -62,7 +62,7 @@ pub(crate) fn check_not_empty(file: &RunbookFile, scenario: &Scenario) -> Result
 /// The node labels that the runbooks select by. Errors are reported when a runbook is read again, and a pipe is skipped
 /// because it can be read only once.
 pub(super) fn node_labels(paths: &[std::path::PathBuf]) -> Vec<String> {
-    let files = paths.iter().filter(|path| path.is_file()).filter_map(|it| read_runbook_from_file_or_builtin(it).ok());
+    let files = paths.iter().filter(|path| path.is_file()).filter_map(|it| read_runbook(it).ok());
     files.flat_map(|file| Runbook::parse(&file.text).node_labels()).collect()
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn read_at_most_one_runbook(paths: &[std::path::PathBuf]) -> Result<O
     let help = "only `rollproof compare` takes several runbooks";
     match paths {
         [] => Ok(None),
-        [path] => read_runbook_from_file_or_builtin(path).map(Some),
+        [path] => read_runbook(path).map(Some),
         [..] => Err(Failure::with_help("--runbook is given more than once", help)),
     }
 }

@@ -68,8 +68,8 @@ pub(crate) fn input_is_scenario(scenario_args: &ScenarioArgs) -> bool {
 
 /// Fails if an option such as `--context` or `--facts` is given. Called when the input is a scenario, because
 /// those options apply only to Kubernetes manifests.
-fn reject_manifest_only_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
-    let Some(option) = manifests::manifest_input_flags_as_argv(&scenario_args.sources).into_iter().next() else {
+fn reject_manifest_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> {
+    let Some(option) = manifests::input_flags(&scenario_args.sources).into_iter().next() else {
         return Ok(());
     };
     let message = format!("{option} applies to Kubernetes manifests, but the input is a scenario");
@@ -85,11 +85,11 @@ impl ScenarioSource {
             let manifests = !scenario_args.more.is_empty() || is_manifests(&bytes);
             return match manifests {
                 true => ScenarioSource::import_manifests(scenario_args, &bytes, terminal),
-                false => reject_manifest_only_options(scenario_args).map(|()| ScenarioSource::Stdin(bytes)),
+                false => reject_manifest_options(scenario_args).map(|()| ScenarioSource::Stdin(bytes)),
             };
         }
         if input_is_scenario(scenario_args) {
-            reject_manifest_only_options(scenario_args)?;
+            reject_manifest_options(scenario_args)?;
         }
         let Some(path) = scenario_args.scenario.as_ref().filter(|_| !input_is_manifests(scenario_args)) else {
             return ScenarioSource::import_manifests(scenario_args, &[], terminal);
@@ -102,13 +102,13 @@ impl ScenarioSource {
     /// Imports the manifests as a scenario, and prints warnings and a summary on stderr.
     fn import_manifests(scenario_args: &ScenarioArgs, stdin: &[u8], terminal: &Terminal) -> Result<Self, Failure> {
         let options = Options { to: scenario_args.to.clone(), ..Options::default() };
-        let builtin_file = scenario_args.scenario.as_deref().and_then(builtin_scenario_path_for_name);
+        let builtin_file = scenario_args.scenario.as_deref().and_then(builtin_path);
         let with_hint = |failure: Failure| match (failure, &builtin_file) {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
         let paths = input_paths(scenario_args).cloned().collect_vec();
-        let mut input = manifests::manifest_import_input_from_args(paths, &scenario_args.sources);
+        let mut input = manifests::import_input(paths, &scenario_args.sources);
         input.from = parse_version("--from", scenario_args.from.as_deref())?;
         input.to.clone_from(&options.to);
         let mut files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
@@ -211,7 +211,7 @@ impl ScenarioSource {
         }
         let name = path.to_string_lossy();
         let file = format!("{name}.toml");
-        let suggestion = if Path::new(&file).is_file() { Some(file) } else { builtin_scenario_path_for_name(path) };
+        let suggestion = if Path::new(&file).is_file() { Some(file) } else { builtin_path(path) };
         match suggestion.or_else(|| shipped::closest_name(&name).map(str::to_owned)) {
             Some(suggestion) => format!("  help: did you mean `{}`?\n", escaped(&suggestion)),
             None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
@@ -221,7 +221,7 @@ impl ScenarioSource {
 
 /// Returns `scenarios/NAME.toml` if `path` is the NAME of a built-in scenario. That spelling selects the built-in
 /// scenario even if a directory called NAME exists.
-fn builtin_scenario_path_for_name(path: &Path) -> Option<String> {
+fn builtin_path(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|builtin| format!("scenarios/{}.toml", builtin.name))
 }
 
@@ -264,11 +264,11 @@ fn file_contains_manifests(path: &Path) -> bool {
 pub(crate) const SAVED_SCENARIO_FILE: &str = "scenario.toml";
 
 /// The arguments that select this scenario in another command. Standard input is replaced by its copy in `folder`.
-pub(crate) fn scenario_args_for_rerun_command(scenario_args: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
+pub(crate) fn rerun_args(scenario_args: &ScenarioArgs, folder: &OutputDir) -> Vec<String> {
     if reads_from_stdin(scenario_args) {
         return vec![folder.path().join(SAVED_SCENARIO_FILE).to_string_lossy().into_owned()];
     }
-    input_and_override_args(scenario_args)
+    to_argv(scenario_args)
 }
 
 /// Returns the input path that reports show. For standard input or a live cluster, this is the copy of the scenario in
@@ -281,11 +281,11 @@ pub(crate) fn scenario_path_for_reports(scenario_args: &ScenarioArgs, folder: &O
 /// Returns the command-line arguments that select the scenario file, manifests or live cluster to read.
 fn input_selection_cli_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     let paths = input_paths(scenario_args).map(|path| path.to_string_lossy().into_owned());
-    paths.chain(manifests::manifest_input_flags_as_argv(&scenario_args.sources)).collect_vec()
+    paths.chain(manifests::input_flags(&scenario_args.sources)).collect_vec()
 }
 
 /// Reconstructs the command-line arguments that select the scenario or manifests and override their settings.
-pub(crate) fn input_and_override_args(scenario_args: &ScenarioArgs) -> Vec<String> {
+pub(crate) fn to_argv(scenario_args: &ScenarioArgs) -> Vec<String> {
     let mut words = input_selection_cli_args(scenario_args);
     let mut option = |name: &str, value: &str| words.extend([name.to_owned(), value.to_owned()]);
     scenario_args.from.iter().for_each(|version| option("--from", version));

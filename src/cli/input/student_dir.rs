@@ -12,14 +12,12 @@ use rollproof::lab::{
 use rollproof::report::safe::escaped;
 use serde::{Deserialize, Serialize};
 
-use super::lab_folder::{
-    self, all_or_errors, file_name, path_error, read_lab_exercise_file, sorted_non_hidden_dir_entries,
-};
+use super::lab_folder::{self, all_or_errors, file_name, path_error, read_lab_exercise_file, visible_entries};
 use crate::cli::exit::Failure;
 
 pub(crate) const HINTS_USED_COUNT_FILE_NAME: &str = ".hints";
 
-const RECREATE_MISSING_LAB_FILES_HELP: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
+const MISSING_FILES_HELP: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
 
 /// The lab exercise that a student's directory holds, according to the directory's own files.
 #[derive(Debug, Deserialize, Serialize)]
@@ -39,13 +37,13 @@ impl LabIdInStudentDir {
     pub(crate) fn read(dir: &Path) -> Result<Option<LabIdInStudentDir>, Failure> {
         let path = dir.join(LAB_ID_FILE);
         if path.exists() {
-            let help = format!("delete it, then {RECREATE_MISSING_LAB_FILES_HELP}");
+            let help = format!("delete it, then {MISSING_FILES_HELP}");
             let invalid =
                 |error: toml::de::Error| path_error(&path, &format!("is invalid: {}", escaped(error.message())), &help);
             return toml::from_str(&read_lab_exercise_file(&path, &help)?).map(Some).map_err(invalid);
         }
-        let scenario = read_lab_exercise_file(&dir.join(LAB_SCENARIO_FILE_NAME), RECREATE_MISSING_LAB_FILES_HELP)
-            .unwrap_or_default();
+        let scenario =
+            read_lab_exercise_file(&dir.join(LAB_SCENARIO_FILE_NAME), MISSING_FILES_HELP).unwrap_or_default();
         Ok(lab::of_text(&scenario).map(|(_, lab)| Self {
             lab: lab.slug.to_owned(),
             folder: None,
@@ -79,7 +77,7 @@ impl LabIdInStudentDir {
 
     /// Returns the version of the exercise `lab` that the student's directory was created from, or `None` if the
     /// directory holds a different exercise.
-    pub(crate) fn lab_definition_if_name_matches(&self, lab: &LabDefinition) -> Option<LabDefinition> {
+    pub(crate) fn version_of(&self, lab: &LabDefinition) -> Option<LabDefinition> {
         match lab.folder {
             _ if self.lab != lab.name => None,
             Some(_) => Some(lab.clone()),
@@ -88,14 +86,14 @@ impl LabIdInStudentDir {
     }
 
     /// The number of a built-in lab, or the name of a custom one.
-    pub(crate) fn builtin_lab_number_or_custom_name(&self) -> String {
+    pub(crate) fn lab_id(&self) -> String {
         self.builtin_lab_definition().map_or_else(|| self.lab.clone(), |lab| lab.id())
     }
 }
 
 /// Loads the lab exercise that the files in `dir` identify. A student can edit those files, so only commands that the
 /// student runs may rely on the result.
-pub(crate) fn load_lab_identified_by_student_dir(dir: &Path) -> Result<LabDefinition, Failure> {
+pub(crate) fn load_claimed_lab(dir: &Path) -> Result<LabDefinition, Failure> {
     let Some(claim) = LabIdInStudentDir::read(dir)? else { return Err(unidentified_lab_failure(dir)) };
     let Some(folder) = &claim.folder else {
         let help = "restore that file, or name the lab with --lab";
@@ -126,7 +124,7 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
         Err(failure) if path.exists() || find_misnamed_file(dir, LAB_SCENARIO_FILE_NAME).is_some() => failure,
         Err(_) => {
             let message = format!("is not a lab directory: it has no {LAB_ID_FILE}");
-            path_error(dir, &message, RECREATE_MISSING_LAB_FILES_HELP)
+            path_error(dir, &message, MISSING_FILES_HELP)
         }
     }
 }
@@ -144,7 +142,7 @@ fn read_student_file(dir: &Path, name: &str) -> Result<String, Failure> {
     let path = dir.join(name);
     match find_misnamed_file(dir, name) {
         Some(copy) => Err(path_error(&path, "is missing", &format!("rename `{}` to `{name}`", escaped(&copy)))),
-        None => read_lab_exercise_file(&path, RECREATE_MISSING_LAB_FILES_HELP),
+        None => read_lab_exercise_file(&path, MISSING_FILES_HELP),
     }
 }
 
@@ -155,13 +153,13 @@ pub(crate) fn find_misnamed_file(dir: &Path, expected_name: &str) -> Option<Stri
         return None;
     }
     let lowercase = expected_name.to_lowercase();
-    let paths = sorted_non_hidden_dir_entries(dir).ok()?;
+    let paths = visible_entries(dir).ok()?;
     paths.iter().map(|path| file_name(path)).find(|other| other.to_lowercase().starts_with(&lowercase))
 }
 
 /// The names of the manifests and scripts in the directory that are not part of the lab, and so are not graded.
-pub(crate) fn extra_manifests_and_scripts(dir: &Path, lab: &LabDefinition) -> Vec<String> {
-    let names = sorted_non_hidden_dir_entries(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
+pub(crate) fn ungraded_files(dir: &Path, lab: &LabDefinition) -> Vec<String> {
+    let names = visible_entries(dir).unwrap_or_default().into_iter().map(|path| file_name(&path));
     names
         .filter(|name| (is_yaml_file_name(name) || name.ends_with(".sh")) && !lab.starting_files.contains_key(name))
         .collect_vec()

@@ -134,7 +134,7 @@ impl StageProgress {
     }
 
     /// Shows a message below the bar from now on, unless one is already shown.
-    pub(crate) fn show_message_below_bar_once(&self, make_notice: impl FnOnce() -> String) {
+    pub(crate) fn show_notice(&self, make_notice: impl FnOnce() -> String) {
         self.lock_state().early_result.get_or_insert_with(make_notice);
     }
 

@@ -35,12 +35,7 @@ impl ProofProgressTarget {
 
     /// Returns the `(stage name, done, total)` that the progress bar shows. While `rollproof prove` runs random seeds,
     /// `total` becomes the number of runs that must pass for a verdict.
-    pub(crate) fn progress_toward_required_passing_runs<'w>(
-        &self,
-        stage_name: &'w str,
-        done: u64,
-        total: u64,
-    ) -> (&'w str, u64, u64) {
+    pub(crate) fn adjust<'w>(&self, stage_name: &'w str, done: u64, total: u64) -> (&'w str, u64, u64) {
         match (progress::is_sampling(stage_name), self.passing_runs_needed) {
             (false, _) => (stage_name, done, total),
             (true, 0) => (stage_name, done, 0),
@@ -58,9 +53,9 @@ pub(crate) struct CounterexampleAnnouncingJournal<'a> {
 }
 
 impl CounterexampleAnnouncingJournal<'_> {
-    fn announce_counterexample_if_found(&self, run_totals: &RunTotals) {
+    fn announce(&self, run_totals: &RunTotals) {
         if let Some(first) = &run_totals.first {
-            self.progress_bar.show_message_below_bar_once(|| counterexample_notice(first));
+            self.progress_bar.show_notice(|| counterexample_notice(first));
         }
     }
 }
@@ -68,12 +63,12 @@ impl CounterexampleAnnouncingJournal<'_> {
 impl Journal for CounterexampleAnnouncingJournal<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
         let known = self.journal.known(batch);
-        known.iter().for_each(|tally| self.announce_counterexample_if_found(tally));
+        known.iter().for_each(|tally| self.announce(tally));
         known
     }
 
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
-        self.announce_counterexample_if_found(tally);
+        self.announce(tally);
         self.journal.keep(batch, tally)
     }
 
@@ -82,7 +77,7 @@ impl Journal for CounterexampleAnnouncingJournal<'_> {
     }
 
     fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
-        self.announce_counterexample_if_found(tally);
+        self.announce(tally);
         self.journal.keep_with_violations(batch, tally, violations)
     }
 }
@@ -113,13 +108,10 @@ mod tests {
         let totals = ProofProgressTarget::from_prove_options(&prove_options);
         for done in 0..=90 {
             for name in ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"] {
-                assert_eq!(
-                    totals.progress_toward_required_passing_runs(name, done, 90),
-                    (name, done.min(needed), needed)
-                );
+                assert_eq!(totals.adjust(name, done, 90), (name, done.min(needed), needed));
             }
             for name in ["injecting fault pairs", "injecting single faults"] {
-                assert_eq!(totals.progress_toward_required_passing_runs(name, done, 90), (name, done, 90));
+                assert_eq!(totals.adjust(name, done, 90), (name, done, 90));
             }
         }
     }

@@ -29,7 +29,7 @@ pub(crate) fn update_results_index(output_dir: &Path) -> Result<(), Failure> {
     }
     let mut text = format!("{RESULTS_INDEX_HEADING}\n| result | summary |\n|---|---|\n");
     for scenario in subdirectories(output_dir) {
-        for result in subdirectories(&scenario).iter().filter(|folder| dir_name_starts_with_scenario_hash(folder)) {
+        for result in subdirectories(&scenario).iter().filter(|folder| has_result_name(folder)) {
             let Some(found) = first_line(&result.join(TEXT_REPORT_FILE_NAME)) else { continue };
             let relative_path = result.strip_prefix(output_dir).unwrap_or(result).to_string_lossy().replace('\\', "/");
             text.push_str(&format!("| [{relative_path}]({relative_path}/) | {} |\n", escape_markdown_cell(&found)));
@@ -47,7 +47,7 @@ fn subdirectories(parent: &Path) -> Vec<PathBuf> {
 }
 
 /// Whether a directory's name is that of a result directory: 12 hex digits of the scenario hash, a dash and a suffix.
-fn dir_name_starts_with_scenario_hash(folder: &Path) -> bool {
+fn has_result_name(folder: &Path) -> bool {
     let name = folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name.split_once('-').is_some_and(|(hash, _)| hash.len() == 12 && hash.chars().all(|c| c.is_ascii_hexdigit()))
 }

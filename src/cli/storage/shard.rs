@@ -197,7 +197,7 @@ impl<T: DeserializeOwned> MergedShards<T> {
 }
 
 impl<T> MergedShards<T> {
-    pub(crate) fn base_scenario_and_variants(&self) -> Result<(Scenario, &[Scenario]), Failure> {
+    pub(crate) fn split_scenarios(&self) -> Result<(Scenario, &[Scenario]), Failure> {
         let (first, others) =
             self.scenarios.split_first().ok_or_else(|| damaged_shard_error(&self.folder.join(SHARD_METADATA_FILE)))?;
         Ok((first.clone(), others))
@@ -210,9 +210,7 @@ impl<T> MergedShards<T> {
         if self.request_key == request_key {
             return Ok(self.results);
         }
-        if let Some(ProgramAndModelVersion { model, program }) =
-            stored_version_if_older_but_same_request(&self.request_key, request_key)
-        {
+        if let Some(ProgramAndModelVersion { model, program }) = outdated_version(&self.request_key, request_key) {
             let program = program.map(|number| number.to_string()).join(".");
             terminal.print_note(&format!(
                 "note: the shards were run by rollproof {program} with model version {model}, and this is {} with \
@@ -225,7 +223,7 @@ impl<T> MergedShards<T> {
             "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
              that version, or run them again with this version",
             escaped_path(&self.folder),
-            describe_shard_options_difference(&self.request_key, request_key)
+            describe_mismatch(&self.request_key, request_key)
         )))
     }
 }
@@ -240,10 +238,7 @@ struct ProgramAndModelVersion {
 
 /// Compares two JSON descriptions of a command. If they differ only in that `stored_request` comes from an older
 /// rollproof version, returns that version.
-fn stored_version_if_older_but_same_request(
-    stored_request: &str,
-    current_request: &str,
-) -> Option<ProgramAndModelVersion> {
+fn outdated_version(stored_request: &str, current_request: &str) -> Option<ProgramAndModelVersion> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
         let model = fields.remove("model")?.as_str()?.parse().ok()?;
@@ -258,7 +253,7 @@ fn stored_version_if_older_but_same_request(
 
 /// Describes how the options of two `--shard` processes differ. Each argument is the line of JSON that identifies one
 /// process's `prove` or `compare` command.
-pub(crate) fn describe_shard_options_difference(first_json: &str, second_json: &str) -> String {
+pub(crate) fn describe_mismatch(first_json: &str, second_json: &str) -> String {
     let [first_json, second_json] =
         [first_json, second_json].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
     if first_json.contains_key("plans") != second_json.contains_key("plans") {

@@ -2,23 +2,23 @@
 
 use serde_json::json;
 
-use super::EXPERIMENT_DISRUPTION_START_TIME;
+use super::DISRUPTION_START;
 use crate::base::{Span, Time, Version};
 use crate::fidelity::line::Measurement;
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::requests::{CLIENT_WARM_UP_DURATION, ClientRequestLoad, ClientRequestStats};
 
-pub(super) const EXPERIMENT_CONTROL_PLANE_NODE_COUNT: u32 = 3;
+pub(super) const CONTROL_PLANE_NODES: u32 = 3;
 /// Upper bound on the time that the slowest pods take to terminate after the last pod deletion.
 pub(super) const MAX_POD_TERMINATION_TIME: Span = Span::secs(90);
 
-pub(super) fn time_until_experiment_disruption() -> Span {
-    EXPERIMENT_DISRUPTION_START_TIME.since(Time::ZERO)
+pub(super) fn time_until_disruption() -> Span {
+    DISRUPTION_START.since(Time::ZERO)
 }
 
 /// Returns an override that ends the run `time_after_disruption` after the disruption.
-pub(super) fn override_ending_run_after_disruption(time_after_disruption: Span) -> String {
-    duration_override("limits.horizon", time_until_experiment_disruption() + time_after_disruption)
+pub(super) fn horizon_override(time_after_disruption: Span) -> String {
+    duration_override("limits.horizon", time_until_disruption() + time_after_disruption)
 }
 
 /// Returns an override that sets the scenario key at `path` to `duration`, rounded down to milliseconds.
@@ -32,7 +32,7 @@ pub(super) fn duration_override(path: &str, duration: Span) -> String {
 ///   server, which in this version waits for such clients.
 /// - A restarted kubelet renews its Lease after 3 s.
 /// - containerd 2.1 takes longer than 1.6 to remove a sandbox.
-/// - The workload responds more slowly while containers start and stop (`K8S_1_36_POD_CHURN_LATENCY_OVERRIDE`).
+/// - The workload responds more slowly while containers start and stop (`CHURN_LATENCY_OVERRIDE_1_36`).
 ///
 /// The last two were calibrated from the rollout metrics "deleted to unready" and "cut".
 const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
@@ -40,7 +40,7 @@ const K8S_1_36_SCENARIO_OVERRIDES: [&str; 3] = [
     "cluster.timings.kubelet_start=\"3s\"",
     "cluster.timings.sandbox_removal={uniform=[\"150ms\",\"400ms\"]}",
 ];
-const K8S_1_36_POD_CHURN_LATENCY_OVERRIDE: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
+const CHURN_LATENCY_OVERRIDE_1_36: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
 /// Whether the measurement is simulated with the values that were calibrated on the Kubernetes 1.36.2 cluster. Older
 /// versions keep the scenario's values: the 1.20.2 and 1.34.3 clusters both ran containerd 1.6.
@@ -50,12 +50,12 @@ pub(in crate::fidelity) fn uses_1_36_calibration(params: &ParamReader<'_>) -> bo
 
 /// Returns a scenario override that makes each drain command take 40 to 80 ms, as on the real Kubernetes 1.36.2
 /// cluster. It was calibrated from the time until the first pod deletion. `None` for older versions.
-pub(super) fn drain_command_latency_override(params: &ParamReader<'_>) -> Option<String> {
+pub(super) fn drain_latency_override(params: &ParamReader<'_>) -> Option<String> {
     uses_1_36_calibration(params).then(|| "strategy.command_time={uniform=[\"40ms\",\"80ms\"]}".to_owned())
 }
 
 /// Returns overrides for the measured Kubernetes and etcd versions. The scenario's versions apply if none are given.
-pub(in crate::fidelity) fn k8s_and_etcd_version_overrides(params: &ParamReader<'_>) -> Vec<String> {
+pub(in crate::fidelity) fn version_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     for (key, path) in [("version", "cluster.version"), ("etcd", "cluster.etcd.version")] {
         let text = params.text(key);
@@ -79,7 +79,7 @@ pub(in crate::fidelity) fn k8s_and_etcd_version_overrides(params: &ParamReader<'
 
 /// Checks the parameters that describe the Kubernetes 1.34.3 cluster, which its scenarios cannot vary. Nodes are
 /// simulated at the version of the control plane, and the version of containerd is only a record.
-pub(super) fn require_1_34_cluster_params(params: &ParamReader<'_>) {
+pub(super) fn require_1_34_params(params: &ParamReader<'_>) {
     params.require("workers", &json!(3));
     params.require("client_node", &json!("w3"));
     params.require("min_sync_period_secs", &json!(1));
@@ -95,7 +95,7 @@ pub(super) fn require_1_34_cluster_params(params: &ParamReader<'_>) {
 
 /// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
 /// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
-fn web_app_overrides_from_experiment_params(params: &ParamReader<'_>) -> Vec<String> {
+fn web_overrides(params: &ParamReader<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {
         overrides.push(format!("app.web.replicas={}", params.count("replicas", 1, 1, 100)));
@@ -110,7 +110,7 @@ fn web_app_overrides_from_experiment_params(params: &ParamReader<'_>) -> Vec<Str
     // Measurements with `prestop` = 0 had no preStop hook. A hook of zero length simulates that closely enough.
     overrides.push(duration_override("app.web.pre_stop", params.duration("prestop", Span::ZERO)));
     if uses_1_36_calibration(params) {
-        overrides.push(K8S_1_36_POD_CHURN_LATENCY_OVERRIDE.to_owned());
+        overrides.push(CHURN_LATENCY_OVERRIDE_1_36.to_owned());
     }
     if params.choice("sleep", &["exec", "native"]) == "native" {
         overrides.push("app.web.pre_stop_kind=\"sleep\"".to_owned());
@@ -144,10 +144,7 @@ pub(super) fn pdb_toml(params: &ParamReader<'_>) -> String {
 
 /// Returns the overrides for the `web` workload and its clients, and how long after the disruption the clients stop
 /// sending. They start [`CLIENT_WARM_UP_DURATION`] before it.
-pub(super) fn workload_and_client_overrides(
-    params: &ParamReader<'_>,
-    measurement: &Measurement,
-) -> (Vec<String>, Span) {
+pub(super) fn traffic_overrides(params: &ParamReader<'_>, measurement: &Measurement) -> (Vec<String>, Span) {
     let rps = params.count("rps", 100, 1, 10_000);
     let uses_keep_alive = params.has("keepalive").then(|| params.flag("keepalive", true));
     let stats =
@@ -156,8 +153,8 @@ pub(super) fn workload_and_client_overrides(
     let default_duration = stats.map_or(Span::ZERO, |stats| Span::millis(stats.sent.min(1_000_000_000) * 1000 / rps));
     let duration = params.duration("secs", default_duration).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
     let load = ClientRequestLoad { rps, duration, uses_keep_alive };
-    let mut overrides = web_app_overrides_from_experiment_params(params);
-    overrides.extend(load.overrides_to_simulate_this_load("app.web.traffic.load", time_until_experiment_disruption()));
+    let mut overrides = web_overrides(params);
+    overrides.extend(load.to_overrides("app.web.traffic.load", time_until_disruption()));
     (overrides, duration.saturating_sub(CLIENT_WARM_UP_DURATION))
 }
 
@@ -166,7 +163,7 @@ pub(super) fn whole_millis(span: Span) -> u64 {
 }
 
 /// Converts a simulated node's name to its name in measurement files: `workers-2` to `w2`, and `master-2` to `m2`.
-pub(super) fn node_name_in_measurement_files(label: &str) -> String {
+pub(super) fn measured_node_name(label: &str) -> String {
     match label.rsplit_once('-') {
         Some(("workers", number)) => format!("w{number}"),
         Some(("master", number)) => format!("m{number}"),

@@ -3,10 +3,7 @@
 
 use serde::Deserialize;
 
-use super::{
-    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
-    web_workload,
-};
+use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field, web_workload};
 use crate::base::{Collect, Span, Time};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -35,21 +32,21 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 /// A failed write sent up to this many seconds before a node's restart is attributed to that restart.
-const SECS_BEFORE_RESTART_TO_COUNT_FAILURES: f64 = 1.0;
+const RESTART_LEAD_SECS: f64 = 1.0;
 const SLOW_API_WRITE_LATENCY_SECS: f64 = 0.5;
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
+    let (mut overrides, client_stop) = cluster::traffic_overrides(params, measurement);
     let (down, pause) = (params.duration("down", Span::secs(10)), params.duration("interval", Span::secs(12)));
     let signal = params.choice("sig", &["term", "kill"]);
     let (exit_wait, staged) = (params.duration("waitexit", Span::ZERO), params.flag("staged", false));
     let step = if measurement.result.contains_key("exits") { Span::ZERO } else { down + pause };
     // If `staged` is set, each restart on the real cluster waited twice: for the other processes to exit, and then for
     // etcd.
-    let total_restart_time = (down.max(exit_wait * (1 + u64::from(staged))) + pause)
-        * u64::from(cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT);
-    let from = cluster::time_until_experiment_disruption().saturating_sub(CLIENT_WARM_UP_DURATION);
-    let until = cluster::time_until_experiment_disruption() + total_restart_time;
+    let total_restart_time =
+        (down.max(exit_wait * (1 + u64::from(staged))) + pause) * u64::from(cluster::CONTROL_PLANE_NODES);
+    let from = cluster::time_until_disruption().saturating_sub(CLIENT_WARM_UP_DURATION);
+    let until = cluster::time_until_disruption() + total_restart_time;
     overrides.extend([
         cluster::duration_override("strategy.master_down", down),
         cluster::duration_override("strategy.master_pause", pause),
@@ -62,7 +59,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
             cluster::whole_millis(from),
             cluster::whole_millis(until)
         ),
-        cluster::override_ending_run_after_disruption((total_restart_time + Span::secs(10)).max(client_stop)),
+        cluster::horizon_override((total_restart_time + Span::secs(10)).max(client_stop)),
         "limits.tail=\"10m\"".to_owned(),
     ]);
     let text = include_str!("../../../scenarios/measured/masters.toml");
@@ -96,28 +93,28 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
         ("api_failed", API_WRITES_FAILED_METRIC),
         ("api_slow", API_WRITES_SLOW_METRIC),
     ] {
-        if let Some(count) = deserialize_measured_result_field(measurement, key)? {
+        if let Some(count) = result_field(measurement, key)? {
             rows.count(Writes, name, count);
         }
     }
-    let failed: Option<Vec<(f64, f64, serde_json::Value)>> = deserialize_measured_result_field(measurement, "api_bad")?;
+    let failed: Option<Vec<(f64, f64, serde_json::Value)>> = result_field(measurement, "api_bad")?;
     if let Some(failed) = failed {
         let failed = failed.into_iter().map(|(sent, took, _)| (sent, took)).collect_vec();
-        let exits = deserialize_measured_result_field::<Vec<MeasuredControlPlaneRestartSecs>>(measurement, "exits")?;
+        let exits = result_field::<Vec<MeasuredControlPlaneRestartSecs>>(measurement, "exits")?;
         let begins = match &exits {
             Some(exits) => exits.iter().map(|restart| restart.at).collect_vec(),
-            None => evenly_spaced_restart_times(node_restart_interval_secs(measurement)),
+            None => restart_schedule(node_restart_interval_secs(measurement)),
         };
-        append_failed_write_metrics(&failed, &begins, &mut rows);
+        append_failed_writes(&failed, &begins, &mut rows);
         // API server exit times are comparable only if etcd was stopped last, which the `staged` parameter says.
         // Otherwise a third of the API servers exit quickly, a third after 20 s and a third never.
         if measurement.is_set("staged") {
             for (restart_index, exits) in exits.iter().flatten().enumerate() {
-                rows.seconds(Course, api_server_exit_metric_name(restart_index), Some(exits.api_server_exit_secs()));
+                rows.seconds(Course, exit_metric_name(restart_index), Some(exits.api_server_exit_secs()));
             }
         }
     }
-    if let Some(leaders) = deserialize_measured_result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
+    if let Some(leaders) = result_field::<Vec<String>>(measurement, "etcd_leader_at_start")? {
         let own =
             leaders.iter().enumerate().filter(|(restart_index, leader)| **leader == format!("m{}", restart_index + 1));
         rows.count(Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
@@ -137,27 +134,21 @@ fn node_restart_interval_secs(measurement: &Measurement) -> f64 {
     seconds("down", 10.0) + seconds("interval", 12.0)
 }
 
-fn evenly_spaced_restart_times(interval_secs: f64) -> Vec<f64> {
-    (0..cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT)
-        .map(|restart_index| f64::from(restart_index) * interval_secs)
-        .collect_vec()
+fn restart_schedule(interval_secs: f64) -> Vec<f64> {
+    (0..cluster::CONTROL_PLANE_NODES).map(|restart_index| f64::from(restart_index) * interval_secs).collect_vec()
 }
 
-fn api_server_exit_metric_name(restart_index: usize) -> String {
+fn exit_metric_name(restart_index: usize) -> String {
     format!("m{}: API server exited after", restart_index + 1)
 }
 
 /// Appends metrics on failed API writes. For each node's restart, these are the number of failed writes and the send
 /// times of the first and the last. One more metric gives the longest time that any write took to fail.
-fn append_failed_write_metrics(
-    failed: &[FailedWriteSendTimeAndLatencySecs],
-    restart_starts: &[f64],
-    rows: &mut Metrics,
-) {
+fn append_failed_writes(failed: &[FailedWriteSendTimeAndLatencySecs], restart_starts: &[f64], rows: &mut Metrics) {
     for (restart_index, begin) in restart_starts.iter().enumerate() {
         // A restart's failed writes end where those of the next restart begin. The last restart has no such bound.
         let next_start = restart_starts.get(restart_index + 1).unwrap_or(&f64::INFINITY);
-        let window = begin - SECS_BEFORE_RESTART_TO_COUNT_FAILURES..next_start - SECS_BEFORE_RESTART_TO_COUNT_FAILURES;
+        let window = begin - RESTART_LEAD_SECS..next_start - RESTART_LEAD_SECS;
         let sent = || failed.iter().filter(|(sent, _)| window.contains(sent)).map(|(sent, _)| sent - begin);
         let of = format!("m{}: ", restart_index + 1);
         rows.count(Writes, format!("{of}failed writes"), sent().count() as u64);
@@ -177,7 +168,7 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
             sent += 1;
             match result {
                 Ok(()) => slow += u64::from(took > SLOW_API_WRITE_LATENCY_SECS),
-                Err(_) => failed.push((at.secs_f64() - EXPERIMENT_DISRUPTION_START_TIME.secs_f64(), took)),
+                Err(_) => failed.push((at.secs_f64() - DISRUPTION_START.secs_f64(), took)),
             }
         }
     }
@@ -185,16 +176,16 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
     rows.count(Writes, API_WRITES_FAILED_METRIC, failed.len() as u64);
     rows.count(Writes, API_WRITES_SLOW_METRIC, slow);
     let begins = match plan.step.is_zero() {
-        true => control_plane_restart_start_secs(finished),
-        false => evenly_spaced_restart_times(plan.step.as_secs_f64()),
+        true => restart_start_secs(finished),
+        false => restart_schedule(plan.step.as_secs_f64()),
     };
-    append_failed_write_metrics(&failed, &begins, &mut rows);
+    append_failed_writes(&failed, &begins, &mut rows);
     for (restart_index, begin) in begins.iter().enumerate() {
         let delay = api_server_exit_delay(trace, MasterId(restart_index as u32), *begin);
-        rows.seconds(Course, api_server_exit_metric_name(restart_index), delay);
+        rows.seconds(Course, exit_metric_name(restart_index), delay);
     }
     let own = begins.iter().enumerate().filter(|(restart_index, begin)| {
-        etcd_leader_at(trace, EXPERIMENT_DISRUPTION_START_TIME + Span::nanos((**begin * 1e9) as u64))
+        etcd_leader_at(trace, DISRUPTION_START + Span::nanos((**begin * 1e9) as u64))
             == Some(MasterId(*restart_index as u32))
     });
     rows.count(Writes, ETCD_LEADER_RESTARTS_METRIC, own.count() as u64);
@@ -202,14 +193,14 @@ fn simulated_metrics(finished: &FinishedRun, plan: &ExperimentScenario) -> Metri
 }
 
 /// Returns when each control-plane node's restart began, in seconds after the first action of the experiment.
-fn control_plane_restart_start_secs(finished: &FinishedRun) -> Vec<f64> {
+fn restart_start_secs(finished: &FinishedRun) -> Vec<f64> {
     let steps = finished.outcome.upgrade.steps.iter().filter(|step| step.phase == "transition");
-    steps.map(|step| step.start_s - EXPERIMENT_DISRUPTION_START_TIME.secs_f64()).collect_vec()
+    steps.map(|step| step.start_s - DISRUPTION_START.secs_f64()).collect_vec()
 }
 
 /// Returns the seconds from `start_secs` until the API server of this control-plane node stopped.
 fn api_server_exit_delay(trace: &Trace, control_plane_node: MasterId, start_secs: f64) -> Option<f64> {
-    let after = |at: Time| at.secs_f64() - EXPERIMENT_DISRUPTION_START_TIME.secs_f64() - start_secs;
+    let after = |at: Time| at.secs_f64() - DISRUPTION_START.secs_f64() - start_secs;
     let stopped = trace.records.iter().find(|record| match record.fact {
         Fact::ServerStopped { master: stopped } => stopped == control_plane_node && after(record.at) >= 0.0,
         _ => false,

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
+use super::{Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -29,7 +29,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 const DNS_CLIENT_GROUP_NAMES: [&str; 2] = ["fresh", "reused"];
 
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
-    cluster::require_1_34_cluster_params(params);
+    cluster::require_1_34_params(params);
     params.require("replicas", &json!(2));
     params.require("pdb", &json!(""));
     params.require("probe", &json!({"period_secs": 10, "timeout_secs": 1, "failures": 3}));
@@ -66,12 +66,12 @@ fn append_lost_query_metrics(group: &str, lost: LostRequests, rows: &mut Metrics
 fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
     for group in DNS_CLIENT_GROUP_NAMES {
-        if let Some(LostDnsQueries { lost, first_loss, last_loss }) = deserialize_measured_result_field(line, group)? {
+        if let Some(LostDnsQueries { lost, first_loss, last_loss }) = result_field(line, group)? {
             let lost = LostRequests { count: lost, first_sent_at: first_loss, last_sent_at: last_loss };
             append_lost_query_metrics(group, lost, &mut rows);
         }
     }
-    if let Some(exited) = deserialize_measured_result_field(line, "exited")? {
+    if let Some(exited) = result_field(line, "exited")? {
         rows.seconds(MetricCategory::Pods, "exit", Some(exited));
     }
     Ok(rows)
@@ -83,7 +83,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let first = |is_wanted: fn(&Fact) -> bool| trace.records.iter().find(|it| is_wanted(&it.fact)).map(|it| it.at);
     let Some(evicted) = first(|fact| matches!(fact, Fact::Evicted { .. })) else { return rows };
     for (index, group) in DNS_CLIENT_GROUP_NAMES.into_iter().enumerate() {
-        append_lost_query_metrics(group, requests::requests_lost_by_client_group(trace, index, evicted), &mut rows);
+        append_lost_query_metrics(group, requests::lost_by_group(trace, index, evicted), &mut rows);
     }
     let exited = first(|fact| matches!(fact, Fact::PodExited { .. }));
     rows.seconds(MetricCategory::Pods, "exit", exited.map(|at| at.since(evicted).as_secs_f64()));

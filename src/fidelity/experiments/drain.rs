@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::EXPERIMENT_DISRUPTION_START_TIME;
+use super::DISRUPTION_START;
 use crate::base::{Collect, Time};
 use crate::fidelity::row::{MetricCategory, Metrics};
 use crate::observe::trace::Trace;
@@ -55,7 +55,7 @@ pub(super) fn simulated_drains(finished: &FinishedRun, trace: &Trace) -> Vec<Sim
             pods: Some(count(|fact| matches!(fact, Fact::Evicted { .. }))),
             retries429: Some(count(|fact| matches!(fact, Fact::EvictionRefused { .. }))),
         };
-        let start_secs = step.start_s - EXPERIMENT_DISRUPTION_START_TIME.secs_f64();
+        let start_secs = step.start_s - DISRUPTION_START.secs_f64();
         SimulatedDrain { node_name: step.unit.clone(), start_secs, stats }
     };
     steps.map(one).collect_vec()

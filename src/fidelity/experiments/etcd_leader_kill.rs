@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{
-    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
-};
+use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Collect;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -35,11 +33,11 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
     let signal = params.choice("sig", &["kill", "term"]);
-    let at = cluster::whole_millis(cluster::time_until_experiment_disruption());
+    let at = cluster::whole_millis(cluster::time_until_disruption());
     let mut faults = vec![format!(
         "{{kind=\"etcd-member-stop\",target=\"etcd-leader\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}"
     )];
-    for master in 1..=cluster::EXPERIMENT_CONTROL_PLANE_NODE_COUNT {
+    for master in 1..=cluster::CONTROL_PLANE_NODES {
         faults.push(format!("{{kind=\"api-server-crash\",target=\"master-{master}\",at=\"1s\",lasting=\"never\"}}"));
     }
     let puts = "probe=[{name=\"puts\",kind=\"etcd-put\",target=\"each-member\",interval=\"20ms\",\
@@ -62,7 +60,7 @@ struct MeasuredEtcdClientWriteStats {
 
 impl From<&ProbeFigures> for MeasuredEtcdClientWriteStats {
     fn from(figures: &ProbeFigures) -> MeasuredEtcdClientWriteStats {
-        let from_act = |at: f64| at - EXPERIMENT_DISRUPTION_START_TIME.secs_f64();
+        let from_act = |at: f64| at - DISRUPTION_START.secs_f64();
         MeasuredEtcdClientWriteStats {
             longest_ok_gap: figures.longest_ok_gap_s.map(|[length, start]| (length, from_act(start))),
             failed: figures.failed,
@@ -74,17 +72,14 @@ impl From<&ProbeFigures> for MeasuredEtcdClientWriteStats {
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
-    let members =
-        deserialize_measured_result_field::<BTreeMap<String, MeasuredEtcdClientWriteStats>>(measurement, "members")?;
+    let members = result_field::<BTreeMap<String, MeasuredEtcdClientWriteStats>>(measurement, "members")?;
     Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect_vec())).unwrap_or_default())
 }
 
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let stopped = trace.records.iter().find_map(|record| match record.fact {
-        Fact::MemberStopped { member } if record.at >= EXPERIMENT_DISRUPTION_START_TIME => {
-            Some(format!("master-{}", member.0 + 1))
-        }
+        Fact::MemberStopped { member } if record.at >= DISRUPTION_START => Some(format!("master-{}", member.0 + 1)),
         _ => None,
     });
     let probed = finished.outcome.probes.values().flatten();

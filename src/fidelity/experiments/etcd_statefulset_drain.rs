@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::drain::{self, NodeDrainStats};
-use super::{Experiment, ExperimentScenario, cluster, deserialize_measured_result_field};
+use super::{Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::{Collect, Span};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -26,7 +26,7 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 /// The shortest interval between successful etcd writes that counts as an outage, in seconds: the client's timeout.
-const MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE: f64 = 1.0;
+const MIN_OUTAGE_SECS: f64 = 1.0;
 
 /// The time that a member takes to stop: a maximum-likelihood fit to the 20 measured times from deletion to exit. Most
 /// members exit within 0.4 s, but some keep running for seconds.
@@ -37,7 +37,7 @@ const MEMBER_STOP_OVERRIDE: &str = "app.etcd.reaction={lognormal={median=\"260ms
 const PROXY_SYNC_OVERRIDE: &str = "cluster.timings.proxy_sync={uniform=[\"30ms\",\"1300ms\"]}";
 
 fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> ExperimentScenario {
-    cluster::require_1_34_cluster_params(params);
+    cluster::require_1_34_params(params);
     params.require("replicas", &json!(3));
     params.require("etcd", &json!("3.4.16"));
     params.require("heartbeat_ms", &json!(100));
@@ -62,11 +62,11 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 
 fn measured_metrics(line: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
-    let gap = deserialize_measured_result_field(line, "gap_secs")?;
-    if let (Some(gap), Some(failed)) = (gap, deserialize_measured_result_field(line, "failed")?) {
+    let gap = result_field(line, "gap_secs")?;
+    if let (Some(gap), Some(failed)) = (gap, result_field(line, "failed")?) {
         append_etcd_write_metrics(gap, failed, &mut rows);
     }
-    if let Some(drains) = deserialize_measured_result_field::<Vec<NodeDrainStats>>(line, "steps")? {
+    if let Some(drains) = result_field::<Vec<NodeDrainStats>>(line, "steps")? {
         append_drain_metrics(&drains, drains.iter().filter_map(|drain| drain.retries429).sum(), &mut rows);
     }
     Ok(rows)
@@ -84,7 +84,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
 }
 
 fn append_etcd_write_metrics(longest_gap_secs: f64, failed: u64, rows: &mut Metrics) {
-    rows.seconds(Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_ETCD_WRITE_GAP_SECS_FOR_OUTAGE));
+    rows.seconds(Writes, "outage", Some(longest_gap_secs).filter(|gap| *gap >= MIN_OUTAGE_SECS));
     rows.count(Writes, "writes failed", failed);
 }
 

@@ -1,9 +1,7 @@
 //! Experiment: the leading kube-controller-manager or kube-scheduler is terminated while two standbys wait for its
 //! Lease.
 
-use super::{
-    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
-};
+use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field};
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -34,10 +32,10 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
         _ => ("controller-manager-crash", "kcm-leader"),
     };
     let signal = params.choice("sig", &["kill", "term"]);
-    let at = cluster::whole_millis(cluster::time_until_experiment_disruption());
+    let at = cluster::whole_millis(cluster::time_until_disruption());
     let fault =
         format!("fault=[{{kind=\"{kind}\",target=\"{target}\",at=\"{at}ms\",signal=\"{signal}\",lasting=\"never\"}}]");
-    let overrides = vec![fault, cluster::override_ending_run_after_disruption(MAX_LEADER_FAILOVER_TIME)];
+    let overrides = vec![fault, cluster::horizon_override(MAX_LEADER_FAILOVER_TIME)];
     let text = include_str!("../../../scenarios/measured/leasekill.toml");
     ExperimentScenario { name: "leasekill", text, overrides, ..ExperimentScenario::default() }
 }
@@ -45,7 +43,7 @@ fn scenario_for_measurement(params: &ParamReader<'_>, _: &Measurement) -> Experi
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = Metrics::default();
     if measurement.result.contains_key("failover_secs") {
-        rows.seconds(Course, "fail-over", deserialize_measured_result_field(measurement, "failover_secs")?);
+        rows.seconds(Course, "fail-over", result_field(measurement, "failover_secs")?);
     }
     Ok(rows)
 }
@@ -54,11 +52,9 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let mut rows = Metrics::default();
     let Some(trace) = &finished.trace else { return rows };
     // Only the terminated component's Lease changes its holder, so any later Lease takeover is the failover.
-    let is_takeover = |record: &&Record| {
-        matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > EXPERIMENT_DISRUPTION_START_TIME
-    };
+    let is_takeover = |record: &&Record| matches!(record.fact, Fact::LeaseTaken { .. }) && record.at > DISRUPTION_START;
     let takeover = trace.records.iter().find(is_takeover);
-    let after = |record: &Record| record.at.since(EXPERIMENT_DISRUPTION_START_TIME).as_secs_f64();
+    let after = |record: &Record| record.at.since(DISRUPTION_START).as_secs_f64();
     rows.seconds(Course, "fail-over", takeover.map(after));
     rows
 }

@@ -28,9 +28,9 @@ pub use self::ExperimentScenario as Plan;
 ///
 /// The cluster has been in steady state for a minute by then. Probes, leases and heartbeats have independent phases, so
 /// the action falls at a random point in each of their cycles.
-const EXPERIMENT_DISRUPTION_START_TIME: Time = Time::from_nanos(60_000_000_000);
+const DISRUPTION_START: Time = Time::from_nanos(60_000_000_000);
 
-pub(super) use cluster::{k8s_and_etcd_version_overrides, uses_1_36_calibration};
+pub(super) use cluster::{uses_1_36_calibration, version_overrides};
 
 /// A type of experiment: how to simulate it, and how to extract metrics from measured and simulated results.
 pub struct Experiment {
@@ -104,7 +104,7 @@ pub(super) fn check_result_keys(experiment: &Experiment, measurement: &Measureme
 }
 
 /// Deserializes one field of a measured result. Returns `None` if it is absent or null.
-fn deserialize_measured_result_field<T: serde::de::DeserializeOwned>(
+fn result_field<T: serde::de::DeserializeOwned>(
     measurement: &Measurement,
     key: &str,
 ) -> Result<Option<T>, MeasurementError> {

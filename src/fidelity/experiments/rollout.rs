@@ -1,9 +1,6 @@
 //! Experiment: `kubectl rollout restart` of the workload's Deployment.
 
-use super::{
-    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
-    web_workload,
-};
+use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field, web_workload};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::pods;
@@ -37,31 +34,31 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 const ROLLOUT_MAX_SURGE: usize = 1;
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
-    overrides.push(cluster::override_ending_run_after_disruption(client_stop + cluster::MAX_POD_TERMINATION_TIME));
+    let (mut overrides, client_stop) = cluster::traffic_overrides(params, measurement);
+    overrides.push(cluster::horizon_override(client_stop + cluster::MAX_POD_TERMINATION_TIME));
     let text = include_str!("../../../scenarios/measured/rollout.toml");
     ExperimentScenario { name: "rollout", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(seconds) = deserialize_measured_result_field(measurement, "rollout_secs")? {
+    if let Some(seconds) = result_field(measurement, "rollout_secs")? {
         rows.seconds(MetricCategory::Course, "rollout complete", Some(seconds));
     }
-    if let Some(seconds) = deserialize_measured_result_field(measurement, "all_gone_secs")? {
+    if let Some(seconds) = result_field(measurement, "all_gone_secs")? {
         rows.seconds(MetricCategory::Course, "old pods gone", Some(seconds));
     }
-    web_workload::append_measured_pod_metrics(measurement, ROLLOUT_MAX_SURGE, &mut rows)?;
+    web_workload::append_measured_pods(measurement, ROLLOUT_MAX_SURGE, &mut rows)?;
     Ok(rows)
 }
 
 fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics {
     let Some(trace) = &finished.trace else { return Metrics::default() };
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
-    let times = pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME);
+    let times = pods::simulated_pod_times(trace, DISRUPTION_START);
     let complete = most(times.iter().flat_map(|pod| [pod.deleting, pod.ready]).flatten());
     rows.seconds(MetricCategory::Course, "rollout complete", complete);
     rows.seconds(MetricCategory::Course, "old pods gone", most(times.iter().filter_map(|pod| pod.gone)));
-    pods::append_pod_lifecycle_metrics(&times, ROLLOUT_MAX_SURGE, &mut rows);
+    pods::append_lifecycle_metrics(&times, ROLLOUT_MAX_SURGE, &mut rows);
     rows
 }

@@ -1,10 +1,7 @@
 //! Experiment: `kubectl drain` of one worker node.
 
 use super::drain::{self, NodeDrainStats};
-use super::{
-    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
-    web_workload,
-};
+use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field, web_workload};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::pods;
@@ -28,8 +25,8 @@ pub(super) static EXPERIMENT: Experiment = Experiment {
 };
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
-    overrides.extend(cluster::drain_command_latency_override(params));
+    let (mut overrides, client_stop) = cluster::traffic_overrides(params, measurement);
+    overrides.extend(cluster::drain_latency_override(params));
     // If a measurement names no node, or `w1`, the pods ran on the first worker. The simulator may schedule them on
     // another node, so drain the node with the most pods.
     let nodes = match params.text("node") {
@@ -47,17 +44,17 @@ fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement)
     // The simulation continues for `limits.tail` after the drain ends. Make that long enough for the client to finish
     // sending.
     overrides.push(cluster::duration_override("limits.tail", client_stop));
-    overrides.push(cluster::override_ending_run_after_disruption(client_stop + cluster::MAX_POD_TERMINATION_TIME));
+    overrides.push(cluster::horizon_override(client_stop + cluster::MAX_POD_TERMINATION_TIME));
     let text = include_str!("../../../scenarios/measured/drainone.toml");
     ExperimentScenario { name: "drainone", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(drain) = deserialize_measured_result_field::<NodeDrainStats>(measurement, "drain")? {
+    if let Some(drain) = result_field::<NodeDrainStats>(measurement, "drain")? {
         drain.append_metrics("", &mut rows);
     }
-    web_workload::append_measured_pod_metrics(measurement, 0, &mut rows)?;
+    web_workload::append_measured_pods(measurement, 0, &mut rows)?;
     Ok(rows)
 }
 
@@ -67,7 +64,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     if let Some(drained) = drain::simulated_drains(finished, trace).first() {
         drained.stats.append_metrics("", &mut rows);
     }
-    let times = pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME);
-    pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
+    let times = pods::simulated_pod_times(trace, DISRUPTION_START);
+    pods::append_lifecycle_metrics(&times, 0, &mut rows);
     rows
 }

@@ -3,10 +3,7 @@
 use serde::Deserialize;
 
 use super::drain::{self, NodeDrainStats};
-use super::{
-    EXPERIMENT_DISRUPTION_START_TIME, Experiment, ExperimentScenario, cluster, deserialize_measured_result_field,
-    web_workload,
-};
+use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field, web_workload};
 use crate::base::Span;
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
@@ -44,21 +41,21 @@ struct MeasuredWorkerNodeUpgradeTimes {
 }
 
 fn scenario_for_measurement(params: &ParamReader<'_>, measurement: &Measurement) -> ExperimentScenario {
-    let (mut overrides, client_stop) = cluster::workload_and_client_overrides(params, measurement);
+    let (mut overrides, client_stop) = cluster::traffic_overrides(params, measurement);
     let down = params.duration("down", Span::secs(5));
     overrides.push(cluster::duration_override("strategy.worker_down", down));
     overrides.push(cluster::duration_override("limits.tail", client_stop));
-    overrides.push(cluster::override_ending_run_after_disruption(client_stop + cluster::MAX_POD_TERMINATION_TIME * 3));
+    overrides.push(cluster::horizon_override(client_stop + cluster::MAX_POD_TERMINATION_TIME * 3));
     let text = include_str!("../../../scenarios/measured/upgradeworkers.toml");
     ExperimentScenario { name: "upgradeworkers", text, overrides, ..ExperimentScenario::default() }
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
     let mut rows = web_workload::measured_request_metrics(measurement)?;
-    if let Some(seconds) = deserialize_measured_result_field(measurement, "secs")? {
+    if let Some(seconds) = result_field(measurement, "secs")? {
         rows.seconds(Course, "whole upgrade", Some(seconds));
     }
-    let steps: Option<Vec<MeasuredWorkerNodeUpgradeTimes>> = deserialize_measured_result_field(measurement, "steps")?;
+    let steps: Option<Vec<MeasuredWorkerNodeUpgradeTimes>> = result_field(measurement, "steps")?;
     for step in steps.unwrap_or_default() {
         let of = format!("{}: ", step.node);
         if let Some(start) = step.start {
@@ -69,7 +66,7 @@ fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementErr
             rows.seconds(Course, format!("{of}ready after start"), Some(seconds));
         }
     }
-    web_workload::append_measured_pod_metrics(measurement, 0, &mut rows)?;
+    web_workload::append_measured_pods(measurement, 0, &mut rows)?;
     Ok(rows)
 }
 
@@ -78,9 +75,9 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
     let mut rows = web_workload::simulated_request_metrics(finished, trace);
     let steps = &finished.outcome.upgrade.steps;
     let end = steps.iter().map(|step| step.end_s).try_fold(0.0_f64, |last, end| Some(last.max(end?)));
-    rows.seconds(Course, "whole upgrade", end.map(|end| end - EXPERIMENT_DISRUPTION_START_TIME.secs_f64()));
+    rows.seconds(Course, "whole upgrade", end.map(|end| end - DISRUPTION_START.secs_f64()));
     for drained in drain::simulated_drains(finished, trace) {
-        let of = format!("{}: ", cluster::node_name_in_measurement_files(&drained.node_name));
+        let of = format!("{}: ", cluster::measured_node_name(&drained.node_name));
         rows.seconds(Course, format!("{of}begins"), Some(drained.start_secs));
         drained.stats.append_metrics(&of, &mut rows);
         // A node's `joining` phase lasts from the start of its last restarted component until the node is seen to be
@@ -89,7 +86,7 @@ fn simulated_metrics(finished: &FinishedRun, _: &ExperimentScenario) -> Metrics 
         let lasted = joining.and_then(|step| Some(step.end_s? - step.start_s));
         rows.seconds(Course, format!("{of}ready after start"), lasted);
     }
-    let times = pods::simulated_pod_times(trace, EXPERIMENT_DISRUPTION_START_TIME);
-    pods::append_pod_lifecycle_metrics(&times, 0, &mut rows);
+    let times = pods::simulated_pod_times(trace, DISRUPTION_START);
+    pods::append_lifecycle_metrics(&times, 0, &mut rows);
     rows
 }

@@ -13,7 +13,7 @@ const API_PARTITION_SCENARIO_FILE: (&str, &str) =
 const ETCD_OUTAGE_DURATION_SECS: f64 = 40.0;
 
 /// A published incident: an etcd outage that is shorter than the leader election renew deadline.
-pub(super) const ETCD_OUTAGE_LONG_LEADER_LEASE_CASE: PublishedCase = PublishedCase {
+pub(super) const ETCD_OUTAGE_LONG_LEASE_CASE: PublishedCase = PublishedCase {
     name: "etcd-cut-long-lease",
     about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
             and a node monitor grace period of 40 s or 50 s",
@@ -30,8 +30,8 @@ pub(super) const ETCD_OUTAGE_LONG_LEADER_LEASE_CASE: PublishedCase = PublishedCa
         },
     ],
     seeds: 20,
-    figures: unready_node_and_lease_loss_metrics,
-    judge: judge_40s_vs_50s_node_monitor_grace,
+    figures: partition_metrics,
+    judge: judge_monitor_grace,
 };
 
 /// A 40 s etcd outage with the default leader election timings. The expected result follows from Kubernetes' code.
@@ -51,8 +51,8 @@ pub(super) const ETCD_OUTAGE_DEFAULT_LEASE_CASE: PublishedCase = PublishedCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: check_kcm_exits_and_nodes_stay_ready,
-    ..ETCD_OUTAGE_LONG_LEADER_LEASE_CASE
+    judge: judge_leader_exits,
+    ..ETCD_OUTAGE_LONG_LEASE_CASE
 };
 
 pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
@@ -71,13 +71,13 @@ pub(super) const API_CLIENT_PARTITION_CASE: PublishedCase = PublishedCase {
             "cluster.control_plane.controllers.retry_period=\"2s\"",
         ],
     }],
-    judge: check_kcm_stays_leader_and_nodes_unready,
-    ..ETCD_OUTAGE_LONG_LEADER_LEASE_CASE
+    judge: judge_leader_stays,
+    ..ETCD_OUTAGE_LONG_LEASE_CASE
 };
 
 /// Returns the number of nodes whose Ready condition became Unknown, and the seconds from the partition until a
 /// controller manager lost its Lease (NaN if none did).
-fn unready_node_and_lease_loss_metrics(finished: &FinishedRun) -> Vec<f64> {
+fn partition_metrics(finished: &FinishedRun) -> Vec<f64> {
     let lost = trace_records(finished).iter().filter_map(|record| match record.fact {
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } => Some(node),
         _ => None,
@@ -92,23 +92,21 @@ fn unready_node_and_lease_loss_metrics(finished: &FinishedRun) -> Vec<f64> {
 
 fn describe_unready_nodes(sample: &RunFigures) -> String {
     let (least, most) = sample.min_and_max_over_runs(0);
-    let (variant, affected, runs) = (sample.variant, sample.count_runs_with_metric_above(0, 0.0), sample.runs.len());
+    let (variant, affected, runs) = (sample.variant, sample.count_above(0, 0.0), sample.runs.len());
     format!("{variant}: {least:.0} to {most:.0} nodes become NotReady ({affected} of {runs} runs affected)")
 }
 
-fn judge_40s_vs_50s_node_monitor_grace(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_monitor_grace(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
     PublishedComparison {
         simulated: format!("{}; {}", describe_unready_nodes(short), describe_unready_nodes(long)),
-        fits: short.count_runs_with_metric_above(0, 0.0) == short.runs.len()
-            && !short.runs.is_empty()
-            && long.all_within(0, 0.0, 0.0),
+        fits: short.count_above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
         why: "nodes become NotReady in every run with a 40 s node monitor grace period, and in no run with 50 s"
             .to_owned(),
     }
 }
 
-fn check_kcm_exits_and_nodes_stay_ready(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_leader_exits(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let (soonest, latest) = sample.min_and_max_over_runs(1);
     PublishedComparison {
@@ -123,7 +121,7 @@ fn check_kcm_exits_and_nodes_stay_ready(samples: &[RunFigures]) -> PublishedComp
     }
 }
 
-fn check_kcm_stays_leader_and_nodes_unready(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_leader_stays(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let stays = sample.sorted_values(1).is_empty();
     let leader = match stays {
@@ -132,7 +130,7 @@ fn check_kcm_stays_leader_and_nodes_unready(samples: &[RunFigures]) -> Published
     };
     PublishedComparison {
         simulated: format!("{}; {leader}", describe_unready_nodes(sample)),
-        fits: sample.count_runs_with_metric_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
+        fits: sample.count_above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
         why: "in every run, kube-controller-manager remains the leader and some nodes become NotReady".to_owned(),
     }
 }

@@ -6,7 +6,7 @@ use crate::sim::FinishedRun;
 
 const LB_POD_RESTART_SCENARIO: (&str, &str) =
     ("public/balancer-restart.toml", include_str!("../../../scenarios/public/balancer-restart.toml"));
-const EXTERNAL_TRAFFIC_LOCAL_SCENARIO_FILE: (&str, &str) =
+const LOCAL_POLICY_SCENARIO: (&str, &str) =
     ("public/balancer-local.toml", include_str!("../../../scenarios/public/balancer-local.toml"));
 
 pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
@@ -21,8 +21,8 @@ pub(super) const AWS_ALB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
         PublishedVariant { name: "25 s", overrides: &["app.web.pre_stop=\"25s\""] },
     ],
     seeds: 10,
-    figures: request_loss_and_outage_metrics,
-    judge: judge_short_vs_long_prestop,
+    figures: loss_metrics,
+    judge: judge_prestop,
 };
 
 pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
@@ -37,12 +37,12 @@ pub(super) const AWS_NLB_ROLLING_RESTART_CASE: PublishedCase = PublishedCase {
         PublishedVariant { name: "150 s", overrides: &[AWS_NLB_IP_TARGETS_OVERRIDE, "app.web.pre_stop=\"150s\""] },
     ],
     seeds: 10,
-    figures: request_loss_and_outage_metrics,
-    judge: judge_short_vs_long_prestop,
+    figures: loss_metrics,
+    judge: judge_prestop,
 };
 const AWS_NLB_IP_TARGETS_OVERRIDE: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gate = true }";
 
-pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase {
+pub(super) const GKE_INGRESS_RESTART_CASE: PublishedCase = PublishedCase {
     name: "google-http-restart",
     about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
          balancer considers it healthy",
@@ -58,10 +58,10 @@ pub(super) const GKE_INGRESS_POD_REPLACEMENT_CASE: PublishedCase = PublishedCase
         ],
     }],
     seeds: 10,
-    figures: request_loss_and_outage_metrics,
+    figures: loss_metrics,
     judge: |samples| {
         let label = "of HTTP 502 responses";
-        check_median_within_2x_of_published(&samples[0], METRIC_VEC_INDEX_LONGEST_OUTAGE_SECS, 15.0, 20.0, label)
+        judge_median(&samples[0], OUTAGE_SECS_INDEX, 15.0, 20.0, label)
     },
 };
 
@@ -75,7 +75,7 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
          marking a node unhealthy took three health checks, 8 s apart)",
     assumed: "the simulation assumes that the other replica keeps serving, and the replacement pod does not become \
               Ready during this time",
-    scenario: EXTERNAL_TRAFFIC_LOCAL_SCENARIO_FILE,
+    scenario: LOCAL_POLICY_SCENARIO,
     variants: &[PublishedVariant {
         name: "2020",
         overrides: &[
@@ -83,10 +83,10 @@ pub(super) const GCP_PASSTHROUGH_NLB_CASE: PublishedCase = PublishedCase {
         ],
     }],
     seeds: 10,
-    figures: request_loss_and_outage_metrics,
+    figures: loss_metrics,
     judge: |samples| {
         let label = "of connection failures";
-        check_median_within_2x_of_published(&samples[0], METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK, 17.0, 17.0, label)
+        judge_median(&samples[0], AT_RISK_SECS_INDEX, 17.0, 17.0, label)
     },
 };
 
@@ -98,7 +98,7 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
     source: "kubernetes issue 108112",
     assumed: "the simulation assumes three worker nodes and two replicas, with a pod rescheduled each time its node is \
          drained",
-    scenario: EXTERNAL_TRAFFIC_LOCAL_SCENARIO_FILE,
+    scenario: LOCAL_POLICY_SCENARIO,
     variants: &[PublishedVariant {
         name: "plain",
         overrides: &[
@@ -111,21 +111,21 @@ pub(super) const AZURE_LB_NODE_DRAIN_CASE: PublishedCase = PublishedCase {
         ],
     }],
     seeds: 10,
-    figures: request_loss_and_outage_metrics,
+    figures: loss_metrics,
     judge: |samples| {
         let label = "of failed requests";
-        check_median_within_2x_of_published(&samples[0], METRIC_VEC_INDEX_FAILURES_AT_1_RPS, 13.0, 13.0, label)
+        judge_median(&samples[0], FAILURES_AT_1_RPS_INDEX, 13.0, 13.0, label)
     },
 };
 
 const METRIC_VEC_INDEX_LOST_REQUESTS: usize = 0;
-const METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK: usize = 1;
-const METRIC_VEC_INDEX_LONGEST_OUTAGE_SECS: usize = 2;
-const METRIC_VEC_INDEX_FAILURES_AT_1_RPS: usize = 3;
+const AT_RISK_SECS_INDEX: usize = 1;
+const OUTAGE_SECS_INDEX: usize = 2;
+const FAILURES_AT_1_RPS_INDEX: usize = 3;
 
 /// Returns the number of requests lost, the seconds during which requests could have failed, the longest outage in
 /// seconds, and the failures that a client sending one request per second would count.
-fn request_loss_and_outage_metrics(finished: &FinishedRun) -> Vec<f64> {
+fn loss_metrics(finished: &FinishedRun) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let missed = requests.lost as f64 / requests.sent.max(1) as f64 * finished.outcome.sim_seconds;
     vec![requests.lost as f64, requests.exposed_s, requests.longest_outage_s, missed]
@@ -133,7 +133,7 @@ fn request_loss_and_outage_metrics(finished: &FinishedRun) -> Vec<f64> {
 
 /// Passes if every run with the shorter preStop hook (the first variant) loses requests, and no run with the longer
 /// hook does.
-fn judge_short_vs_long_prestop(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_prestop(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
     PublishedComparison {
         simulated: format!(
@@ -141,11 +141,11 @@ fn judge_short_vs_long_prestop(samples: &[RunFigures]) -> PublishedComparison {
              across all runs",
             short.variant,
             short.median(METRIC_VEC_INDEX_LOST_REQUESTS),
-            short.median(METRIC_VEC_INDEX_SECS_REQUESTS_AT_RISK),
+            short.median(AT_RISK_SECS_INDEX),
             long.variant,
             long.sum_over_runs(METRIC_VEC_INDEX_LOST_REQUESTS)
         ),
-        fits: short.count_runs_with_metric_above(METRIC_VEC_INDEX_LOST_REQUESTS, 0.0) == short.runs.len()
+        fits: short.count_above(METRIC_VEC_INDEX_LOST_REQUESTS, 0.0) == short.runs.len()
             && long.sum_over_runs(METRIC_VEC_INDEX_LOST_REQUESTS) == 0.0,
         why: "every run loses requests with the shorter preStop hook, and no run does with the longer hook".to_owned(),
     }
@@ -153,7 +153,7 @@ fn judge_short_vs_long_prestop(samples: &[RunFigures]) -> PublishedComparison {
 
 /// Passes if the simulated median of the metric at index `metric_index` is within a factor of two of the published
 /// range.
-fn check_median_within_2x_of_published(
+fn judge_median(
     sample: &RunFigures,
     metric_index: usize,
     published_min: f64,
@@ -178,14 +178,8 @@ mod tests {
     #[test]
     fn a_simulated_median_over_twice_the_published_value_fails() {
         let sample = |value| RunFigures { variant: "plain", runs: vec![vec![value]] };
-        assert!(
-            check_median_within_2x_of_published(&sample(26.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits
-        );
-        assert!(
-            !check_median_within_2x_of_published(&sample(27.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits
-        );
-        assert!(
-            !check_median_within_2x_of_published(&sample(6.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits
-        );
+        assert!(judge_median(&sample(26.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits);
+        assert!(!judge_median(&sample(27.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits);
+        assert!(!judge_median(&sample(6.0), METRIC_VEC_INDEX_LOST_REQUESTS, 13.0, 13.0, "").fits);
     }
 }

@@ -29,13 +29,13 @@ pub(super) const CORDONED_INGRESS_NODES_CASE: PublishedCase = PublishedCase {
         },
     ],
     seeds: 10,
-    figures: outage_after_cordon_metrics,
-    judge: check_cordon_outage_matches_published,
+    figures: outage_metrics,
+    judge: judge_outage,
 };
 
 /// Returns the seconds from the last cordon to the first request lost for lack of a target, the seconds from then to
 /// the end of the run, the longest outage in seconds, and the number of requests lost.
-fn outage_after_cordon_metrics(finished: &FinishedRun) -> Vec<f64> {
+fn outage_metrics(finished: &FinishedRun) -> Vec<f64> {
     let requests = &finished.outcome.requests;
     let cordoned =
         last_event_time_secs(finished, |fact| matches!(fact, Fact::NodeCordoned { unschedulable: true, .. }));
@@ -50,7 +50,7 @@ fn outage_after_cordon_metrics(finished: &FinishedRun) -> Vec<f64> {
     vec![first - cordoned, end - first, requests.longest_outage_s, requests.lost as f64]
 }
 
-fn check_cordon_outage_matches_published(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_outage(samples: &[RunFigures]) -> PublishedComparison {
     let (old, new) = (&samples[0], &samples[1]);
     let (soonest, latest) = old.min_and_max_over_runs(0);
     let pairs = old.runs.iter().map(|run| (run[1], run[2]));
@@ -64,7 +64,7 @@ fn check_cordon_outage_matches_published(samples: &[RunFigures]) -> PublishedCom
         ),
         fits: old.all_within(0, 0.0, MAX_CORDON_TO_OUTAGE_SECS)
             && whole
-            && old.count_runs_with_metric_above(3, 0.0) == old.runs.len()
+            && old.count_above(3, 0.0) == old.runs.len()
             && new.runs.iter().all(|run| run[3] == 0.0),
         why: format!(
             "on 1.18, requests start failing within {MAX_CORDON_TO_OUTAGE_SECS:.0} s of the last cordon and none \

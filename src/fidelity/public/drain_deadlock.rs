@@ -1,7 +1,7 @@
 //! Reproduces a published incident: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
 
 use super::trace_search::trace_records;
-use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT};
 use crate::sim::FinishedRun;
 use crate::sim::outcome::UpgradeResult;
 use crate::world::messages::Fact;
@@ -20,10 +20,10 @@ pub(super) const PDB_DRAIN_DEADLOCK_CASE: PublishedCase = PublishedCase {
               nodes at once and evicts pods node by node; in the reported incident, pods were evicted from all nodes \
               concurrently",
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
-    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
+    variants: SINGLE_VARIANT,
     seeds: 10,
     figures: stalled_drain_metrics,
-    judge: compare_with_published_report,
+    judge: judge_runs,
 };
 
 /// Returns whether the upgrade stalled and whether a PodDisruptionBudget blocked it (each 0 or 1), the number of
@@ -37,7 +37,7 @@ fn stalled_drain_metrics(finished: &FinishedRun) -> Vec<f64> {
     vec![stalled, blocked, cordons as f64, finished.outcome.sim_seconds / 60.0]
 }
 
-fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_runs(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let all = |figure: usize, value: f64| sample.all_within(figure, value, value);
     let (soonest, latest) = sample.min_and_max_over_runs(3);

@@ -1,7 +1,7 @@
 //! Reproduces a published measurement: 200,000 requests during a rolling update, with and without a preStop hook that
 //! outlasts endpoint propagation.
 
-use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, sent_and_lost_request_counts};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, request_counts};
 
 /// Accepted range for the fraction of requests lost without the preStop hook.
 const LOST_REQUEST_FRACTION_RANGE: (f64, f64) = (0.001, 0.005);
@@ -22,11 +22,11 @@ pub(super) const ENDPOINT_PROPAGATION_LAG_CASE: PublishedCase = PublishedCase {
         PublishedVariant { name: "preStop 5 s", overrides: &["app.web.pre_stop=\"5s\""] },
     ],
     seeds: 20,
-    figures: sent_and_lost_request_counts,
-    judge: compare_with_published_report,
+    figures: request_counts,
+    judge: judge_runs,
 };
 
-fn compare_with_published_report(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_runs(samples: &[RunFigures]) -> PublishedComparison {
     let (without, with) = (&samples[0], &samples[1]);
     let (share, (low, high)) = (without.sum_over_runs(1) / without.sum_over_runs(0), LOST_REQUEST_FRACTION_RANGE);
     let (least, most) = without.min_and_max_over_runs(1);

@@ -8,10 +8,10 @@ use crate::world::messages::Fact;
 
 const GKE_DRAIN_SCENARIO_FILE: (&str, &str) =
     ("public/drain-table.toml", include_str!("../../../scenarios/public/drain-table.toml"));
-const GKE_DRAIN_MEASUREMENTS_CITATION: &str =
+const GKE_DRAIN_CITATION: &str =
     "one author's measurements of node drains on GKE, with one request per second and a single run per configuration";
 /// The seconds for which each drain is observed. The published measurement sent 33 requests, one per second.
-const FAILURE_WINDOW_AFTER_POD_DELETE_SECS: f64 = 33.0;
+const FAILURE_WINDOW_SECS: f64 = 33.0;
 /// Maximum endpoint propagation delay in seconds: kube-proxy's sync interval, plus the time for an update to reach it.
 const MAX_ENDPOINT_PROPAGATION_SECS: f64 = 11.0;
 
@@ -19,7 +19,7 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublishedCase = PublishedCase {
     name: "drain-one-replica",
     about: "The node that runs the only replica is drained while a client sends one request per second",
     expected: "21 consecutive requests fail (at one per second) when the node that runs the only replica is drained",
-    source: GKE_DRAIN_MEASUREMENTS_CITATION,
+    source: GKE_DRAIN_CITATION,
     assumed: "the simulation assumes an image pull time of 8 to 15 s and a readiness probe period of 10 s. These \
          determine the number of failed requests, so half to twice the reported number is accepted",
     scenario: GKE_DRAIN_SCENARIO_FILE,
@@ -33,8 +33,8 @@ pub(super) const DRAIN_ONLY_REPLICA_CASE: PublishedCase = PublishedCase {
         ],
     }],
     seeds: 20,
-    figures: failed_requests_after_pod_deletion,
-    judge: check_single_replica_drain_failures,
+    figures: failure_metrics,
+    judge: judge_single_replica,
 };
 
 pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublishedCase = PublishedCase {
@@ -48,7 +48,7 @@ pub(super) const DRAIN_WITHOUT_PRESTOP_CASE: PublishedCase = PublishedCase {
               warns against deriving ratios, so the check is only that failures stop once endpoints have propagated. \
               Its blue-green and rollback measurements are not simulated",
     variants: &[PublishedVariant { name: "no preStop", overrides: &[] }],
-    judge: check_requests_fail_only_briefly,
+    judge: judge_brief_failures,
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
@@ -61,19 +61,19 @@ pub(super) const DRAIN_WITH_PRESTOP_CASE: PublishedCase = PublishedCase {
         name: "preStop",
         overrides: &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""],
     }],
-    judge: check_drains_lose_no_requests,
+    judge: judge_no_loss,
     ..DRAIN_ONLY_REPLICA_CASE
 };
 
-/// Returns the number of requests that failed within `FAILURE_WINDOW_AFTER_POD_DELETE_SECS` of the first pod deletion,
+/// Returns the number of requests that failed within `FAILURE_WINDOW_SECS` of the first pod deletion,
 /// the seconds from that deletion to the first and to the last of them, and whether a pod was deleted (0 or 1).
-fn failed_requests_after_pod_deletion(finished: &FinishedRun) -> Vec<f64> {
+fn failure_metrics(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN; 4] };
     let is_web = |pod| belongs_to_workload(trace, pod, "web");
     let begin = first_event_time_secs(finished, 0.0, |fact| matches!(fact, Fact::PodDeleting { pod } if is_web(*pod)));
     let found = request_loss_events(finished, "web")
         .map(|(since, at, count)| (since.secs_f64() - begin, at.secs_f64() - begin, count));
-    let here = found.filter(|(since, ..)| (0.0..FAILURE_WINDOW_AFTER_POD_DELETE_SECS).contains(since)).collect_vec();
+    let here = found.filter(|(since, ..)| (0.0..FAILURE_WINDOW_SECS).contains(since)).collect_vec();
     let lost: u64 = here.iter().map(|(.., count)| count).sum();
     let soonest = here.iter().map(|(since, ..)| *since).fold(f64::NAN, f64::min);
     let latest = here.iter().map(|(_, at, _)| *at).fold(f64::NAN, f64::max);
@@ -83,7 +83,7 @@ fn failed_requests_after_pod_deletion(finished: &FinishedRun) -> Vec<f64> {
 fn describe_failed_requests(sample: &RunFigures) -> String {
     let (least, most) = sample.min_and_max_over_runs(0);
     format!(
-        "{:.0} of {FAILURE_WINDOW_AFTER_POD_DELETE_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), \
+        "{:.0} of {FAILURE_WINDOW_SECS:.0} requests failed (median; range {least:.0} to {most:.0}), \
          between {:.1} and {:.1} s after the pod was deleted",
         sample.median(0),
         sample.min_and_max_over_runs(1).0,
@@ -93,7 +93,7 @@ fn describe_failed_requests(sample: &RunFigures) -> String {
 
 /// Passes if the median number of failed requests is half to twice the published 21, and each run's failures are
 /// consecutive.
-fn check_single_replica_drain_failures(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_single_replica(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let in_a_row = sample.runs.iter().all(|run| run[2] - run[1] <= run[0] + 1.5);
     PublishedComparison {
@@ -103,14 +103,14 @@ fn check_single_replica_drain_failures(samples: &[RunFigures]) -> PublishedCompa
     }
 }
 
-fn check_requests_fail_only_briefly(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_brief_failures(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let latest = sample.min_and_max_over_runs(2).1;
     PublishedComparison {
         simulated: describe_failed_requests(sample),
         fits: sample.sum_over_runs(0) > 0.0
             && latest <= MAX_ENDPOINT_PROPAGATION_SECS
-            && sample.min_and_max_over_runs(0).1 < FAILURE_WINDOW_AFTER_POD_DELETE_SECS / 2.0,
+            && sample.min_and_max_over_runs(0).1 < FAILURE_WINDOW_SECS / 2.0,
         why: format!(
             "at least one request fails across all runs, fewer than half fail in any run, and none fails more than \
              {MAX_ENDPOINT_PROPAGATION_SECS:.0} s after the pod is deleted"
@@ -118,7 +118,7 @@ fn check_requests_fail_only_briefly(samples: &[RunFigures]) -> PublishedComparis
     }
 }
 
-fn check_drains_lose_no_requests(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_no_loss(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     PublishedComparison {
         simulated: format!("{:.0} requests failed in {:.0} drains", sample.sum_over_runs(0), sample.sum_over_runs(3)),

@@ -2,7 +2,7 @@
 //! HTTP/2 pings.
 
 use super::trace_search::{first_fault_time_secs, last_event_time_secs, trace_records};
-use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT};
 use crate::base::Collect;
 use crate::sim::FinishedRun;
 use crate::world::messages::Fact;
@@ -10,9 +10,9 @@ use crate::world::store::NodeReady;
 
 const SCENARIO_WORKER_NODE_COUNT: f64 = 30.0;
 /// Accepted range for the fraction of workers that become NotReady, averaged over all runs.
-const EXPECTED_NOT_READY_NODE_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
+const NOT_READY_FRACTION_RANGE: (f64, f64) = (0.2, 0.45);
 /// Accepted range for the minutes until the last worker is Ready again.
-const EXPECTED_NODE_RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
+const RECOVERY_MINUTES_RANGE: (f64, f64) = (13.0, 17.0);
 
 pub(super) const HUNG_API_SERVER_TEST_CASE: PublishedCase = PublishedCase {
     name: "pinned-master",
@@ -23,10 +23,10 @@ pub(super) const HUNG_API_SERVER_TEST_CASE: PublishedCase = PublishedCase {
     source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
     assumed: "",
     scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
-    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
+    variants: SINGLE_VARIANT,
     seeds: 20,
     figures: not_ready_worker_metrics,
-    judge: check_not_ready_nodes_match_report,
+    judge: judge_not_ready_nodes,
 };
 
 /// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last worker was Ready
@@ -42,12 +42,12 @@ fn not_ready_worker_metrics(finished: &FinishedRun) -> Vec<f64> {
     vec![lost.len() as f64 / SCENARIO_WORKER_NODE_COUNT, (back - first_fault_time_secs(finished)) / 60.0]
 }
 
-fn check_not_ready_nodes_match_report(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_not_ready_nodes(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let share = sample.sum_over_runs(0) / sample.runs.len() as f64;
     let ((least, most), (soonest, latest)) = (sample.min_and_max_over_runs(0), sample.min_and_max_over_runs(1));
-    let (min_share, max_share) = EXPECTED_NOT_READY_NODE_FRACTION_RANGE;
-    let (min_minutes, max_minutes) = EXPECTED_NODE_RECOVERY_MINUTES_RANGE;
+    let (min_share, max_share) = NOT_READY_FRACTION_RANGE;
+    let (min_minutes, max_minutes) = RECOVERY_MINUTES_RANGE;
     PublishedComparison {
         simulated: format!(
             "{:.0}% of worker nodes become NotReady (mean; range {:.0} to {:.0}%) and recover after {soonest:.1} to \

@@ -2,16 +2,16 @@
 //! replaced in turn. The process exits immediately on SIGTERM.
 
 use super::trace_search::trace_records;
-use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT};
 use crate::sim::FinishedRun;
 use crate::world::messages::{Fact, LossCause};
 
 /// Accepted range for the fraction of requests that fail with a connection reset.
-const EXPECTED_RESET_REQUEST_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
+const RESET_FRACTION_RANGE: (f64, f64) = (0.000_1, 0.000_5);
 /// The published number of connection resets per terminated pod, and the factor by which the simulation may differ.
-const TCP_RESETS_PER_POD_AND_TOLERANCE_FACTOR: (f64, f64) = (52.0, 2.0);
+const EXPECTED_RESETS_PER_POD: (f64, f64) = (52.0, 2.0);
 
-pub(super) const KEEP_ALIVE_RESET_ON_POD_EXIT_TEST_CASE: PublishedCase = PublishedCase {
+pub(super) const KEEP_ALIVE_EXIT_CASE: PublishedCase = PublishedCase {
     name: "keep-alive-exit",
     about: "Two replicas that serve 3,800 requests/s over keep-alive connections are replaced; the process exits \
          immediately on SIGTERM",
@@ -20,10 +20,10 @@ pub(super) const KEEP_ALIVE_RESET_ON_POD_EXIT_TEST_CASE: PublishedCase = Publish
     assumed: "the published test used 104 closed-loop connections (27 ms latency), but the simulated load is \
               open-loop, so the second pod to terminate holds more than half of the connections",
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
-    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
+    variants: SINGLE_VARIANT,
     seeds: 20,
     figures: connection_reset_metrics,
-    judge: check_tcp_resets_match_report,
+    judge: judge_resets,
 };
 
 /// Returns the numbers of requests sent, reset and refused, and the number of pods terminated.
@@ -35,12 +35,11 @@ fn connection_reset_metrics(finished: &FinishedRun) -> Vec<f64> {
     vec![requests.sent as f64, lost(LossCause::Reset), lost(LossCause::Refused), gone as f64]
 }
 
-fn check_tcp_resets_match_report(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_resets(samples: &[RunFigures]) -> PublishedComparison {
     let sample = &samples[0];
     let share = sample.sum_over_runs(1) / sample.sum_over_runs(0);
     let each = sample.sum_over_runs(1) / sample.sum_over_runs(3);
-    let ((low, high), (connections, factor)) =
-        (EXPECTED_RESET_REQUEST_FRACTION_RANGE, TCP_RESETS_PER_POD_AND_TOLERANCE_FACTOR);
+    let ((low, high), (connections, factor)) = (RESET_FRACTION_RANGE, EXPECTED_RESETS_PER_POD);
     PublishedComparison {
         simulated: format!(
             "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \

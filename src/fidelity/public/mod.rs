@@ -35,10 +35,10 @@ pub use self::{
 /// All published reports that the simulator is checked against, in report order.
 pub static PUBLIC: &[&PublishedCase] = &[
     &node_loss::POD_EVICTION_TIMEOUT_TEST_CASE,
-    &node_loss::TAINT_EVICTION_K8S_1_31_TEST_CASE,
-    &node_loss::TAINT_EVICTION_K8S_1_32_TEST_CASE,
+    &node_loss::TAINT_EVICTION_1_31_CASE,
+    &node_loss::TAINT_EVICTION_1_32_CASE,
     &sandbox_crash::POD_SANDBOX_CRASH_TEST_CASE,
-    &keep_alive_exit::KEEP_ALIVE_RESET_ON_POD_EXIT_TEST_CASE,
+    &keep_alive_exit::KEEP_ALIVE_EXIT_CASE,
     &endpoint_lag::ENDPOINT_PROPAGATION_LAG_CASE,
     &prestop_grace::PRESTOP_VS_GRACE_PERIOD_CASE,
     &hung_api_server::HUNG_API_SERVER_TEST_CASE,
@@ -46,13 +46,13 @@ pub static PUBLIC: &[&PublishedCase] = &[
     &cloud_balancers::AWS_ALB_ROLLING_RESTART_CASE,
     &cloud_balancers::AWS_NLB_ROLLING_RESTART_CASE,
     &cloud_balancers::GCP_PASSTHROUGH_NLB_CASE,
-    &cloud_balancers::GKE_INGRESS_POD_REPLACEMENT_CASE,
+    &cloud_balancers::GKE_INGRESS_RESTART_CASE,
     &cloud_balancers::AZURE_LB_NODE_DRAIN_CASE,
     &drain_deadlock::PDB_DRAIN_DEADLOCK_CASE,
     &gke_drain_measurements::DRAIN_ONLY_REPLICA_CASE,
     &gke_drain_measurements::DRAIN_WITHOUT_PRESTOP_CASE,
     &gke_drain_measurements::DRAIN_WITH_PRESTOP_CASE,
-    &api_partition::ETCD_OUTAGE_LONG_LEADER_LEASE_CASE,
+    &api_partition::ETCD_OUTAGE_LONG_LEASE_CASE,
     &api_partition::ETCD_OUTAGE_DEFAULT_LEASE_CASE,
     &api_partition::API_CLIENT_PARTITION_CASE,
 ];
@@ -158,8 +158,8 @@ impl PublishedCase {
     }
 }
 
-const SINGLE_VARIANT_WITHOUT_OVERRIDES: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];
+const SINGLE_VARIANT: &[PublishedVariant] = &[PublishedVariant { name: "plain", overrides: &[] }];
 
-fn sent_and_lost_request_counts(finished: &FinishedRun) -> Vec<f64> {
+fn request_counts(finished: &FinishedRun) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }

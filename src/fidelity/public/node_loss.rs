@@ -2,7 +2,7 @@
 //! up to Kubernetes 1.12 and by taint from 1.13. From 1.32, the node monitor grace period is 10 s longer.
 
 use super::trace_search::{belongs_to_workload, first_event_time_secs, first_fault_time_secs};
-use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, SINGLE_VARIANT};
 use crate::sim::FinishedRun;
 use crate::world::messages::Fact;
 
@@ -13,7 +13,7 @@ const NODE_FAILURE_OUTAGE_CITATION: &str =
 const POD_STARTUP_ASSUMPTION_TEXT: &str = "the simulation assumes that the replacement pod's image is already on its \
     node and that its process starts listening within 2 s";
 /// Fraction by which each run's outage may fall outside the expected range.
-const OUTAGE_DURATION_RELATIVE_TOLERANCE: f64 = 0.05;
+const RELATIVE_TOLERANCE: f64 = 0.05;
 
 pub(super) const POD_EVICTION_TIMEOUT_TEST_CASE: PublishedCase = PublishedCase {
     name: "node-loss-timeout",
@@ -23,13 +23,13 @@ pub(super) const POD_EVICTION_TIMEOUT_TEST_CASE: PublishedCase = PublishedCase {
     source: NODE_FAILURE_OUTAGE_CITATION,
     assumed: POD_STARTUP_ASSUMPTION_TEXT,
     scenario: NODE_LOSS_SCENARIO_FILE,
-    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
+    variants: SINGLE_VARIANT,
     seeds: 20,
-    figures: seconds_until_replacement_pod_ready,
-    judge: |samples| compare_with_published_outage(samples, 300.9, 300.9),
+    figures: recovery_secs,
+    judge: |samples| judge_outage(samples, 300.9, 300.9),
 };
 
-pub(super) const TAINT_EVICTION_K8S_1_31_TEST_CASE: PublishedCase = PublishedCase {
+pub(super) const TAINT_EVICTION_1_31_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint",
     about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
          expires (Kubernetes 1.31)",
@@ -40,11 +40,11 @@ pub(super) const TAINT_EVICTION_K8S_1_31_TEST_CASE: PublishedCase = PublishedCas
         name: "1.31",
         overrides: &["cluster.version.from=\"1.31.2\"", "cluster.version.to=\"1.31.2\""],
     }],
-    judge: |samples| compare_with_published_outage(samples, 340.0, 350.0),
+    judge: |samples| judge_outage(samples, 340.0, 350.0),
     ..POD_EVICTION_TIMEOUT_TEST_CASE
 };
 
-pub(super) const TAINT_EVICTION_K8S_1_32_TEST_CASE: PublishedCase = PublishedCase {
+pub(super) const TAINT_EVICTION_1_32_CASE: PublishedCase = PublishedCase {
     name: "node-loss-taint-1.32",
     about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
          Kubernetes 1.32",
@@ -55,12 +55,12 @@ pub(super) const TAINT_EVICTION_K8S_1_32_TEST_CASE: PublishedCase = PublishedCas
         name: "1.32",
         overrides: &["cluster.version.from=\"1.32.2\"", "cluster.version.to=\"1.32.2\""],
     }],
-    judge: |samples| compare_with_published_outage(samples, 350.0, 360.0),
+    judge: |samples| judge_outage(samples, 350.0, 360.0),
     ..POD_EVICTION_TIMEOUT_TEST_CASE
 };
 
 /// Returns the seconds from the power loss until a replacement pod is Ready.
-fn seconds_until_replacement_pod_ready(finished: &FinishedRun) -> Vec<f64> {
+fn recovery_secs(finished: &FinishedRun) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN] };
     let from = first_fault_time_secs(finished);
     let is_ready =
@@ -68,13 +68,9 @@ fn seconds_until_replacement_pod_ready(finished: &FinishedRun) -> Vec<f64> {
     vec![first_event_time_secs(finished, from, is_ready) - from]
 }
 
-fn compare_with_published_outage(
-    samples: &[RunFigures],
-    min_outage_secs: f64,
-    max_outage_secs: f64,
-) -> PublishedComparison {
-    let least = min_outage_secs * (1.0 - OUTAGE_DURATION_RELATIVE_TOLERANCE);
-    let most = max_outage_secs * (1.0 + OUTAGE_DURATION_RELATIVE_TOLERANCE);
+fn judge_outage(samples: &[RunFigures], min_outage_secs: f64, max_outage_secs: f64) -> PublishedComparison {
+    let least = min_outage_secs * (1.0 - RELATIVE_TOLERANCE);
+    let most = max_outage_secs * (1.0 + RELATIVE_TOLERANCE);
     let sample = &samples[0];
     let (median, (shortest, longest)) = (sample.median(0), sample.min_and_max_over_runs(0));
     PublishedComparison {

@@ -1,6 +1,6 @@
 //! Reproduces a published report: a 40 s preStop hook with termination grace periods of 30 s and 50 s.
 
-use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, sent_and_lost_request_counts};
+use super::{PublishedCase, PublishedComparison, PublishedVariant, RunFigures, request_counts};
 
 pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
     name: "prestop-grace",
@@ -18,11 +18,11 @@ pub(super) const PRESTOP_VS_GRACE_PERIOD_CASE: PublishedCase = PublishedCase {
         PublishedVariant { name: "grace 50 s", overrides: &[] },
     ],
     seeds: 20,
-    figures: sent_and_lost_request_counts,
-    judge: check_only_short_grace_loses_requests,
+    figures: request_counts,
+    judge: judge_grace_periods,
 };
 
-fn check_only_short_grace_loses_requests(samples: &[RunFigures]) -> PublishedComparison {
+fn judge_grace_periods(samples: &[RunFigures]) -> PublishedComparison {
     let (short, long) = (&samples[0], &samples[1]);
     PublishedComparison {
         simulated: format!(
@@ -30,7 +30,7 @@ fn check_only_short_grace_loses_requests(samples: &[RunFigures]) -> PublishedCom
              50 s, {:.0} of {:.0} are lost",
             short.sum_over_runs(1),
             short.sum_over_runs(0),
-            short.count_runs_with_metric_above(1, 0.0),
+            short.count_above(1, 0.0),
             short.runs.len(),
             long.sum_over_runs(1),
             long.sum_over_runs(0)

@@ -47,7 +47,7 @@ impl RunFigures {
         values.len() == self.runs.len() && !values.is_empty() && values.iter().all(|v| (low..=high).contains(v))
     }
 
-    pub(super) fn count_runs_with_metric_above(&self, metric_index: usize, threshold: f64) -> usize {
+    pub(super) fn count_above(&self, metric_index: usize, threshold: f64) -> usize {
         self.sorted_values(metric_index).iter().filter(|value| **value > threshold).count()
     }
 }
@@ -65,7 +65,7 @@ mod tests {
             (2.0, (1.0, 3.0), 6.0)
         );
         assert!(!sample.all_within(0, 0.0, 9.0));
-        assert_eq!(sample.count_runs_with_metric_above(0, 1.5), 2);
+        assert_eq!(sample.count_above(0, 1.5), 2);
         assert!(RunFigures::default().median(0).is_nan() && !RunFigures::default().all_within(0, 0.0, 1.0));
     }
 }

@@ -1,12 +1,12 @@
 //! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
 use super::trace_search::{first_event_time_secs, first_fault_time_secs};
-use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT_WITHOUT_OVERRIDES};
+use super::{PublishedCase, PublishedComparison, RunFigures, SINGLE_VARIANT};
 use crate::sim::FinishedRun;
 use crate::world::messages::Fact;
 
 /// The published outage duration after a pod sandbox crash, and how far a simulated run may deviate, in seconds.
-const EXPECTED_OUTAGE_AND_TOLERANCE_SECS: (f64, f64) = (32.0, 3.0);
+const EXPECTED_OUTAGE_SECS: (f64, f64) = (32.0, 3.0);
 
 pub(super) const POD_SANDBOX_CRASH_TEST_CASE: PublishedCase = PublishedCase {
     name: "sigterm-ignored",
@@ -18,22 +18,22 @@ pub(super) const POD_SANDBOX_CRASH_TEST_CASE: PublishedCase = PublishedCase {
     assumed: "the simulation assumes that the process ignores SIGTERM, as the length of the reported outage suggests, \
               and that its image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
-    variants: SINGLE_VARIANT_WITHOUT_OVERRIDES,
+    variants: SINGLE_VARIANT,
     seeds: 20,
-    figures: crash_recovery_time_metrics,
-    judge: check_outage_duration_matches_report,
+    figures: recovery_metrics,
+    judge: judge_outage,
 };
 
 /// Returns the seconds from the crash until the pod becomes unready, and until it is Ready again.
-fn crash_recovery_time_metrics(finished: &FinishedRun) -> Vec<f64> {
+fn recovery_metrics(finished: &FinishedRun) -> Vec<f64> {
     let from = first_fault_time_secs(finished);
     let unready = first_event_time_secs(finished, from, |fact| matches!(fact, Fact::PodReady { ready: false, .. }));
     let ready = first_event_time_secs(finished, unready, |fact| matches!(fact, Fact::PodReady { ready: true, .. }));
     vec![unready - from, ready - from]
 }
 
-fn check_outage_duration_matches_report(samples: &[RunFigures]) -> PublishedComparison {
-    let (sample, (measured, off)) = (&samples[0], EXPECTED_OUTAGE_AND_TOLERANCE_SECS);
+fn judge_outage(samples: &[RunFigures]) -> PublishedComparison {
+    let (sample, (measured, off)) = (&samples[0], EXPECTED_OUTAGE_SECS);
     let (low, high) = sample.min_and_max_over_runs(1);
     PublishedComparison {
         simulated: format!(

@@ -3,30 +3,29 @@
 use std::collections::BTreeSet;
 
 use super::App;
-use super::operator_workloads::is_custom_resource_with_pods;
+use super::operator_workloads::declares_pods;
 use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Definition, Object};
 use crate::import::output::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::syntax::tree::YamlRef;
 
-const CUSTOM_RESOURCE_POD_COUNT_FIELDS: [&str; 6] =
+const POD_COUNT_FIELDS: [&str; 6] =
     ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
 /// Custom resource fields that operators use for a pod template or a list of pod groups.
 const OPERATOR_POD_TEMPLATE_FIELDS: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
 /// How many levels below a custom resource's `spec` are searched for fields that declare pods; an estimate. This
 /// reaches `template.spec.containers`, but not the deeper `containers` fields in admission policy rules.
-const CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH: usize = 3;
+const SPEC_SEARCH_DEPTH: usize = 3;
 /// API groups in which `replicas` counts nodes instead of pods.
-const API_GROUPS_WHOSE_REPLICAS_ARE_NODES: [&str; 3] =
-    ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
+const MACHINE_API_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
-pub(crate) fn report_missing_operator_pods(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<UnsimulatedInput> {
+pub(crate) fn operator_pod_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<UnsimulatedInput> {
     let owners = workload_owners(objects, apps);
     let gap = |object: &Object<'_>| {
-        let is_known_to_run_pods = || is_custom_resource_with_pods(object) || is_flagger_canary(object);
-        let field = find_field_declaring_pods(object.yaml.field("spec")?, CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH);
+        let is_known_to_run_pods = || declares_pods(object) || is_flagger_canary(object);
+        let field = find_field_declaring_pods(object.yaml.field("spec")?, SPEC_SEARCH_DEPTH);
         let at = field.or_else(|| is_known_to_run_pods().then_some(object.yaml))?;
         let message = format!(
             "an operator runs pods for {}, but its pods, Services and PodDisruptionBudgets are not in the input",
@@ -37,8 +36,7 @@ pub(crate) fn report_missing_operator_pods(objects: &[Object<'_>], apps: &[App<'
         Some(gap.with_location(at.location()))
     };
     let is_unknown = |it: &&Object<'_>| {
-        it.kind == Kind::Other
-            && !API_GROUPS_WHOSE_REPLICAS_ARE_NODES.iter().any(|group| it.api_version.contains(group))
+        it.kind == Kind::Other && !MACHINE_API_GROUPS.iter().any(|group| it.api_version.contains(group))
     };
     let owns_nothing = |object: &&Object<'_>| !owners.contains(&OwnerReferenceKey::from_object(object));
     objects.iter().filter(is_unknown).filter(owns_nothing).filter_map(gap).collect_vec()
@@ -54,7 +52,7 @@ pub(crate) fn workload_owner_definitions<'a>(objects: &[Object<'a>], apps: &[App
 
 /// Whether a custom resource asks for no pods at all, as with `replicas: 0`.
 pub(crate) fn is_scaled_to_zero(spec: YamlRef<'_>) -> bool {
-    spec.map_entries().any(|(key, value)| CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0))
+    spec.map_entries().any(|(key, value)| POD_COUNT_FIELDS.contains(&key) && value.as_int() == Some(0))
 }
 
 /// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
@@ -66,14 +64,14 @@ fn is_flagger_canary(object: &Object<'_>) -> bool {
 /// Finds a field at most `max_depth` levels below `yaml` that declares at least one pod.
 fn find_field_declaring_pods(yaml: YamlRef<'_>, max_depth: usize) -> Option<YamlRef<'_>> {
     let max_depth = max_depth.checked_sub(1)?;
-    let is_count_field = |key: &str| CUSTOM_RESOURCE_POD_COUNT_FIELDS.contains(&key);
+    let is_count_field = |key: &str| POD_COUNT_FIELDS.contains(&key);
     if is_scaled_to_zero(yaml) {
         return None;
     }
     let mut fields = yaml.map_entries().chain(yaml.list_items().flat_map(YamlRef::map_entries));
     fields.find_map(|(key, value)| {
         // A field named `count` is a pod count only directly below a field of `spec`, as in Rook's `spec.mon.count`.
-        let is_count = is_count_field(key) || key == "count" && max_depth == CUSTOM_RESOURCE_SPEC_SEARCH_DEPTH - 2;
+        let is_count = is_count_field(key) || key == "count" && max_depth == SPEC_SEARCH_DEPTH - 2;
         let declares = is_count && value.as_int() > Some(0)
             || OPERATOR_POD_TEMPLATE_FIELDS.contains(&key)
             || key == "containers" && value.list_items().any(|container| container.field("image").is_some());

@@ -10,7 +10,7 @@ const DO_NOT_DISRUPT_ANNOTATION: &str = "karpenter.sh/do-not-disrupt";
 const SAFE_TO_EVICT_ANNOTATION: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 /// Sets `do_not_disrupt` and `safe_to_evict`. An annotation on one live pod counts for all pods of its workload.
-pub(crate) fn import_eviction_annotations(app: &mut App<'_>) {
+pub(crate) fn import_annotations(app: &mut App<'_>) {
     // Karpenter ignores any `do-not-disrupt` value other than "true" or a positive duration.
     let valid_value = |at: YamlRef<'_>| match at.text()? {
         "true" => Some((LineValue::from(true), at.location())),

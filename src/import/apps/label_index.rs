@@ -36,7 +36,7 @@ impl<'a> WorkloadLabelIndex<'a> {
         WorkloadLabelIndex { namespaces }
     }
 
-    pub(super) fn workload_indices_in_namespace(&self, namespace: &str) -> &[usize] {
+    pub(super) fn in_namespace(&self, namespace: &str) -> &[usize] {
         self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.workload_indexes)
     }
 

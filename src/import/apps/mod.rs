@@ -145,12 +145,12 @@ impl<'a> App<'a> {
     /// Names the workload, and starts its `[app.NAME]` table.
     pub(super) fn set_name(&mut self, name: String) {
         self.table = ScenarioTable::new(Header::App(name.clone()));
-        self.table.object = Some(self.kind_and_namespaced_name());
+        self.table.object = Some(self.qualified_name());
         self.name = name;
     }
 
     /// Formats the workload as `KIND NAMESPACE/NAME`.
-    pub(super) fn kind_and_namespaced_name(&self) -> String {
+    pub(super) fn qualified_name(&self) -> String {
         format!("{} {}/{}", self.object.kind_name, self.object.namespace, self.object.name)
     }
 
@@ -239,7 +239,7 @@ fn flag_value<'a>(container: YamlRef<'a>, flag: &str) -> Option<(&'a str, YamlRe
 }
 
 /// An RFC 3339 timestamp in seconds since the Unix epoch.
-fn parse_timestamp_to_unix_seconds(yaml: YamlRef<'_>) -> Option<u64> {
+fn parse_unix_seconds(yaml: YamlRef<'_>) -> Option<u64> {
     let time = humantime::parse_rfc3339_weak(yaml.text()?).ok()?;
     Some(time.duration_since(std::time::UNIX_EPOCH).ok()?.as_secs())
 }

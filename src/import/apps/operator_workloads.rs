@@ -8,8 +8,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::output::ValueWithOrigin;
 
-const CUSTOM_RESOURCE_POD_COUNT_PATHS: [&str; 5] =
-    ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
+const POD_COUNT_PATHS: [&str; 5] = ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
 
 /// `spec` fields that suggest that an operator creates pods for a resource: requests, storage, an image or a template.
 const CR_SPEC_FIELDS_THAT_IMPLY_PODS: [&str; 13] = [
@@ -29,7 +28,7 @@ const CR_SPEC_FIELDS_THAT_IMPLY_PODS: [&str; 13] = [
 ];
 
 /// Whether the object is a custom resource with a pod count and pod-related fields.
-pub(crate) fn is_custom_resource_with_pods(object: &Object<'_>) -> bool {
+pub(crate) fn declares_pods(object: &Object<'_>) -> bool {
     let spec = object.yaml.field("spec");
     object.kind == Kind::Other
         && declared_pod_count(object).is_some()
@@ -37,7 +36,7 @@ pub(crate) fn is_custom_resource_with_pods(object: &Object<'_>) -> bool {
 }
 
 fn declared_pod_count(object: &Object<'_>) -> Option<ValueWithOrigin<u32>> {
-    let counts = CUSTOM_RESOURCE_POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
+    let counts = POD_COUNT_PATHS.iter().filter_map(|path| object.yaml.get(path));
     counts.filter_map(|at| Some(ValueWithOrigin::from_input(at.as_u32()?, at.location()))).next()
 }
 
@@ -53,13 +52,13 @@ pub(crate) fn find_operator_workloads<'a>(objects: &[Object<'a>], apps: &[App<'a
     let app = |object: &Object<'a>| {
         Some(App::new(*object, WorkloadKind::StatefulSet, object.yaml.field("spec")?, declared_pod_count(object)?))
     };
-    let without_pods = objects.iter().filter(|object| is_custom_resource_with_pods(object) && !is_run(object));
+    let without_pods = objects.iter().filter(|object| declares_pods(object) && !is_run(object));
     without_pods.filter_map(app).collect_vec()
 }
 
 /// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's
 /// kind, and one of its values is the resource's name or ends with it.
-pub(crate) fn selector_targets_custom_resource(selector: &Selector, app: &App<'_>) -> bool {
+pub(crate) fn targets_resource(selector: &Selector, app: &App<'_>) -> bool {
     let (kind, name) = (app.object.kind_name.to_lowercase(), app.object.name);
     let named = selector.values().any(|value| value == name || value.ends_with(&format!("-{name}")));
     let of_kind = || selector.keys().chain(selector.values()).any(|word| word.to_lowercase().contains(&kind));

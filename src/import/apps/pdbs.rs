@@ -1,7 +1,7 @@
 //! Imports PodDisruptionBudgets, whether they select one workload, several, or an operator's pods.
 
 use super::label_index::WorkloadLabelIndex;
-use super::operator_workloads::selector_targets_custom_resource;
+use super::operator_workloads::targets_resource;
 use super::{App, SelectedPodCount};
 use crate::base::Collect;
 use crate::config::Value;
@@ -47,7 +47,7 @@ impl PdbLimit {
 
     /// Converts a PDB's `minAvailable` count over `selected_pod_count` of a workload's pods into the `maxUnavailable`
     /// that allows as many evictions. Other limits are returned unchanged.
-    fn min_available_to_max_unavailable(self, selected_pod_count: usize) -> PdbLimit {
+    fn into_max_unavailable(self, selected_pod_count: usize) -> PdbLimit {
         match self.value.as_u32() {
             Some(least) if self.key == MIN_AVAILABLE_KEY => PdbLimit {
                 key: MAX_UNAVAILABLE_KEY,
@@ -76,7 +76,7 @@ fn workloads_selected_by_pdb(
     };
     let selection = |app: &App<'_>| {
         let is_operated = app.object.kind == Kind::Other && app.object.namespace == pdb.namespace;
-        match is_operated && selector_targets_custom_resource(&selector, app) {
+        match is_operated && targets_resource(&selector, app) {
             true => SelectedPodCount::All,
             false => app.pods_matching_selector(pdb.namespace, &selector),
         }
@@ -141,7 +141,7 @@ fn pdb_limit_to_simulate(
         [(index, SelectedPodCount::Some(count))]
             if pdb.owner_kind_and_name().is_none() && !apps[*index].table.has_key("pdb") =>
         {
-            Ok(rule.min_available_to_max_unavailable(*count))
+            Ok(rule.into_max_unavailable(*count))
         }
         _ if selected_workloads.iter().all(|(_, selection)| *selection == SelectedPodCount::All) => Ok(rule),
         _ => {

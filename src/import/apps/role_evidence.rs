@@ -58,7 +58,7 @@ const SINGLE_REPLICA_SOFTWARE_NAMES: &str = "jenkins grafana gitea forgejo vault
 /// Words in workload names that suggest a controller or scheduler, whose work a second replica would duplicate.
 const CONTROLLER_NAME_KEYWORDS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
 /// Words in the names of controllers that can safely run several replicas, such as ingress controllers and webhooks.
-const MULTI_REPLICA_CONTROLLER_KEYWORDS: &str = "ingress gateway admission webhook";
+const MULTI_REPLICA_KEYWORDS: &str = "ingress gateway admission webhook";
 /// Volume sources that only one node can mount for writing.
 const BLOCK_DEVICE_VOLUME_SOURCES: [&str; 6] =
     ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
@@ -76,14 +76,14 @@ impl InferredWorkloadRole {
 
 /// Sets the inferred `role`, such as data store or webhook, of each workload that may not be stateless. Call this after
 /// autoscalers and simulated clients have been added.
-pub(crate) fn add_inferred_workload_roles(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
+pub(crate) fn add_inferred_roles(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
     let mut purposes: Vec<Vec<PortPurpose>> = vec![Vec::new(); apps.len()];
     for service in services {
         service.apps.iter().for_each(|index| purposes[*index].push(service.purpose));
     }
     for (app, purposes) in apps.iter_mut().zip(purposes) {
         if let Some(InferredWorkloadRole { role, reason }) = infer_role(app, &purposes, lookup) {
-            app.table.add_line_with_assumed_value("role", role.name(), reason);
+            app.table.add_assumed("role", role.name(), reason);
         }
     }
 }
@@ -123,15 +123,15 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
         }
     };
     let singleton = |reason| InferredWorkloadRole::new(WorkloadRole::Singleton, reason);
-    role_from_known_stateful_software(app)
+    role_from_software(app)
         .or_else(|| role_from_pod_storage(app, lookup))
-        .or_else(|| reason_cannot_run_two_replicas(app, is_served).map(singleton))
+        .or_else(|| singleton_reason(app, is_served).map(singleton))
         .or_else(infrastructure)
 }
 
 /// Infers a role if a container or the workload's name indicates known stateful software, such as a database. Images
 /// are the strongest evidence.
-fn role_from_known_stateful_software(app: &App<'_>) -> Option<InferredWorkloadRole> {
+fn role_from_software(app: &App<'_>) -> Option<InferredWorkloadRole> {
     let is_own = |container: &YamlRef<'_>| {
         !name_contains_listed_word(image_name(*container), NON_DATA_STORE_NAME_KEYWORDS)
             && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), NON_DATA_STORE_NAME_KEYWORDS)
@@ -216,14 +216,14 @@ fn role_from_pod_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<Infe
 
 /// Explains why a workload with one replica may be unable to run two replicas. `is_behind_service` is true if a Service
 /// sends it requests.
-fn reason_cannot_run_two_replicas(app: &App<'_>, is_behind_service: bool) -> Option<String> {
+fn singleton_reason(app: &App<'_>, is_behind_service: bool) -> Option<String> {
     if app.replicas.value > 1 || app.table.has_key("hpa") {
         return None;
     }
     let strategy = |path| app.object.yaml.get("spec.strategy").and_then(|strategy| strategy.text_at(path));
     let names = || app.containers().map(image_name).chain([app.object.name]);
     let is_controller = names().any(|name| name_contains_listed_word(name, CONTROLLER_NAME_KEYWORDS))
-        && !names().any(|name| name_contains_listed_word(name, MULTI_REPLICA_CONTROLLER_KEYWORDS))
+        && !names().any(|name| name_contains_listed_word(name, MULTI_REPLICA_KEYWORDS))
         && !app.table.has_key("router");
     let single_instance = names().find(|name| {
         name_contains_listed_word(name, SINGLE_REPLICA_SOFTWARE_NAMES)

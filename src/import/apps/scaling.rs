@@ -19,7 +19,7 @@ use crate::import::syntax::tree::YamlRef;
 /// specification.
 const KEDA_DEFAULT_MAX_REPLICAS: u32 = 100;
 
-fn metrics_server_workload_name(apps: &[App<'_>], services: &[Service<'_>], objects: &[Object<'_>]) -> Option<String> {
+fn find_metrics_server(apps: &[App<'_>], services: &[Service<'_>], objects: &[Object<'_>]) -> Option<String> {
     let is_metrics_api = |object: &&Object<'_>| {
         object.kind == Kind::ApiService && object.name.split_once('.').is_some_and(|(_, it)| it == "metrics.k8s.io")
     };
@@ -35,7 +35,7 @@ pub(crate) fn apply_autoscalers(
     objects: &[Object<'_>],
     cluster: &mut ScenarioTable,
 ) {
-    let (metrics, is_dump) = (metrics_server_workload_name(apps, services, objects), has_live_pods(objects));
+    let (metrics, is_dump) = (find_metrics_server(apps, services, objects), has_live_pods(objects));
     let mut by_name: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
     for (index, app) in apps.iter().enumerate() {
         by_name.entry((app.object.namespace, app.object.name)).or_default().push(index);

@@ -15,7 +15,7 @@ use crate::import::syntax::tree::YamlRef;
 
 /// The (API group, resource) pairs that are written through the API server during an upgrade, and that admission
 /// webhooks can therefore intercept.
-const API_RESOURCES_WRITTEN_DURING_UPGRADE: [(&str, &str); 11] = [
+const WRITTEN_RESOURCES: [(&str, &str); 11] = [
     ("", "pods"),
     ("", "pods/eviction"),
     ("", "pods/binding"),
@@ -69,8 +69,8 @@ pub(crate) fn build_webhook_tables(
             if mutating {
                 table.add_from_input("type", "mutating", object.yaml.location());
             }
-            add_failure_policy_and_timeout(&mut table, webhook, object.api_version.ends_with("v1beta1"));
-            add_webhook_exempt_workloads(&mut table, webhook, apps, objects);
+            add_failure_handling(&mut table, webhook, object.api_version.ends_with("v1beta1"));
+            add_exemptions(&mut table, webhook, apps, objects);
             tables.push(table);
         }
     }
@@ -99,7 +99,7 @@ fn missing_backend_gap(object: &Object<'_>, webhook: YamlRef<'_>, objects: &[Obj
 
 /// Sets a webhook's failure policy and timeout. `is_v1beta1` selects the v1beta1 defaults. Sources: kubernetes
 /// `pkg/apis/admissionregistration/v1/defaults.go`, `v1beta1`.
-fn add_failure_policy_and_timeout(table: &mut ScenarioTable, webhook: YamlRef<'_>, is_v1beta1: bool) {
+fn add_failure_handling(table: &mut ScenarioTable, webhook: YamlRef<'_>, is_v1beta1: bool) {
     match webhook.get("failurePolicy") {
         Some(at) if at.text() == Some("Ignore") => table.add_from_input("failure_policy", "Ignore", at.location()),
         None if is_v1beta1 => table.add_from_input("failure_policy", "Ignore", webhook.location()),
@@ -133,7 +133,7 @@ fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> V
             Some("Cluster") => resource.starts_with("nodes"),
             Some(_) | None => true,
         };
-        for (group, resource) in API_RESOURCES_WRITTEN_DURING_UPGRADE {
+        for (group, resource) in WRITTEN_RESOURCES {
             if !has("apiGroups", group) || !matches(resource) || !scoped(resource) || resource == "leases" && !leases {
                 continue;
             }
@@ -164,12 +164,7 @@ fn webhook_matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: 
 }
 
 /// Sets `exempt` to the workloads that the webhook's namespace and object selectors exclude.
-fn add_webhook_exempt_workloads(
-    table: &mut ScenarioTable,
-    webhook: YamlRef<'_>,
-    apps: &[App<'_>],
-    objects: &[Object<'_>],
-) {
+fn add_exemptions(table: &mut ScenarioTable, webhook: YamlRef<'_>, apps: &[App<'_>], objects: &[Object<'_>]) {
     let by_object = webhook.get("objectSelector").map(Selector::from_label_selector).unwrap_or_default();
     let namespaces = namespace_labels(objects);
     let asked = |app: &&App<'_>| {

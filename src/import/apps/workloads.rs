@@ -106,7 +106,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
     }
     let mut groups: BTreeMap<(&str, &str, &str), Vec<&Object<'a>>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && !is_static_pod(object)) {
-        if is_finished_or_terminating(pod) || is_helm_hook(pod) {
+        if is_inactive(pod) || is_helm_hook(pod) {
             continue;
         }
         let (kind, name) = pod.owner_kind_and_name().unwrap_or(("", pod.name));
@@ -128,7 +128,7 @@ fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) ->
 }
 
 /// Whether the pod has finished or is terminating.
-pub(crate) fn is_finished_or_terminating(pod: &Object<'_>) -> bool {
+pub(crate) fn is_inactive(pod: &Object<'_>) -> bool {
     let is_finished = matches!(pod.yaml.text_at("status.phase"), Some("Succeeded" | "Failed"));
     is_finished || pod.yaml.get("metadata.deletionTimestamp").is_some()
 }

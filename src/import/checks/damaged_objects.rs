@@ -10,12 +10,12 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{FlattenedObjects, Object, is_workload_kind};
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::kustomize::KustomizeRole;
-use crate::import::syntax::sniff::is_truncated_manifest_header;
+use crate::import::syntax::sniff::is_truncated_header;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 use crate::import::syntax::unrendered;
 
 /// Built-in kinds that affect an upgrade, each with its current `apiVersion`.
-const UPGRADE_RELEVANT_BUILT_IN_KINDS: [(&str, &str); 11] = [
+const RELEVANT_KINDS: [(&str, &str); 11] = [
     ("Deployment", "apps/v1"),
     ("StatefulSet", "apps/v1"),
     ("DaemonSet", "apps/v1"),
@@ -29,16 +29,16 @@ const UPGRADE_RELEVANT_BUILT_IN_KINDS: [(&str, &str); 11] = [
     ("HorizontalPodAutoscaler", "autoscaling/v2"),
 ];
 
-/// The kinds of the API groups `apps` and `policy` that are not in [`UPGRADE_RELEVANT_BUILT_IN_KINDS`].
-const IGNORED_KINDS_IN_APPS_AND_POLICY_GROUPS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
+/// The kinds of the API groups `apps` and `policy` that are not in [`RELEVANT_KINDS`].
+const IGNORED_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
 
-const MISSING_REQUIRED_FIELD_FIX_HINT: &str = "add the missing field, or restore the file if it is truncated";
+const MISSING_FIELD_FIX: &str = "add the missing field, or restore the file if it is truncated";
 
 /// Reports the documents of one file that have a missing or wrong `apiVersion`, `kind` or name.
-pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files: &InputFiles) -> Vec<Message> {
+pub(crate) fn check_headers(file: &FlattenedObjects<'_>, files: &InputFiles) -> Vec<Message> {
     let has_objects = !file.objects.is_empty();
     let fragments = file.untyped_documents.iter().filter_map(|at| {
-        let text = describe_if_truncated_manifest(*at, has_objects)?;
+        let text = describe_truncation(*at, has_objects)?;
         let help = "every object needs `apiVersion`, `kind` and `metadata` once, spelled in this case; check for a \
                     truncated file or a misplaced `---`";
         Some((*at, Message::error(code::DAMAGED, files.format_location(*at), text).with_help(help)))
@@ -47,10 +47,10 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
         let place = || files.format_location(object.yaml);
         if lacks_required_name(object) {
             let text = format!("this `{}` object has no `metadata.name`", object.kind_name);
-            let error = Message::error(code::DAMAGED, place(), text).with_help(MISSING_REQUIRED_FIELD_FIX_HINT);
+            let error = Message::error(code::DAMAGED, place(), text).with_help(MISSING_FIELD_FIX);
             return Some((object.yaml, error));
         }
-        let help = suggest_api_version_or_kind_fix(object)?;
+        let help = suggest_type_fix(object)?;
         let text = format!("Kubernetes has no kind `{}` in `{}`", object.kind_name, object.api_version);
         Some((object.yaml, Message::error(code::DAMAGED, place(), text).with_help(help)))
     });
@@ -60,9 +60,9 @@ pub(crate) fn check_api_version_kind_and_name(file: &FlattenedObjects<'_>, files
 }
 
 /// Describes what is wrong with a document that is not a Kubernetes object, if it looks like a truncated one.
-fn describe_if_truncated_manifest(yaml: YamlRef<'_>, file_has_objects: bool) -> Option<&'static str> {
+fn describe_truncation(yaml: YamlRef<'_>, file_has_objects: bool) -> Option<&'static str> {
     if let Some(text) = yaml.text() {
-        let is_header = is_truncated_manifest_header(text) || text.contains("apiVersion");
+        let is_header = is_truncated_header(text) || text.contains("apiVersion");
         return is_header.then_some("this document is plain text, not a Kubernetes object");
     }
     let has = |wanted: &str| yaml.map_entries().any(|(key, _)| key.eq_ignore_ascii_case(wanted));
@@ -98,10 +98,10 @@ fn lacks_required_name(object: &Object<'_>) -> bool {
     if !object.name.is_empty() || object.yaml.get("metadata.generateName").is_some() {
         return false;
     }
-    let is_built_in = UPGRADE_RELEVANT_BUILT_IN_KINDS.iter().any(|(_, api)| api_group(api) == object.api_group());
+    let is_built_in = RELEVANT_KINDS.iter().any(|(_, api)| api_group(api) == object.api_group());
     let only_header =
         object.yaml.map_entries().all(|(key, _)| matches!(key, "apiVersion" | "kind" | "metadata" | "items"));
-    is_built_in && (only_header || UPGRADE_RELEVANT_BUILT_IN_KINDS.iter().any(|(kind, _)| *kind == object.kind_name))
+    is_built_in && (only_header || RELEVANT_KINDS.iter().any(|(kind, _)| *kind == object.kind_name))
 }
 
 fn api_group(api_version: &str) -> &str {
@@ -109,12 +109,10 @@ fn api_group(api_version: &str) -> &str {
 }
 
 /// Suggests a fix if the API server would not recognize the combination of `apiVersion` and `kind`.
-fn suggest_api_version_or_kind_fix(object: &Object<'_>) -> Option<String> {
-    let meant =
-        UPGRADE_RELEVANT_BUILT_IN_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
+fn suggest_type_fix(object: &Object<'_>) -> Option<String> {
+    let meant = RELEVANT_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.kind_name));
     let Some((kind, api)) = meant else {
-        let is_unknown = matches!(object.api_group(), "apps" | "policy")
-            && !IGNORED_KINDS_IN_APPS_AND_POLICY_GROUPS.contains(&object.kind_name);
+        let is_unknown = matches!(object.api_group(), "apps" | "policy") && !IGNORED_KINDS.contains(&object.kind_name);
         return is_unknown.then(|| "check the spelling of `kind`".to_owned());
     };
     // The group of a custom resource always contains a dot, and it may reuse a name such as `Service`.
@@ -133,9 +131,9 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &I
     for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
         let base = copies
             .iter()
-            .find(|object| first_missing_required_field(object, files).is_none() && !looks_like_merge_patch(object));
+            .find(|object| first_missing_field(object, files).is_none() && !looks_like_merge_patch(object));
         for object in copies {
-            let missing = first_missing_required_field(object, files);
+            let missing = first_missing_field(object, files);
             let has_base = base.is_some_and(|base| base.yaml.file_index != object.yaml.file_index);
             let may_be_patch = match files.kustomize_role(object.yaml) {
                 KustomizeRole::Overlaid { is_resource, .. } => !is_resource,
@@ -143,13 +141,11 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &I
             };
             if may_be_patch && (missing.is_some() || has_base && looks_like_merge_patch(object)) {
                 if patch_files.insert(object.yaml.file_index) {
-                    messages.push(unrendered::stray_kustomize_patch_warning(&files.format_location(object.yaml)));
+                    messages.push(unrendered::stray_patch_warning(&files.format_location(object.yaml)));
                 }
             } else if let Some(field) = missing {
                 let text = format!("{} is incomplete: it has no {field}", object.display_name());
-                let help = format!(
-                    "{MISSING_REQUIRED_FIELD_FIX_HINT}; if it is a kustomize patch, build the kustomization first"
-                );
+                let help = format!("{MISSING_FIELD_FIX}; if it is a kustomize patch, build the kustomization first");
                 messages.push(Message::error(code::DAMAGED, files.format_location(object.yaml), text).with_help(help));
             } else {
                 kept.push(*object);
@@ -160,12 +156,11 @@ pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &I
     messages
 }
 
-fn first_missing_required_field(object: &Object<'_>, files: &InputFiles) -> Option<&'static str> {
+fn first_missing_field(object: &Object<'_>, files: &InputFiles) -> Option<&'static str> {
     let yaml = object.yaml;
     // An object with a `status` is complete: the API server accepted it, and kubectl prints `status` last.
     let is_live = yaml.field("status").is_some_and(|status| status.map_entries().next().is_some());
-    let needs_spec = is_workload_kind(object.kind)
-        || UPGRADE_RELEVANT_BUILT_IN_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
+    let needs_spec = is_workload_kind(object.kind) || RELEVANT_KINDS.iter().any(|(kind, _)| *kind == object.kind_name);
     if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Irrelevant) {
         return None;
     }

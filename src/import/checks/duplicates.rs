@@ -14,7 +14,7 @@ use crate::import::sources::kustomize::KustomizeRole;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 /// Fields that change between two exports of the same live object although the object does not.
-const FIELDS_IGNORED_WHEN_COMPARING_OBJECTS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
+const VOLATILE_FIELDS: [&str; 3] = ["resourceVersion", "lastHeartbeatTime", "managedFields"];
 
 /// Keeps one definition of each object. Objects with the same [`Object::identity`] must be adjacent.
 pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
@@ -28,9 +28,9 @@ pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Inp
         // `kustomize build` may rename objects, so compare only the definitions that are in the same overlay directory.
         let mut by_overlay: BTreeMap<Option<&Path>, &Object<'_>> = BTreeMap::new();
         for copy in copies {
-            let first = *by_overlay.entry(kustomize_overlay_directory(copy, files)).or_insert(copy);
+            let first = *by_overlay.entry(overlay_directory(copy, files)).or_insert(copy);
             if !is_same_definition(first, copy) {
-                messages.push(conflicting_definition_error(first, copy, files));
+                messages.push(conflict_message(first, copy, files));
             }
         }
         let mut definitions = by_overlay.into_values();
@@ -49,14 +49,14 @@ pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Inp
     messages
 }
 
-fn kustomize_overlay_directory<'f>(object: &Object<'_>, files: &'f InputFiles) -> Option<&'f Path> {
+fn overlay_directory<'f>(object: &Object<'_>, files: &'f InputFiles) -> Option<&'f Path> {
     match files.kustomize_role(object.yaml) {
         KustomizeRole::Overlaid { folder, .. } => Some(folder),
         KustomizeRole::Standalone | KustomizeRole::Patch | KustomizeRole::WrittenByAdvise => None,
     }
 }
 
-fn conflicting_definition_error(first: &Object<'_>, second: &Object<'_>, files: &InputFiles) -> Message {
+fn conflict_message(first: &Object<'_>, second: &Object<'_>, files: &InputFiles) -> Message {
     let place = files.format_location(second.yaml);
     let text = format!("{} has a different definition at {}", second.display_name(), files.format_location(first.yaml));
     if second.kind == Kind::Irrelevant {
@@ -85,7 +85,7 @@ fn have_equal_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored_keys: &[&str]) -> b
 }
 
 fn non_null_fields_to_compare<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
-    let is_compared = |key: &str| !ignored_keys.contains(&key) && !FIELDS_IGNORED_WHEN_COMPARING_OBJECTS.contains(&key);
+    let is_compared = |key: &str| !ignored_keys.contains(&key) && !VOLATILE_FIELDS.contains(&key);
     yaml.map_entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }
 

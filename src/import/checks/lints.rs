@@ -1,7 +1,7 @@
 //! Warns about manifests that the API server would reject, now or after the upgrade. They are still imported.
 
 use crate::base::Version;
-use crate::import::apps::operator_workloads::is_custom_resource_with_pods;
+use crate::import::apps::operator_workloads::declares_pods;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -36,7 +36,7 @@ pub(crate) const POLICY_V1_SINCE_K8S_MINOR: u16 = 21;
 pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &FileNames, version: Version) -> Vec<Message> {
     let mut found = Vec::new();
     for object in objects {
-        if should_lint_kind_for_quoted_numbers(object.kind) {
+        if lints_quoted_numbers(object.kind) {
             warn_about_quoted_numbers(object.yaml, file_names, &mut found);
         }
         let name = format!("{}/{}", object.api_version, object.kind_name);
@@ -56,7 +56,7 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &FileNames, versi
     found
 }
 
-const fn should_lint_kind_for_quoted_numbers(kind: Kind) -> bool {
+const fn lints_quoted_numbers(kind: Kind) -> bool {
     matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Pdb | Kind::Hpa)
 }
 
@@ -75,7 +75,7 @@ fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &FileNames, warnings
 pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Message>) {
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
-    if !pods.into_iter().any(has) && !objects.iter().any(is_custom_resource_with_pods) {
+    if !pods.into_iter().any(has) && !objects.iter().any(declares_pods) {
         let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
         let help = "include the manifests of your Deployments, StatefulSets and DaemonSets";
         warnings.push(Message::warning(code::DOUBTFUL, "", text).with_help(help));

@@ -8,10 +8,7 @@ use crate::import::sources::files::InputFiles;
 
 /// Reports several cluster definitions as an error, unless the input also has Nodes, as the export of a Cluster API
 /// management cluster does. In that case it keeps the first definition and its objects, and returns a warning.
-pub(crate) fn reject_or_drop_extra_cluster_definitions(
-    objects: &mut Vec<Object<'_>>,
-    files: &InputFiles,
-) -> Option<Message> {
+pub(crate) fn enforce_single_cluster(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Option<Message> {
     let is_definition = |object: &Object<'_>| {
         matches!(
             object.kind,

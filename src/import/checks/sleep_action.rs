@@ -11,7 +11,7 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::kustomize::KustomizeRole;
 
 /// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
-pub(crate) fn check_sleep_within_grace_period(objects: &[Object<'_>], files: &InputFiles) -> Vec<Message> {
+pub(crate) fn check_sleep_hooks(objects: &[Object<'_>], files: &InputFiles) -> Vec<Message> {
     let mut errors = Vec::new();
     // Skip files under an unbuilt kustomization, which may raise the grace period.
     let is_standalone = |object: &Object<'_>| *files.kustomize_role(object.yaml) == KustomizeRole::Standalone;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::config::Resource;
 use crate::config::quantity::span;
-use crate::import::apps::operator_workloads::is_custom_resource_with_pods;
+use crate::import::apps::operator_workloads::declares_pods;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
@@ -153,7 +153,7 @@ pub(crate) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &Inp
                 keep = false;
                 unrendered::go_template_warning(&place)
             } else if key == "replicas" && text.starts_with('$') {
-                unrendered::unsubstituted_variable_warning(&place)
+                unrendered::variable_warning(&place)
             } else {
                 let help = match text.contains('$') {
                     true => "substitute the variable first, for example with `envsubst`",
@@ -187,7 +187,7 @@ fn find_invalid_values<'a>(object: &Object<'a>) -> Vec<InvalidValue<'a>> {
         |key| matches!(key, "nodeDrainTimeout" | "drainTimeout").then_some(ExpectedFieldType::Duration)
     } else if is_keda {
         |key| matches!(key, "minReplicaCount" | "maxReplicaCount").then_some(ExpectedFieldType::Count)
-    } else if is_custom_resource_with_pods(object) {
+    } else if declares_pods(object) {
         // A custom resource's schema is unknown, so check only its container-style `cpu` and `memory` fields.
         |key| matches!(key, "cpu" | "memory").then(|| ExpectedFieldType::for_resource_name(key))
     } else {

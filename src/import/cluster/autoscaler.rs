@@ -12,17 +12,17 @@ pub(super) fn add_cluster_autoscaler(cluster: &mut Cluster, objects: &[Object<'_
         |object: &&Object<'_>| object.kind == Kind::Deployment && object.name.contains("cluster-autoscaler");
     if let Some(object) = objects.iter().find(is_autoscaler) {
         for container in object.yaml.items_at("spec.template.spec.containers") {
-            container.command_and_args().for_each(|word| apply_autoscaler_nodes_flag(cluster, word));
+            container.command_and_args().for_each(|word| apply_nodes_flag(cluster, word));
         }
         if cluster.actor_tables.is_empty() {
-            cluster.add_node_management_controller("cluster-autoscaler", object.yaml.location());
+            cluster.add_actor("cluster-autoscaler", object.yaml.location());
         }
     }
     let scales = cluster.pools.iter().any(|pool| pool.autoscaling_range.is_some());
     cluster.actor_tables.retain(|actor| scales || actor.value("name") != Some(&"cluster-autoscaler".into()));
 }
 
-fn apply_autoscaler_nodes_flag(cluster: &mut Cluster, argument: YamlRef<'_>) {
+fn apply_nodes_flag(cluster: &mut Cluster, argument: YamlRef<'_>) {
     let Some(given) = argument.text().and_then(|text| text.strip_prefix("--nodes=")) else { return };
     let mut parts = given.splitn(3, ':');
     let mut number = || parts.next().and_then(|part| part.parse::<u32>().ok());

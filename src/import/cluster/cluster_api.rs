@@ -8,7 +8,7 @@ use crate::import::objects::{Object, labels_at};
 use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
-use crate::import::syntax::versions::parse_version_with_optional_patch;
+use crate::import::syntax::versions::parse_partial_version;
 
 pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     let of = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
@@ -49,7 +49,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         cluster.pools.push(pool);
     }
     if let Some(check) = of(Kind::MachineHealthCheck).next() {
-        cluster.add_node_management_controller("machine-health-check", check.yaml.location());
+        cluster.add_actor("machine-health-check", check.yaml.location());
     }
     if definition.is_some() || !cluster.pools.is_empty() {
         cluster.strategy = Some(UpgradeTool { setting_lines: rows, ..cluster_api_strategy() });
@@ -65,15 +65,15 @@ fn cluster_api_strategy() -> UpgradeTool {
 /// starts from the lowest version of any component.
 fn record_lowest_k8s_version(cluster: &mut Cluster, version_field: Option<YamlRef<'_>>) {
     let Some(version_field) = version_field else { return };
-    let Some((found, _)) = version_field.text().and_then(parse_version_with_optional_patch) else {
-        return cluster.unsupported_fields.push(unsubstituted_variable_report("version", version_field.location()));
+    let Some((found, _)) = version_field.text().and_then(parse_partial_version) else {
+        return cluster.unsupported_fields.push(unsubstituted_variable("version", version_field.location()));
     };
     if cluster.version.as_ref().is_none_or(|known| found < known.value) {
         cluster.version = Some(ValueWithOrigin::from_input(found, version_field.location()));
     }
 }
 
-fn unsubstituted_variable_report(field: &str, location: Location) -> UnsupportedField {
+fn unsubstituted_variable(field: &str, location: Location) -> UnsupportedField {
     let reason = "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first";
     UnsupportedField::new(field, reason, location)
 }
@@ -91,7 +91,7 @@ fn read_capi_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNam
     pool.count = Some(match pool_spec.field("replicas").map(|given| (given.as_int(), given.location())) {
         Some((Some(count), location)) => ValueWithOrigin::from_input(count.clamp(1, 100_000) as u32, location),
         Some((None, location)) => {
-            pool.unsupported_fields.push(unsubstituted_variable_report("replicas", location));
+            pool.unsupported_fields.push(unsubstituted_variable("replicas", location));
             ValueWithOrigin::assumed(1, "`replicas` is an unsubstituted variable")
         }
         None => ValueWithOrigin::assumed(1, "Cluster API defaults to 1 replica"),

@@ -4,13 +4,13 @@ use super::Cluster;
 use crate::base::Collect;
 use crate::import::output::tables::UnsupportedField;
 use crate::import::syntax::tree::{Location, YamlRef};
-use crate::world::spec::MAX_CONTROLLER_QPS_BURST_OR_WORKERS;
+use crate::world::spec::MAX_CONTROLLER_LIMIT;
 
 /// The name of the controller manager's container, and its keys in kubeadm and kOps configurations.
 const CONTROLLER_MANAGER_ALIASES: [&str; 3] = ["kube-controller-manager", "controllerManager", "kubeControllerManager"];
 
 /// The controller manager's rate and concurrency flags. Their scenario keys have underscores in place of hyphens.
-const CONTROLLER_MANAGER_THROUGHPUT_FLAGS: [&str; 8] = [
+const THROUGHPUT_FLAGS: [&str; 8] = [
     "kube-api-qps",
     "kube-api-burst",
     "concurrent-deployment-syncs",
@@ -39,7 +39,7 @@ const CONTROL_PLANE_DURATION_FLAGS: [(&str, &str, &str); 11] = [
 /// Copies one flag of a control-plane component into the cluster's settings, if the simulator models that flag.
 fn record_control_plane_flag(cluster: &mut Cluster, component: &str, name: &str, value: &str, location: Location) {
     // Read rate limit flags only from the controller manager: kube-scheduler has flags with the same names.
-    if CONTROLLER_MANAGER_ALIASES.contains(&component) && CONTROLLER_MANAGER_THROUGHPUT_FLAGS.contains(&name) {
+    if CONTROLLER_MANAGER_ALIASES.contains(&component) && THROUGHPUT_FLAGS.contains(&name) {
         record_rate_limit_flag(cluster, name, value.trim(), location);
     } else {
         record_duration_flag(cluster, name, value.trim(), location);
@@ -51,7 +51,7 @@ fn record_rate_limit_flag(cluster: &mut Cluster, name: &str, value: &str, locati
     match value.parse::<f64>().ok().filter(|number| *number >= 1.0) {
         Some(number) => {
             let key = format!("control_plane.controllers.{}", name.replace('-', "_"));
-            cluster.add_cluster_table_key(&key, (number as u64).min(MAX_CONTROLLER_QPS_BURST_OR_WORKERS), location);
+            cluster.add_cluster_table_key(&key, (number as u64).min(MAX_CONTROLLER_LIMIT), location);
         }
         None => {
             let reason = "only numbers of 1 or more are supported, so the default is simulated".to_owned();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::instance_types::TYPICAL_NODE_SIZE;
-use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, requested_millicores_and_mib};
+use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, total_requests};
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
 use crate::base::Collect;
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
@@ -69,7 +69,7 @@ fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
             runs_pod_without_toleration: false,
             runs_daemon_set_pod: false,
         };
-        let (host, requests) = (hosts.entry(name).or_insert(empty), requested_millicores_and_mib(pod));
+        let (host, requests) = (hosts.entry(name).or_insert(empty), total_requests(pod));
         host.requested.millicores = host.requested.millicores.saturating_add(requests.millicores);
         host.requested.memory_mib = host.requested.memory_mib.saturating_add(requests.memory_mib);
         host.pods += 1;
@@ -133,7 +133,7 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
         cpu: assumed_node_capacity(hosts, |host| host.requested.millicores, TYPICAL_NODE_SIZE.millicores),
         memory: assumed_node_capacity(hosts, |host| host.requested.memory_mib, TYPICAL_NODE_SIZE.memory_mib),
         max_pods: assumed_node_capacity(hosts, |host| host.pods, KUBELET_DEFAULT_MAX_PODS),
-        upgrade_tool: provider::upgrade_tool_from_node_name(first.name),
+        upgrade_tool: provider::tool_from_node_name(first.name),
         nodes: to_live_nodes(hosts, &[]),
         ..NodePool::new("workers", None)
     })

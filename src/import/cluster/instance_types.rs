@@ -32,7 +32,7 @@ pub(super) fn is_arm(name: &str) -> bool {
     }
 }
 
-fn plausible_instance_capacity(cores: u32, gibibytes: f64) -> Option<InstanceCapacity> {
+fn plausible_capacity(cores: u32, gibibytes: f64) -> Option<InstanceCapacity> {
     let sound = (1..=2048).contains(&cores) && gibibytes > 0.0;
     sound.then_some(InstanceCapacity { cores, memory_mib: (gibibytes * 1024.0) as u32 })
 }
@@ -50,11 +50,11 @@ pub(super) fn ec2_instance_capacity(name: &str) -> Option<InstanceCapacity> {
     let (series, generation) = (&family[..letters], split_leading_number(&family[letters..])?.0);
     if series == "t" {
         return match size {
-            "nano" => plausible_instance_capacity(2, 0.5),
-            "micro" => plausible_instance_capacity(2, 1.0),
-            "small" => plausible_instance_capacity(if generation == 2 { 1 } else { 2 }, 2.0),
-            "medium" => plausible_instance_capacity(2, 4.0),
-            _ => ec2_size_vcpus(size).and_then(|cores| plausible_instance_capacity(cores, f64::from(cores) * 4.0)),
+            "nano" => plausible_capacity(2, 0.5),
+            "micro" => plausible_capacity(2, 1.0),
+            "small" => plausible_capacity(if generation == 2 { 1 } else { 2 }, 2.0),
+            "medium" => plausible_capacity(2, 4.0),
+            _ => ec2_size_vcpus(size).and_then(|cores| plausible_capacity(cores, f64::from(cores) * 4.0)),
         };
     }
     let gib_per_vcpu = match series {
@@ -70,7 +70,7 @@ pub(super) fn ec2_instance_capacity(name: &str) -> Option<InstanceCapacity> {
         _ => return None,
     };
     let cores = if size == "medium" { 1 } else { ec2_size_vcpus(size)? };
-    plausible_instance_capacity(cores, f64::from(cores) * gib_per_vcpu)
+    plausible_capacity(cores, f64::from(cores) * gib_per_vcpu)
 }
 
 /// Returns the vCPU count of an EC2 size such as `large`, `xlarge` or `8xlarge`.
@@ -109,14 +109,14 @@ fn azure_vm_capacity(name: &str) -> Option<InstanceCapacity> {
         _ if family.starts_with('N') => 7.0,
         _ => return None,
     };
-    plausible_instance_capacity(cores, f64::from(cores) * gib_per_vcpu)
+    plausible_capacity(cores, f64::from(cores) * gib_per_vcpu)
 }
 
 fn azure_dv2_capacity(size: u32) -> Option<InstanceCapacity> {
     match size {
-        1..=5 => plausible_instance_capacity(1 << (size - 1), 3.5 * f64::from(1 << (size - 1))),
-        11..=14 => plausible_instance_capacity(2 << (size - 11), 14.0 * f64::from(1 << (size - 11))),
-        15 => plausible_instance_capacity(20, 140.0),
+        1..=5 => plausible_capacity(1 << (size - 1), 3.5 * f64::from(1 << (size - 1))),
+        11..=14 => plausible_capacity(2 << (size - 11), 14.0 * f64::from(1 << (size - 11))),
+        15 => plausible_capacity(20, 140.0),
         _ => None,
     }
 }
@@ -127,13 +127,13 @@ fn gce_machine_capacity(name: &str) -> Option<InstanceCapacity> {
     let parts = name.split('-').collect_vec();
     let at = |index: usize| parts.get(index).and_then(|part| part.parse::<u32>().ok());
     match parts.as_slice() {
-        ["f1", "micro"] => plausible_instance_capacity(1, 0.6),
-        ["g1", "small"] => plausible_instance_capacity(1, 1.7),
-        ["e2", "micro"] => plausible_instance_capacity(2, 1.0),
-        ["e2", "small"] => plausible_instance_capacity(2, 2.0),
-        ["e2", "medium"] => plausible_instance_capacity(2, 4.0),
-        ["custom", ..] => plausible_instance_capacity(at(1)?, f64::from(at(2)?) / 1024.0),
-        [_, "custom", ..] => plausible_instance_capacity(at(2)?, f64::from(at(3)?) / 1024.0),
+        ["f1", "micro"] => plausible_capacity(1, 0.6),
+        ["g1", "small"] => plausible_capacity(1, 1.7),
+        ["e2", "micro"] => plausible_capacity(2, 1.0),
+        ["e2", "small"] => plausible_capacity(2, 2.0),
+        ["e2", "medium"] => plausible_capacity(2, 4.0),
+        ["custom", ..] => plausible_capacity(at(1)?, f64::from(at(2)?) / 1024.0),
+        [_, "custom", ..] => plausible_capacity(at(2)?, f64::from(at(3)?) / 1024.0),
         [family, kind, _, ..] if family.len() <= 4 => {
             let gib_per_vcpu = match (*family, *kind) {
                 ("n1", "standard") => 3.75,
@@ -147,7 +147,7 @@ fn gce_machine_capacity(name: &str) -> Option<InstanceCapacity> {
                 (_, "ultramem") => 24.0,
                 _ => return None,
             };
-            plausible_instance_capacity(at(2)?, f64::from(at(2)?) * gib_per_vcpu)
+            plausible_capacity(at(2)?, f64::from(at(2)?) * gib_per_vcpu)
         }
         _ => None,
     }
@@ -159,10 +159,7 @@ fn capacity_from_vcpu_gb_name(name: &str) -> Option<InstanceCapacity> {
         let digits = name[..name.find(unit)?].trim_end_matches('-');
         digits.rsplit(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok()
     };
-    plausible_instance_capacity(
-        before("vcpu").or_else(|| before("cpu"))?,
-        f64::from(before("gb").or_else(|| before("g"))?),
-    )
+    plausible_capacity(before("vcpu").or_else(|| before("cpu"))?, f64::from(before("gb").or_else(|| before("g"))?))
 }
 
 #[cfg(test)]
@@ -192,7 +189,7 @@ mod tests {
             ("n2-custom-4-8192", 4, 8.0),
             ("s-2vcpu-4gb", 2, 4.0),
         ] {
-            assert_eq!(found(name), plausible_instance_capacity(cores, gibibytes), "{name}");
+            assert_eq!(found(name), plausible_capacity(cores, gibibytes), "{name}");
         }
         for name in ["", "m1.x", "VM.Standard.E4.Flex", "${TYPE}", "large", "cx22"] {
             assert_eq!(found(name), None, "{name}");

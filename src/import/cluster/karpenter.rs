@@ -13,7 +13,7 @@ use crate::base::Collect;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::{UniqueNameAllocator, UnsimulatedInput, UnsupportedField};
-use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
+use crate::import::syntax::quantity::{CpuAndMemory, parse_resources};
 use crate::import::syntax::tree::YamlRef;
 
 /// The built-in NodePool of EKS Auto Mode for ordinary workloads. Source: eksctl `examples/42-auto-mode.yaml`.
@@ -165,7 +165,7 @@ fn tight_limits<'a>(
     requests: CpuAndMemory<u64>,
 ) -> Option<YamlRef<'a>> {
     let limits = node_pool.get("spec.limits")?;
-    let CpuAndMemory { millicores: cpu, memory_mib: memory } = parse_millicores_and_mib(Some(limits));
+    let CpuAndMemory { millicores: cpu, memory_mib: memory } = parse_resources(Some(limits));
     let has_nodes = pools.iter().any(|pool| !pool.nodes.is_empty());
     let used = if has_nodes {
         let total = |size: fn(&NodePool) -> Option<u32>| -> u64 {
@@ -174,7 +174,7 @@ fn tight_limits<'a>(
         };
         [total(|pool| Some(pool.cpu.as_ref()?.value)), total(|pool| Some(pool.memory.as_ref()?.value))]
     } else {
-        let status = parse_millicores_and_mib(node_pool.get("status.resources"));
+        let status = parse_resources(node_pool.get("status.resources"));
         [
             status.millicores.map_or(0, u64::from).max(requests.millicores).max(SMALL_NODE.millicores),
             status.memory_mib.map_or(0, u64::from).max(requests.memory_mib).max(SMALL_NODE.memory_mib),

@@ -2,7 +2,7 @@
 //!
 //! Source: karpenter `pkg/apis/v1/nodepool.go`.
 
-use super::nodes::node_labels_selected_by_pods;
+use super::nodes::selected_node_labels;
 use super::terraform::MAX_ZONES_PER_POOL;
 use super::{NodePool, NodeProvider, Taint, max_pods};
 use crate::base::Collect;
@@ -133,8 +133,7 @@ pub(crate) fn dropped_labels<'a>(objects: &[Object<'a>]) -> Vec<(Object<'a>, Vec
     };
     // An old ReplicaSet has the selector of an earlier revision.
     let is_revision = |it: &Object<'_>| it.kind == Kind::ReplicaSet && it.owner_kind_and_name().is_some();
-    let selected =
-        node_labels_selected_by_pods(objects.iter().copied().filter(|it| !is_daemon(it) && !is_revision(it)));
+    let selected = selected_node_labels(objects.iter().copied().filter(|it| !is_daemon(it) && !is_revision(it)));
     let nodes = objects.iter().filter(|it| it.kind == Kind::Node).collect_vec();
     let dropped = |node_pool: &Object<'a>| {
         let (at, own) = (node_pool.yaml, |node: &Object<'_>| node.label(NODE_POOL_LABEL) == Some(node_pool.name));

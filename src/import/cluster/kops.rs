@@ -12,7 +12,7 @@ use crate::import::output::tables::{
     LineValue, Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent,
 };
 use crate::import::syntax::tree::YamlRef;
-use crate::import::syntax::versions::parse_version_with_optional_patch;
+use crate::import::syntax::versions::parse_partial_version;
 
 const INSTANCE_GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
 const MAX_PODS_PATH: &str = "spec.kubelet.maxPods";
@@ -30,7 +30,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
         };
         if objects.iter().any(is_kops_node) {
             let tool = UpgradeTool::from_assumed_name("kops", "the nodes have kOps instance group labels");
-            let setting_lines = zero_max_surge_line_if_not_on_aws(None, objects).into_iter().collect_vec();
+            let setting_lines = non_aws_max_surge(None, objects).into_iter().collect_vec();
             cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
         }
         return cluster;
@@ -62,7 +62,7 @@ pub(super) fn read_kops_cluster(objects: &[Object<'_>]) -> Cluster {
         pool.max_pods.clone_from(&max_pods);
     }
     cluster.control_plane = kops_control_plane_nodes(&control_plane_groups).or(cluster.control_plane);
-    let setting_lines = kops_rolling_update_defaults(&mut cluster, &tool, definition, objects);
+    let setting_lines = rolling_update_defaults(&mut cluster, &tool, definition, objects);
     cluster.strategy = Some(UpgradeTool { setting_lines, ..tool });
     cluster
 }
@@ -80,7 +80,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
         let count = ValueWithOrigin::from_input(members.clamp(1, 9), etcd.location());
         cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         if let Some((found, location)) =
-            etcd.get("version").and_then(|at| Some((parse_version_with_optional_patch(at.text()?)?.0, at.location())))
+            etcd.get("version").and_then(|at| Some((parse_partial_version(at.text()?)?.0, at.location())))
         {
             cluster.add_cluster_table_key("etcd.version.from", found.to_string(), location);
         }
@@ -100,7 +100,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
     }
     if at.is_true_at("spec.clusterAutoscaler.enabled") {
         let location = at.get("spec.clusterAutoscaler").map_or(at.location(), YamlRef::location);
-        cluster.add_node_management_controller("cluster-autoscaler", location);
+        cluster.add_actor("cluster-autoscaler", location);
     }
 }
 
@@ -190,7 +190,7 @@ fn read_kops_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
 
 /// Returns the rolling update defaults for all instance groups. kOps surges by default only on AWS. Source: kops
 /// `pkg/instancegroups/settings.go`, `resolveSettings`.
-fn kops_rolling_update_defaults(
+fn rolling_update_defaults(
     cluster: &mut Cluster,
     tool: &UpgradeTool,
     definition: Option<&Object<'_>>,
@@ -203,13 +203,13 @@ fn kops_rolling_update_defaults(
     cluster.unsupported_fields.append(&mut defaults.unsupported_fields);
     let mut rows = defaults.upgrade_tool.map_or_else(Vec::new, |tool| tool.setting_lines);
     if !rows.iter().any(|row| row.key == "max_surge") {
-        rows.extend(zero_max_surge_line_if_not_on_aws(definition, objects).filter(|_| tool.name.value == "kops"));
+        rows.extend(non_aws_max_surge(definition, objects).filter(|_| tool.name.value == "kops"));
     }
     rows
 }
 
 /// Returns the scenario line `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
-fn zero_max_surge_line_if_not_on_aws(kops_cluster: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
+fn non_aws_max_surge(kops_cluster: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<TomlLine> {
     let of_node =
         || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.yaml.get("spec.providerID"));
     let provider = kops_cluster.and_then(|object| object.yaml.get("spec.cloudProvider")).or_else(of_node)?;

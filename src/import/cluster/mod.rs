@@ -31,7 +31,7 @@ pub(super) use nodes::{LiveNode, RESERVED_NODE_POOL_NAMES};
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
 pub(super) use terraform::follow_plan;
-pub(super) use upgrade_tools::are_same_upgrade_tool_family;
+pub(super) use upgrade_tools::are_same_family;
 
 use super::objects::Object;
 use super::output::gaps::UnsimulatedInput;
@@ -135,7 +135,7 @@ impl NodePool {
     /// Reports a node pool's setting as not simulated. The setting could hide a stalled or harmful upgrade, so the
     /// upgrade is then not reported as safe.
     pub(super) fn report_unsimulated_setting(&mut self, setting: UnsupportedField, fix: &str) {
-        self.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_node_pool_setting(&self.name, &setting, fix));
+        self.unsimulated_inputs.push(UnsimulatedInput::for_pool_setting(&self.name, &setting, fix));
         self.unsupported_fields.push(setting);
     }
 
@@ -224,7 +224,7 @@ impl Taint {
 
 pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
     let sources = [
-        static_pods::read_cluster_from_static_pods(objects),
+        static_pods::read_static_pods(objects),
         nodes::read_cluster_from_nodes(objects),
         kops::read_kops_cluster(objects),
         cluster_api::read_capi_cluster(objects),
@@ -239,7 +239,7 @@ pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
     inferred_nodes::infer_nodes_from_pods(&mut cluster, objects);
     cluster.strategy = cluster.strategy.or_else(|| upgrade_tools::strategy_of_largest_pool(&cluster.pools));
     if !cluster.control_plane_nodes.is_empty() || static_pods::has_api_server(objects) {
-        upgrade_tools::discard_cloud_managed_upgrade_tools(&mut cluster);
+        upgrade_tools::discard_managed_tools(&mut cluster);
     }
     autoscaler::add_cluster_autoscaler(&mut cluster, objects);
     cluster
@@ -268,7 +268,7 @@ impl Cluster {
         let of_largest_pool = || other.strategy.as_ref().and(upgrade_tools::strategy_of_largest_pool(&self.pools));
         let known = self.strategy.take().or_else(of_largest_pool);
         let yields_to = |known: &str, other: &str| {
-            known == upgrade_tools::KARPENTER_STRATEGY_NAME || upgrade_tools::are_same_upgrade_tool_family(known, other)
+            known == upgrade_tools::KARPENTER_STRATEGY_NAME || upgrade_tools::are_same_family(known, other)
         };
         self.strategy = match (known, other.strategy) {
             (Some(known), Some(other_tool)) if yields_to(known.name.value, other_tool.name.value) => Some(other_tool),
@@ -291,7 +291,7 @@ impl Cluster {
     }
 
     /// Adds a controller that manages nodes.
-    fn add_node_management_controller(&mut self, name: &str, location: Location) {
+    fn add_actor(&mut self, name: &str, location: Location) {
         let mut actor = ScenarioTable::new(Header::Actor);
         actor.add_from_input("name", name, location);
         self.actor_tables.push(actor);

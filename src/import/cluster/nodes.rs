@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::static_pods::{api_server_nodes, requested_millicores_and_mib};
+use super::static_pods::{api_server_nodes, total_requests};
 use super::{
     Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Taint, is_static_pod, provider, to_owned_pairs,
 };
@@ -12,7 +12,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
 use crate::import::output::{UniqueNameAllocator, ValueWithOrigin};
-use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
+use crate::import::syntax::quantity::{CpuAndMemory, parse_resources};
 use crate::import::syntax::tree::{Location, YamlRef};
 
 const CONTROL_PLANE_LABELS: [&str; 4] = [
@@ -73,8 +73,8 @@ impl<'a> NodeObject<'a> {
         self.object.yaml.location()
     }
     /// Returns the node's allocatable millicores and MiB, minus the requests of its static pods.
-    fn allocatable_cpu_and_memory(&self) -> CpuAndMemory<Option<u32>> {
-        let at = |path: &str| parse_millicores_and_mib(self.object.yaml.get(path));
+    fn net_allocatable(&self) -> CpuAndMemory<Option<u32>> {
+        let at = |path: &str| parse_resources(self.object.yaml.get(path));
         let (allocatable, capacity) = (at("status.allocatable"), at("status.capacity"));
         let remaining = |all: Option<u32>, used: fn(&CpuAndMemory) -> u32| {
             all.map(|all| self.static_pod_requests.iter().map(used).fold(all, u32::saturating_sub).max(1))
@@ -89,7 +89,7 @@ impl<'a> NodeObject<'a> {
         Some(most.saturating_sub(self.static_pod_requests.len() as u32).max(1))
     }
     fn to_live_node(&self) -> LiveNode {
-        let CpuAndMemory { millicores: cpu, memory_mib: memory } = self.allocatable_cpu_and_memory();
+        let CpuAndMemory { millicores: cpu, memory_mib: memory } = self.net_allocatable();
         LiveNode {
             name: self.object.name.to_owned(),
             has_node_object: true,
@@ -123,7 +123,7 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
     let (masters, workers): (Vec<NodeObject<'_>>, Vec<NodeObject<'_>>) = nodes.partition(is_master);
     Cluster {
         control_plane: control_plane_nodes(&masters),
-        pools: group_into_pools(&workers, &node_labels_selected_by_pods(objects.iter().copied())),
+        pools: group_into_pools(&workers, &selected_node_labels(objects.iter().copied())),
         control_plane_nodes: masters.iter().map(NodeObject::to_live_node).collect_vec(),
         version: masters.iter().chain(&workers).filter_map(kubelet_version).max_by_key(|known| known.value),
         strategy: masters.iter().find_map(|node| provider::detect_upgrade_tool(&node.object)),
@@ -151,13 +151,13 @@ fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<CpuA
     let mut by_node: BTreeMap<&str, Vec<CpuAndMemory>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static_pod(object)) {
         let node = pod.yaml.text_at("spec.nodeName").unwrap_or_default();
-        by_node.entry(node).or_default().push(requested_millicores_and_mib(pod));
+        by_node.entry(node).or_default().push(total_requests(pod));
     }
     by_node
 }
 
 /// The node labels that some pod selects, other than those for a node's name and zone.
-pub(super) fn node_labels_selected_by_pods<'a>(objects: impl Iterator<Item = Object<'a>>) -> BTreeSet<String> {
+pub(super) fn selected_node_labels<'a>(objects: impl Iterator<Item = Object<'a>>) -> BTreeSet<String> {
     let pods = objects.filter_map(|object| match object.kind {
         Kind::Pod => object.yaml.field("spec"),
         _ => object.yaml.get("spec.template.spec"),
@@ -174,7 +174,7 @@ fn control_plane_nodes(nodes: &[NodeObject<'_>]) -> Option<ControlPlaneNodes> {
     let is_schedulable = |node: &&NodeObject<'_>| {
         !node.taints.iter().any(Taint::blocks_scheduling) && !node.object.yaml.is_true_at("spec.unschedulable")
     };
-    let sizes = || nodes.iter().map(NodeObject::allocatable_cpu_and_memory);
+    let sizes = || nodes.iter().map(NodeObject::net_allocatable);
     Some(ControlPlaneNodes {
         count: ValueWithOrigin::from_input(nodes.len() as u32, first.location()),
         zone_count: Some(zone_count(nodes)),

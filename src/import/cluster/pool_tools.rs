@@ -1,13 +1,13 @@
 //! Writes each node pool's upgrade tool and rolling update settings, where they differ from the cluster-wide ones.
 
-use super::{NodePool, are_same_upgrade_tool_family};
+use super::{NodePool, are_same_family};
 use crate::base::Collect;
 use crate::import::output::tables::{ScenarioTable, TomlLine, UnsupportedField};
 use crate::strategy::catalog::can_mix;
 use crate::strategy::descriptor::{Descriptor, Platform};
 
 /// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
-const UPGRADE_KEYS_ALWAYS_SET_PER_NODE_POOL: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
+const PER_POOL_KEYS: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DetectedAndChosenUpgradeStrategy<'o> {
@@ -19,20 +19,20 @@ pub(crate) struct DetectedAndChosenUpgradeStrategy<'o> {
 
 /// Adds each node pool's upgrade settings to its TOML lines. A setting shared by all pools that use the cluster's
 /// upgrade tool goes to the `strategy` table instead.
-pub(crate) fn assign_pool_upgrade_settings(
+pub(crate) fn assign_upgrade_settings(
     pools: &mut [NodePool],
     tools: DetectedAndChosenUpgradeStrategy<'_>,
     strategy: &mut ScenarioTable,
 ) {
     let mut followers: Vec<(&mut NodePool, Vec<TomlLine>)> = Vec::new();
     for pool in pools.iter_mut().filter(|pool| pool.left_out_at.is_none()) {
-        let own = node_pool_upgrade_tool_override(pool, tools);
+        let own = tool_override(pool, tools);
         let name = own.unwrap_or(tools.chosen);
-        let settings = settings_supported_by_strategy(pool, name);
+        let settings = supported_settings(pool, name);
         match pool.upgrade_tool.as_ref().filter(|_| own.is_some()) {
             Some(tool) => {
                 let name = TomlLine::new("name", name, tool.name.origin.clone());
-                pool.lines.extend(std::iter::once(name).chain(settings).map(nest_line_under_strategy_key));
+                pool.lines.extend(std::iter::once(name).chain(settings).map(nest_under_strategy));
             }
             None => followers.push((pool, settings)),
         }
@@ -41,27 +41,23 @@ pub(crate) fn assign_pool_upgrade_settings(
     shared.retain(|row| {
         let agrees =
             |settings: &[TomlLine]| settings.iter().any(|other| other.key == row.key && other.value == row.value);
-        !UPGRADE_KEYS_ALWAYS_SET_PER_NODE_POOL.contains(&row.key.as_str())
-            && followers.iter().all(|(_, settings)| agrees(settings))
+        !PER_POOL_KEYS.contains(&row.key.as_str()) && followers.iter().all(|(_, settings)| agrees(settings))
     });
     let is_own = |row: &TomlLine| !shared.iter().any(|other| other.key == row.key);
     for (pool, settings) in followers {
-        pool.lines.extend(settings.into_iter().filter(is_own).map(nest_line_under_strategy_key));
+        pool.lines.extend(settings.into_iter().filter(is_own).map(nest_under_strategy));
     }
     strategy.lines.retain(is_own);
     strategy.lines.extend(shared);
 }
 
-fn nest_line_under_strategy_key(line: TomlLine) -> TomlLine {
+fn nest_under_strategy(line: TomlLine) -> TomlLine {
     TomlLine { key: format!("strategy.{}", line.key), ..line }
 }
 
 /// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
 /// together, reports the pool's tool as not simulated and returns `None`.
-fn node_pool_upgrade_tool_override(
-    pool: &mut NodePool,
-    cluster_strategy: DetectedAndChosenUpgradeStrategy<'_>,
-) -> Option<&'static str> {
+fn tool_override(pool: &mut NodePool, cluster_strategy: DetectedAndChosenUpgradeStrategy<'_>) -> Option<&'static str> {
     let DetectedAndChosenUpgradeStrategy { detected, chosen } = cluster_strategy;
     let is_other_kops_release = |name: &str| [name, detected].map(Platform::of) == [Platform::Kops; 2];
     let own =
@@ -82,8 +78,8 @@ fn node_pool_upgrade_tool_override(
 }
 
 /// Returns the node pool's settings that the strategy `strategy_name` supports, and lists the others as not simulated.
-fn settings_supported_by_strategy(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
-    let tool = pool.upgrade_tool.as_ref().filter(|tool| are_same_upgrade_tool_family(tool.name.value, strategy_name));
+fn supported_settings(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
+    let tool = pool.upgrade_tool.as_ref().filter(|tool| are_same_family(tool.name.value, strategy_name));
     let Some(tool) = tool else { return Vec::new() };
     let keys = Descriptor::find(strategy_name).map_or(&[][..], |tool| tool.pool_keys);
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =

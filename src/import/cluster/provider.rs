@@ -51,13 +51,13 @@ const UPGRADE_TOOL_BY_LABEL_PREFIX: [(&str, &str, &str); 6] = [
 ];
 
 /// Node name prefixes of cloud providers, each with the upgrade strategy that it suggests and the reason.
-const UPGRADE_TOOL_BY_NODE_NAME_PREFIX: [(&str, &str, &str); 3] = [
+const TOOL_BY_NODE_PREFIX: [(&str, &str, &str); 3] = [
     ("gk3-", "gke-autopilot", "the node names are those of GKE Autopilot"),
     ("gke-", "gke-surge", "the node names are those of GKE"),
     ("aks-", "aks-rolling", "the node names are those of AKS"),
 ];
 
-fn find_upgrade_tool_by_prefix(
+fn tool_by_prefix(
     tools_by_prefix: &[(&str, &'static str, &str)],
     has_prefix: &dyn Fn(&str) -> bool,
 ) -> Option<UpgradeTool> {
@@ -82,7 +82,7 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     if node.label("eks.amazonaws.com/compute-type") == Some("auto") {
         Some(UpgradeTool::from_assumed_name(EKS_AUTO_STRATEGY_NAME, "the nodes have EKS Auto Mode labels"))
     } else if let Some((_, name, reason)) = by_pool {
-        let autopilot = upgrade_tool_from_node_name(node.name).filter(|tool| tool.name.value == "gke-autopilot");
+        let autopilot = tool_from_node_name(node.name).filter(|tool| tool.name.value == "gke-autopilot");
         Some(autopilot.unwrap_or_else(|| UpgradeTool::from_assumed_name(name, reason)))
     } else if kubelet.contains("+k3s") || kubelet.contains("+rke2") {
         Some(UpgradeTool::from_assumed_name("system-upgrade-controller", "the kubelet version indicates k3s or RKE2"))
@@ -93,10 +93,10 @@ pub(super) fn detect_upgrade_tool(node: &Object<'_>) -> Option<UpgradeTool> {
     } else if kubelet.contains("-eks-") {
         Some(UpgradeTool::from_assumed_name("eks-managed", "the kubelet version indicates EKS"))
     } else {
-        find_upgrade_tool_by_prefix(&UPGRADE_TOOL_BY_LABEL_PREFIX, &has)
+        tool_by_prefix(&UPGRADE_TOOL_BY_LABEL_PREFIX, &has)
     }
 }
 
-pub(super) fn upgrade_tool_from_node_name(node: &str) -> Option<UpgradeTool> {
-    find_upgrade_tool_by_prefix(&UPGRADE_TOOL_BY_NODE_NAME_PREFIX, &|prefix| node.starts_with(prefix))
+pub(super) fn tool_from_node_name(node: &str) -> Option<UpgradeTool> {
+    tool_by_prefix(&TOOL_BY_NODE_PREFIX, &|prefix| node.starts_with(prefix))
 }

@@ -7,11 +7,11 @@ use crate::base::{Collect, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::ValueWithOrigin;
-use crate::import::syntax::quantity::{CpuAndMemory, parse_millicores_and_mib};
+use crate::import::syntax::quantity::{CpuAndMemory, parse_resources};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::version_from_image_tag;
 
-pub(super) fn read_cluster_from_static_pods(objects: &[Object<'_>]) -> Cluster {
+pub(super) fn read_static_pods(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     for pod in objects.iter().filter(|object| is_control_plane_pod(object)) {
         for container in pod.yaml.items_at("spec.containers") {
@@ -85,10 +85,10 @@ pub(crate) fn is_static_pod(pod: &Object<'_>) -> bool {
     pod.annotation("kubernetes.io/config.mirror").is_some() || is_from_file || by_owner
 }
 
-pub(super) fn requested_millicores_and_mib(pod: &Object<'_>) -> CpuAndMemory {
+pub(super) fn total_requests(pod: &Object<'_>) -> CpuAndMemory {
     let mut total = CpuAndMemory { millicores: 0_u32, memory_mib: 0 };
     for container in pod.yaml.items_at("spec.containers") {
-        let requests = parse_millicores_and_mib(container.get("resources.requests"));
+        let requests = parse_resources(container.get("resources.requests"));
         total.millicores = total.millicores.saturating_add(requests.millicores.unwrap_or(0));
         total.memory_mib = total.memory_mib.saturating_add(requests.memory_mib.unwrap_or(0));
     }

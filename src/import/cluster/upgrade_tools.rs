@@ -13,7 +13,7 @@ pub(super) const KARPENTER_STRATEGY_NAME: &str = "karpenter-drift";
 pub(super) const EKS_AUTO_STRATEGY_NAME: &str = "eks-auto";
 
 /// The longest duration that an upgrade strategy's setting accepts.
-const MAX_DURATION_IN_UPGRADE_TOOL_SETTINGS: Span = Span::mins(7 * 24 * 60);
+const MAX_SETTING_DURATION: Span = Span::mins(7 * 24 * 60);
 
 impl NodePool {
     pub(crate) fn upgrade_tool_name(&self) -> Option<&'static str> {
@@ -46,7 +46,7 @@ impl NodePool {
 pub(super) fn toml_duration(yaml: YamlRef<'_>) -> Option<LineValue> {
     let text = yaml.text()?;
     let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
-    span(&written).ok().filter(|span| *span <= MAX_DURATION_IN_UPGRADE_TOOL_SETTINGS).map(|_| written.into())
+    span(&written).ok().filter(|span| *span <= MAX_SETTING_DURATION).map(|_| written.into())
 }
 
 /// Reads a number from 1 to 100 as a percentage, such as `"25%"`.
@@ -55,7 +55,7 @@ pub(super) fn toml_percentage(yaml: YamlRef<'_>) -> Option<LineValue> {
 }
 
 /// Whether two strategies are variants of one tool or belong to one provider.
-pub(crate) fn are_same_upgrade_tool_family(strategy: &str, other_strategy: &str) -> bool {
+pub(crate) fn are_same_family(strategy: &str, other_strategy: &str) -> bool {
     let are_kops = [strategy, other_strategy].map(Platform::of) == [Platform::Kops; 2];
     let are_karpenter =
         [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);
@@ -68,7 +68,7 @@ pub(crate) fn are_same_upgrade_tool_family(strategy: &str, other_strategy: &str)
 pub(super) fn apply_pool_definitions(cluster: &mut Cluster, definitions: &[NodePool]) {
     let fits = |live: &NodePool, definition: &NodePool| match (live.upgrade_tool_name(), definition.upgrade_tool_name())
     {
-        (Some(own), Some(defined)) => are_same_upgrade_tool_family(own, defined),
+        (Some(own), Some(defined)) => are_same_family(own, defined),
         (None, defined) => defined.is_some(),
         (Some(_), None) => false,
     };
@@ -126,7 +126,7 @@ pub(super) fn strategy_of_largest_pool(pools: &[NodePool]) -> Option<UpgradeTool
 
 /// Discards the managed-service upgrade strategies (EKS, GKE, AKS) that node labels suggested, because the control
 /// plane is self-hosted. Falls back to the worker nodes' own upgrade tool, or else to kubeadm.
-pub(super) fn discard_cloud_managed_upgrade_tools(cluster: &mut Cluster) {
+pub(super) fn discard_managed_tools(cluster: &mut Cluster) {
     let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
     for pool in &mut cluster.pools {
         pool.upgrade_tool.take_if(|tool| tool.name.value != KARPENTER_STRATEGY_NAME && is_managed(tool.name.value));

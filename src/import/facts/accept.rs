@@ -8,22 +8,21 @@ use crate::import::output::UnsimulatedInputWithFileAndLine;
 use crate::import::output::tables::{LineValue, ScenarioTable};
 
 /// The id prefixes of the findings that a user can accept.
-const SUPPRESSIBLE_FINDING_ID_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
+const FINDING_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl FactsFile {
     /// Sets `accept` in the scenario's top-level table. `workloads` are given as `NAMESPACE/NAME`.
     ///
     /// Returns a warning for each id or pattern that matches nothing. Unlike with `--accept`, that is not an error:
     /// fixing an accepted problem must not fail the next run.
-    pub(crate) fn write_user_accepted_finding_ids(
+    pub(crate) fn write_accepted(
         &self,
         top_level_table: &mut ScenarioTable,
         unsimulated_inputs: &[UnsimulatedInputWithFileAndLine],
         workloads: &[String],
     ) -> Vec<Message> {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };
-        let findings =
-            workloads.iter().flat_map(|name| SUPPRESSIBLE_FINDING_ID_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
+        let findings = workloads.iter().flat_map(|name| FINDING_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
         let known = unsimulated_inputs.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
         let (mut accepted, mut warnings) = (Vec::new(), Vec::new());
         for entry in &self.accepted_issues {
@@ -36,8 +35,7 @@ impl FactsFile {
             // belong to a warning about unsimulated input that has since been fixed, so such a suggestion would
             // mislead.
             let prefix = entry.id.split(':').next();
-            let is_finding =
-                |id: &str| SUPPRESSIBLE_FINDING_ID_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
+            let is_finding = |id: &str| FINDING_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
             let similar =
                 known.iter().map(String::as_str).filter(|id| id.split(':').next() == prefix || !is_finding(id));
             let meant = (warnings.len() < MAX_HINTS).then(|| did_you_mean_hint(&entry.id, similar));
@@ -45,7 +43,7 @@ impl FactsFile {
                 format!(
                     "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \
                      of {})",
-                    SUPPRESSIBLE_FINDING_ID_PREFIXES.join(", ")
+                    FINDING_PREFIXES.join(", ")
                 )
             });
             let text = format!("\"{}\" matches no gap or workload of the input, so it accepts nothing", entry.id);

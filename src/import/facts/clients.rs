@@ -11,7 +11,7 @@ use crate::import::output::tables::{LineValue, Origin, ScenarioTable, TomlLine};
 
 const CLIENT_TRAFFIC_TOML_KEY_PREFIX: &str = "traffic.";
 /// The value of a client group's `from` key that places its simulated clients on a dedicated node pool in the cluster.
-const CLIENT_ORIGIN_DEDICATED_NODE_POOL: &str = "pool:clients";
+const FROM_CLIENT_POOL: &str = "pool:clients";
 
 /// A group of simulated clients, with one TOML line per key so that each value records its own source.
 struct ClientGroup {
@@ -24,7 +24,7 @@ impl ClientGroup {
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut table = ScenarioTable::default();
         table.add_line("from", client_location, origin);
-        table.add_line_with_assumed_value("rps", clients::ASSUMED_CLIENT_RPS, "the facts file gives no request rate");
+        table.add_assumed("rps", clients::ASSUMED_CLIENT_RPS, "the facts file gives no request rate");
         ClientGroup { name, table }
     }
 
@@ -46,7 +46,7 @@ impl ClientGroup {
         let ClientGroup { name, mut table } = self;
         match table.find_line_by_key("connections").cloned() {
             None if table.has_key("dns_queries") => {}
-            None => table.add_line_with_assumed_value("connections", "new", "the facts file gives no client type"),
+            None => table.add_assumed("connections", "new", "the facts file gives no client type"),
             Some(row) if row.value.as_str() == Some("new") => {}
             Some(row) => {
                 table.lines.retain(|row| row.key != "dns_queries");
@@ -54,7 +54,7 @@ impl ClientGroup {
                 table.replace_line("pool", "last-used", Origin::assumed("the connection pool of most HTTP clients"));
                 if !table.has_key("idempotent") {
                     let reason = "some requests, such as POST, are not resent";
-                    table.add_line_with_assumed_value("idempotent", false, reason);
+                    table.add_assumed("idempotent", false, reason);
                 }
             }
         }
@@ -72,17 +72,17 @@ impl UserOverridesByWorkload<'_> {
             if entry.overrides.client_settings.is_empty() && entry.callers.is_empty() {
                 continue;
             }
-            let groups = client_groups_with_overrides(&apps[*index], entry, apps);
+            let groups = overridden_groups(&apps[*index], entry, apps);
             let mut involved = entry.callers.keys().chain([index]).map(|index| &apps[*index]);
             let mut warn = |text: String, help| {
                 messages.push(self.facts.unused_override_warning(entry.overrides.name.location, text, help))
             };
             if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
-                let name = app.kind_and_namespaced_name();
+                let name = app.qualified_name();
                 let text = format!("{name} has no Ready pod before the upgrade, so it has no requests");
                 warn(text, "the facts about its requests apply again once it runs");
             } else if groups.is_empty() {
-                let name = apps[*index].kind_and_namespaced_name();
+                let name = apps[*index].qualified_name();
                 let text = format!("{name} has no clients, so the facts about them are not used");
                 warn(text, "add clients with `rps` or `callers`");
             }
@@ -93,7 +93,7 @@ impl UserOverridesByWorkload<'_> {
             app.table.lines.retain(|row| !row.key.starts_with(CLIENT_TRAFFIC_TOML_KEY_PREFIX));
             let sends = |group: &ClientGroup| group.table.value("rps").is_some_and(|rps| rps.as_f64() != Some(0.0));
             for group in groups.into_iter().filter(sends) {
-                needs_pool |= group.table.value("from") == Some(&CLIENT_ORIGIN_DEDICATED_NODE_POOL.into());
+                needs_pool |= group.table.value("from") == Some(&FROM_CLIENT_POOL.into());
                 app.table.lines.extend(group.into_toml_lines());
                 app.table.hint = None;
             }
@@ -103,11 +103,7 @@ impl UserOverridesByWorkload<'_> {
 }
 
 /// Returns the workload's groups of simulated clients with the user-supplied overrides applied.
-fn client_groups_with_overrides(
-    app: &App<'_>,
-    entry: &ResolvedWorkloadOverrides<'_>,
-    apps: &[App<'_>],
-) -> Vec<ClientGroup> {
+fn overridden_groups(app: &App<'_>, entry: &ResolvedWorkloadOverrides<'_>, apps: &[App<'_>]) -> Vec<ClientGroup> {
     let mut groups = app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect_vec();
     let mut names = UniqueNameAllocator::with_reserved(&groups.iter().map(|group| group.name.as_str()).collect_vec());
     let stated = Origin::Taken(entry.overrides.name.location);
@@ -116,7 +112,7 @@ fn client_groups_with_overrides(
     if let Some(rate) = rate.first() {
         if groups.iter().all(|group| group.calling_workload_name().is_some()) {
             let name = names.allocate_first_unused(&["users"]);
-            groups.push(ClientGroup::new(name, CLIENT_ORIGIN_DEDICATED_NODE_POOL, stated.clone()));
+            groups.push(ClientGroup::new(name, FROM_CLIENT_POOL, stated.clone()));
         }
         let non_workload_groups =
             groups.iter_mut().filter(|group| group.calling_workload_name().is_none()).collect_vec();

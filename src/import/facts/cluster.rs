@@ -2,7 +2,7 @@
 
 use super::parse::FactsParser;
 use crate::base::{Collect, Version};
-use crate::config::constructors::UNITLESS_NODE_CAPACITY_WARN_BELOW;
+use crate::config::constructors::MIN_UNITLESS_CAPACITY;
 use crate::config::taint::Taint;
 use crate::config::{Item, Key, Reader, Resource, SettingValues, quantity};
 use crate::import::cluster::{RESERVED_NODE_POOL_NAMES, instance_types};
@@ -175,7 +175,7 @@ impl FactsParser<'_> {
             reader.abandon();
             return StrategyFacts::default();
         };
-        let values = SettingValues::read_given_keys_and_default_the_rest(tool.strategy.entry, &keys(tool), &mut reader);
+        let values = SettingValues::read_subset(tool.strategy.entry, &keys(tool), &mut reader);
         let settings = values.changed().filter_map(|(key, _)| self.line(&mut reader, key)).collect_vec();
         reader.finish();
         StrategyFacts { name, settings }
@@ -204,9 +204,9 @@ impl FactsParser<'_> {
             self.report_error(key.place, format!("a node pool cannot be named `{name}`"), &help);
         }
         let mut size = |key, of, max| {
-            let read = |item: &Item<'_>| item.resource(of, 1..=max, UNITLESS_NODE_CAPACITY_WARN_BELOW);
+            let read = |item: &Item<'_>| item.resource(of, 1..=max, MIN_UNITLESS_CAPACITY);
             let item = reader.optional(key);
-            if item.value().and_then(|it| it.as_u64()).is_some_and(|it| it < UNITLESS_NODE_CAPACITY_WARN_BELOW) {
+            if item.value().and_then(|it| it.as_u64()).is_some_and(|it| it < MIN_UNITLESS_CAPACITY) {
                 let help = "write a quantity in quotes, such as cpu = \"3900m\" or memory = \"14Gi\"";
                 self.report_error(item.place(), format!("`{}` is too small for millicores or MiB", item.path()), help);
                 return None;

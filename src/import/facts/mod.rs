@@ -104,7 +104,7 @@ impl FactsFile {
     }
 
     /// `None` if the user set no limits.
-    pub(super) fn upgrade_pass_criteria_table(&self) -> Option<ScenarioTable> {
+    pub(super) fn objective_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new(Header::Objective) })
     }

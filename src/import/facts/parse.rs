@@ -17,7 +17,7 @@ const FACTS: FileKind = FileKind {
     help: "pass a TOML file as described in `rollproof guide facts`",
 };
 /// The value with which a user disables a limit on the upgrade, such as its maximum duration.
-const SETTING_VALUE_MEANING_UNLIMITED: &str = "any";
+const UNLIMITED: &str = "any";
 
 /// The type of value that a key accepts in the facts file (user-supplied workload settings).
 #[derive(Clone, Copy, Debug)]
@@ -37,35 +37,35 @@ enum SettingValueType {
     Invariants,
     /// A number of requests, or a percentage of them.
     Requests,
-    /// A value of the inner type, or [`SETTING_VALUE_MEANING_UNLIMITED`] for no limit.
+    /// A value of the inner type, or [`UNLIMITED`] for no limit.
     OrUnlimited(&'static SettingValueType),
 }
 
-const NON_NEGATIVE_DURATION_SETTING_TYPE: SettingValueType = SettingValueType::Duration { min: Span::ZERO };
+const DURATION_TYPE: SettingValueType = SettingValueType::Duration { min: Span::ZERO };
 const POSITIVE_DURATION_SETTING_TYPE: SettingValueType = SettingValueType::Duration { min: Span::millis(1) };
-const COUNT_OR_UNLIMITED_SETTING_TYPE: SettingValueType =
+const COUNT_LIMIT_TYPE: SettingValueType =
     SettingValueType::OrUnlimited(&SettingValueType::Count { max: i64::MAX as u64 });
 const ON_SIGTERM_TYPE: SettingValueType = SettingValueType::Choice(&["exit", "close-idle", "drain", "ignore"]);
 
-const VALUE_TYPE_BY_WORKLOAD_SETTING_KEY: &[(&str, SettingValueType)] = &[
+const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("role", SettingValueType::Role),
     ("start_up", SettingValueType::Distribution),
     ("on_sigterm", ON_SIGTERM_TYPE),
-    ("shutdown_timeout", NON_NEGATIVE_DURATION_SETTING_TYPE),
-    ("lameduck", NON_NEGATIVE_DURATION_SETTING_TYPE),
-    ("pre_stop", NON_NEGATIVE_DURATION_SETTING_TYPE),
+    ("shutdown_timeout", DURATION_TYPE),
+    ("lameduck", DURATION_TYPE),
+    ("pre_stop", DURATION_TYPE),
     ("probed", SettingValueType::Bool),
     ("latency", SettingValueType::Distribution),
     ("image_pull", SettingValueType::Distribution),
-    ("max_exposed", NON_NEGATIVE_DURATION_SETTING_TYPE),
+    ("max_exposed", DURATION_TYPE),
 ];
 const CONTAINER_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("needed", SettingValueType::Bool),
     ("probed", SettingValueType::Bool),
     ("start_up", SettingValueType::Distribution),
     ("on_sigterm", ON_SIGTERM_TYPE),
-    ("shutdown_timeout", NON_NEGATIVE_DURATION_SETTING_TYPE),
-    ("pre_stop", NON_NEGATIVE_DURATION_SETTING_TYPE),
+    ("shutdown_timeout", DURATION_TYPE),
+    ("pre_stop", DURATION_TYPE),
 ];
 const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("rps", SettingValueType::Rate),
@@ -74,13 +74,13 @@ const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("retries", SettingValueType::Count { max: 100 }),
     ("timeout", POSITIVE_DURATION_SETTING_TYPE),
 ];
-const VALUE_TYPE_BY_PASS_CRITERION_KEY: &[(&str, SettingValueType)] = &[
+const OBJECTIVE_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("completion", SettingValueType::Choice(&["must-complete", "may-stop-safely"])),
     ("max_lost", SettingValueType::OrUnlimited(&SettingValueType::Requests)),
-    ("max_exposed", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
-    ("quorum_breaks", COUNT_OR_UNLIMITED_SETTING_TYPE),
-    ("max_api_gap", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
-    ("max_api_degraded", SettingValueType::OrUnlimited(&NON_NEGATIVE_DURATION_SETTING_TYPE)),
+    ("max_exposed", SettingValueType::OrUnlimited(&DURATION_TYPE)),
+    ("quorum_breaks", COUNT_LIMIT_TYPE),
+    ("max_api_gap", SettingValueType::OrUnlimited(&DURATION_TYPE)),
+    ("max_api_degraded", SettingValueType::OrUnlimited(&DURATION_TYPE)),
     ("laws", SettingValueType::Invariants),
 ];
 /// The keys that `[objective]` has, but `[objective.faults.N]` does not.
@@ -111,8 +111,7 @@ impl SettingValueType {
                     .iter()
                     .for_each(|name| choice(name, &mut laws::CATALOG.iter().map(laws::BuiltinInvariant::name)));
             }
-            SettingValueType::OrUnlimited(_)
-                if item.is_string() && item.string() == Some(SETTING_VALUE_MEANING_UNLIMITED) => {}
+            SettingValueType::OrUnlimited(_) if item.is_string() && item.string() == Some(UNLIMITED) => {}
             SettingValueType::OrUnlimited(inner) => inner.report_type_mismatch(item),
         }
     }
@@ -198,7 +197,7 @@ impl FactsParser<'_> {
     fn parse_workload(&self, key: &Key, item: &Item<'_>) -> Option<WorkloadOverrides> {
         let name = self.parse_workload_ref(key)?;
         let mut reader = item.table()?;
-        let mut process = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_WORKLOAD_SETTING_KEY);
+        let mut process = self.parse_keys_to_toml_lines(&mut reader, WORKLOAD_KEY_TYPES);
         process.extend(
             reader.optional("replication").table().into_iter().flat_map(|it| self.parse_replication_settings(it)),
         );
@@ -257,14 +256,14 @@ impl FactsParser<'_> {
     }
 
     fn parse_upgrade_limits(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
-        let mut rows = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_PASS_CRITERION_KEY);
+        let mut rows = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_KEY_TYPES);
         rows.extend(self.parse_keys_to_toml_lines(&mut reader, WHOLE_UPGRADE_OBJECTIVE_KEYS));
         for (key, item) in reader.optional("faults").entries() {
             if !matches!(key.name.as_bytes(), [b'1'..=b'9']) {
                 let help = "use a number from 1 to 9, as in [objective.faults.1]";
                 self.report_error(key.place, format!("`{}` is not a number of faults", key.name), help);
             } else if let Some(mut reader) = item.table() {
-                let own = self.parse_keys_to_toml_lines(&mut reader, VALUE_TYPE_BY_PASS_CRITERION_KEY).into_iter();
+                let own = self.parse_keys_to_toml_lines(&mut reader, OBJECTIVE_KEY_TYPES).into_iter();
                 rows.extend(own.map(|row| TomlLine { key: format!("faults.{}.{}", key.name, row.key), ..row }));
                 reader.finish();
             }

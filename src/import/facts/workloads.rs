@@ -49,7 +49,7 @@ impl WorkloadNameResolver<'_> {
         let message = match self.indexes.get(&name.text).map_or(&[][..], Vec::as_slice) {
             [index] if !taken.contains_key(index) => return Some(*index),
             [index] => error(
-                format!("{} already has an entry here", apps[*index].kind_and_namespaced_name()),
+                format!("{} already has an entry here", apps[*index].qualified_name()),
                 "merge the two tables".to_owned(),
             ),
             [] => {
@@ -66,8 +66,7 @@ impl WorkloadNameResolver<'_> {
                 warning
             }
             several => {
-                let names =
-                    several.iter().map(|it| format!("\"{}\"", apps[*it].kind_and_namespaced_name())).collect_vec();
+                let names = several.iter().map(|it| format!("\"{}\"", apps[*it].qualified_name())).collect_vec();
                 error(format!("\"{}\" names several workloads", name.text), format!("write {}", names.join(" or ")))
             }
         };
@@ -87,7 +86,7 @@ impl<'f> UserOverridesByWorkload<'f> {
         let mut resolver =
             WorkloadNameResolver { facts, indexes: BTreeMap::new(), gaps, hints_left: MAX_HINTS, messages };
         for (index, app) in apps.iter().enumerate() {
-            for name in [format!("{}/{}", app.object.namespace, app.object.name), app.kind_and_namespaced_name()] {
+            for name in [format!("{}/{}", app.object.namespace, app.object.name), app.qualified_name()] {
                 resolver.indexes.entry(name).or_default().push(index);
             }
         }
@@ -106,7 +105,7 @@ impl<'f> UserOverridesByWorkload<'f> {
 
     /// Applies the facts file's values for each workload's own process: start-up, shutdown, role, latency, replication
     /// and so on.
-    pub(crate) fn apply_start_and_stop_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
+    pub(crate) fn apply_process_facts(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];
             let application = app.application().cloned();
@@ -116,10 +115,8 @@ impl<'f> UserOverridesByWorkload<'f> {
             for ContainerFacts { name, location, lines } in &entry.overrides.containers {
                 let Some(part) = app.parts.iter().find(|part| part.name == *name).cloned() else {
                     let names = app.parts.iter().map(|part| part.name.as_str()).collect_vec();
-                    let text = format!(
-                        "{} has no container `{name}`, so these facts are not used",
-                        app.kind_and_namespaced_name()
-                    );
+                    let text =
+                        format!("{} has no container `{name}`, so these facts are not used", app.qualified_name());
                     let help = format!("name one of its simulated containers: {}", names.join(", "));
                     let warning = self.facts.unused_override_warning(*location, text, help);
                     let subject = format!("{}:{name}", entry.overrides.name.text);
@@ -168,7 +165,7 @@ impl<'f> UserOverridesByWorkload<'f> {
                 return None;
             }
         };
-        let text = format!("`{}` is not used, because {} {reason}", fact.key, app.kind_and_namespaced_name());
+        let text = format!("`{}` is not used, because {} {reason}", fact.key, app.qualified_name());
         Some(self.facts.unused_override_warning(at, text, format!("remove `{}`; {help}", fact.key)))
     }
 }

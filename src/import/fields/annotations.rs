@@ -3,14 +3,14 @@
 //! An annotation with a known prefix but no rule is treated as an unknown field. Other prefixes are ignored.
 
 use super::rule::{
-    FieldRule, FieldRuleSet, irrelevant_fields, rule_for_fields_with_unknown_effect, rule_for_keys_with_prefix,
-    simulated_fields_rule, unsupported_harmless_fields, unsupported_risky_fields,
+    FieldRule, FieldRuleSet, harmless_fields, irrelevant_fields, rule_for_keys_with_prefix, simulated_fields_rule,
+    unclassified_fields, unsupported_risky_fields,
 };
 
-const IGNORE_UNLISTED_ANNOTATIONS_RULE: FieldRule =
+const OTHER_ANNOTATIONS_RULE: FieldRule =
     irrelevant_fields("*", "no component that takes part in an upgrade is known to read it");
 
-const UNSUPPORTED_LB_ANNOTATION_FIX_HINT: &str = "set `load_balancer` in the imported scenario";
+const LB_ANNOTATION_FIX: &str = "set `load_balancer` in the imported scenario";
 
 pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields_rule("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
@@ -19,22 +19,19 @@ pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
         "older versions of Karpenter do not replace a node that runs such a pod",
         "replace the annotation with `karpenter.sh/do-not-disrupt`, which is simulated",
     )
-    .report_only_when(|field| field.is_not_false_or_disabled()),
+    .report_only_when(|field| field.is_enabled()),
     irrelevant_fields("cluster-autoscaler.kubernetes.io/*", "it affects only scaling, not the drains of an upgrade"),
     simulated_fields_rule(
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
          config.alpha.linkerd.io/proxy-wait-before-exit-seconds",
     ),
-    unsupported_harmless_fields(
-        "proxy.istio.io/*",
-        "of the proxy's configuration, only the drain at shutdown is simulated",
-    ),
-    unsupported_harmless_fields(
+    harmless_fields("proxy.istio.io/*", "of the proxy's configuration, only the drain at shutdown is simulated"),
+    harmless_fields(
         "sidecar.istio.io/proxyCPU* sidecar.istio.io/proxyMemory* config.linkerd.io/proxy-cpu-* \
          config.linkerd.io/proxy-memory-*",
         "the requests of an injected proxy are read only from live pods",
     ),
-    unsupported_harmless_fields(
+    harmless_fields(
         "config.linkerd.io/shutdown-grace-period",
         "the proxy is simulated with its default shutdown behavior",
     ),
@@ -50,11 +47,9 @@ pub(super) const POD_ANNOTATION_RULES: FieldRuleSet = &[
         "requests pass through an injected sidecar that may stop before the application",
         "describe the sidecar with `sidecar` in the imported scenario",
     )
-    .report_only_when(|field| field.is_not_false_or_disabled()),
-    rule_for_fields_with_unknown_effect(
-        "karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*",
-    ),
-    IGNORE_UNLISTED_ANNOTATIONS_RULE,
+    .report_only_when(|field| field.is_enabled()),
+    unclassified_fields("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
@@ -68,8 +63,8 @@ pub(super) const NODE_ANNOTATION_RULES: FieldRuleSet = &[
          karpenter.sh/stored-version-migrated",
         "bookkeeping of Karpenter",
     ),
-    rule_for_fields_with_unknown_effect("karpenter.sh/*"),
-    IGNORE_UNLISTED_ANNOTATIONS_RULE,
+    unclassified_fields("karpenter.sh/*"),
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const NAMESPACE_ANNOTATION_RULES: FieldRuleSet = &[
@@ -78,7 +73,7 @@ pub(super) const NAMESPACE_ANNOTATION_RULES: FieldRuleSet = &[
         "admission adds this node selector to every pod in the namespace",
         "add the selector to `node_selector` of the namespace's workloads in the imported scenario",
     ),
-    IGNORE_UNLISTED_ANNOTATIONS_RULE,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
@@ -88,25 +83,25 @@ pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields_rule(
         "*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs",
     ),
-    unsupported_harmless_fields(
+    harmless_fields(
         "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
         "the real Service prefers endpoints in the client's zone",
     )
     .report_only_when(|field| field.is_one_of(&["Auto", "auto"])),
-    unsupported_harmless_fields(
+    harmless_fields(
         "networking.gke.io/weighted-load-balancing",
         "the simulated load balancer gives each healthy node the same weight",
     ),
-    IGNORE_UNLISTED_ANNOTATIONS_RULE,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 pub(super) const INGRESS_ANNOTATION_RULES: FieldRuleSet = &[
     rule_for_keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
-    unsupported_harmless_fields(
+    harmless_fields(
         "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
         "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
     ),
-    IGNORE_UNLISTED_ANNOTATIONS_RULE,
+    OTHER_ANNOTATIONS_RULE,
 ];
 
 /// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
@@ -116,15 +111,12 @@ const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
         "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \
          healthcheck-unhealthy-threshold nlb-target-type target-group-attributes type",
     ),
-    unsupported_harmless_fields("healthcheck-*", "the simulated health check passes whenever its target can serve"),
-    unsupported_harmless_fields(
-        "attributes cross-zone-load-balancing-enabled",
-        "the simulated load balancer reaches every zone",
-    ),
+    harmless_fields("healthcheck-*", "the simulated health check passes whenever its target can serve"),
+    harmless_fields("attributes cross-zone-load-balancing-enabled", "the simulated load balancer reaches every zone"),
     unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",
-        UNSUPPORTED_LB_ANNOTATION_FIX_HINT,
+        LB_ANNOTATION_FIX,
     ),
     irrelevant_fields(
         "access-log-* additional-resource-tags alpn-policy backend-protocol connection-idle-timeout eip-allocations \
@@ -136,10 +128,7 @@ const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
 
 const AZURE_LB_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields_rule("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
-    unsupported_harmless_fields(
-        "load-balancer-health-probe-*",
-        "the simulated health check passes whenever its target can serve",
-    ),
+    harmless_fields("load-balancer-health-probe-*", "the simulated health check passes whenever its target can serve"),
     irrelevant_fields(
         "additional-public-ips allowed-* deny-all-* disable-* dns-label-name load-balancer-disable-tcp-reset \
          load-balancer-enable-high-availability-ports load-balancer-internal* load-balancer-ip* load-balancer-mode \
@@ -153,18 +142,12 @@ const ALB_ANNOTATION_RULES: FieldRuleSet = &[
         "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
          target-type unhealthy-threshold-count",
     ),
-    unsupported_harmless_fields(
-        "healthcheck-* success-codes",
-        "the simulated health check passes whenever its target can serve",
-    ),
-    unsupported_harmless_fields(
-        "actions.*",
-        "Services that only an action forwards to get no requests through this load balancer",
-    ),
+    harmless_fields("healthcheck-* success-codes", "the simulated health check passes whenever its target can serve"),
+    harmless_fields("actions.*", "Services that only an action forwards to get no requests through this load balancer"),
     unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",
-        UNSUPPORTED_LB_ANNOTATION_FIX_HINT,
+        LB_ANNOTATION_FIX,
     ),
     irrelevant_fields(
         "auth-* backend-protocol* certificate-arn conditions.* group.* inbound-cidrs ip-address-type listen* \

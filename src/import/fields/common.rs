@@ -31,7 +31,7 @@ pub(super) const COMMON_METADATA_RULE: FieldRule = nested_fields_rule(
 pub(super) const IGNORED_STATUS_FIELD_RULE: FieldRule =
     irrelevant_fields("status", "a controller derives it from what is simulated");
 
-pub(super) const SELECTOR_REQUIREMENT_FIELD_RULES: FieldRuleSet = &[
+pub(super) const REQUIREMENT_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("key values"),
     unsupported_risky_fields(
         "operator",
@@ -42,4 +42,4 @@ pub(super) const SELECTOR_REQUIREMENT_FIELD_RULES: FieldRuleSet = &[
 ];
 
 pub(super) const LABEL_SELECTOR_FIELD_RULES: FieldRuleSet =
-    &[simulated_fields_rule("matchLabels"), nested_fields_rule("matchExpressions", SELECTOR_REQUIREMENT_FIELD_RULES)];
+    &[simulated_fields_rule("matchLabels"), nested_fields_rule("matchExpressions", REQUIREMENT_FIELD_RULES)];

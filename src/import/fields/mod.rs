@@ -15,7 +15,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use super::apps::network::services::Service;
-use super::apps::workloads::is_finished_or_terminating;
+use super::apps::workloads::is_inactive;
 use super::apps::{App, WorkloadKind};
 use super::cluster::is_static_pod;
 use super::objects::kinds::Kind;
@@ -48,9 +48,7 @@ pub(super) fn report_unsupported_fields<'a>(
     }
     // Also check finished and terminating pods. They belong to no imported workload, but a drain waits until their
     // finalizers are removed.
-    for pod in
-        objects.iter().filter(|it| it.kind == Kind::Pod && is_finished_or_terminating(it) && is_removed_by_drain(it))
-    {
+    for pod in objects.iter().filter(|it| it.kind == Kind::Pod && is_inactive(it) && is_removed_by_drain(it)) {
         if pod.yaml.get("metadata.finalizers").is_some() {
             let mut found =
                 find_unsupported_fields(pod, ObjectRelevanceToNodeDrain { is_for_daemon_set: false, is_in_use: true });
@@ -116,7 +114,7 @@ struct UnsupportedFieldReport<'a> {
 
 impl UnsupportedFieldReport<'_> {
     /// Returns the dotted field path without its leading `metadata`, `spec` and `template` keys.
-    fn path_without_spec_or_metadata_prefix(&self) -> String {
+    fn short_path(&self) -> String {
         let parents = &self.path[..self.path.len() - 1];
         let common = parents.iter().take_while(|key| matches!(**key, "metadata" | "spec" | "template")).count();
         self.path[common..].join(".")
@@ -148,24 +146,24 @@ impl<'a> FieldWalker<'a> {
             let field = ManifestField { yaml, object: self.object, is_for_daemon_set: self.usage.is_for_daemon_set };
             let rules = field_rules_for_key(schema, key);
             if rules.is_empty() {
-                self.descend_or_report_field(FieldHandling::Unclassified, yaml);
+                self.handle_field(FieldHandling::Unclassified, yaml);
             }
             rules
                 .iter()
                 .filter(|rule| (rule.should_report)(&field))
-                .for_each(|rule| self.descend_or_report_field(rule.handling, yaml));
+                .for_each(|rule| self.handle_field(rule.handling, yaml));
             self.path.pop();
         }
     }
 
-    fn descend_or_report_field(&mut self, handling: FieldHandling, yaml: YamlRef<'a>) {
+    fn handle_field(&mut self, handling: FieldHandling, yaml: YamlRef<'a>) {
         let (effect, fix) = match handling {
             FieldHandling::Simulated | FieldHandling::Irrelevant => return,
             FieldHandling::Nested(schema) => return self.visit_fields(yaml, schema),
             FieldHandling::UnsupportedHarmless { effect } => (effect, None),
             FieldHandling::UnsupportedRisky { effect, fix } => (effect, self.usage.is_in_use.then_some(fix)),
             FieldHandling::Unclassified | FieldHandling::NestedAfterPrefix(_) => {
-                (UNKNOWN_FIELD_MESSAGE, self.unknown_field_may_hide_upgrade_failure().then_some(UNKNOWN_FIELD_FIX_HINT))
+                (UNKNOWN_FIELD_MESSAGE, self.is_unknown_field_risky().then_some(UNKNOWN_FIELD_FIX_HINT))
             }
         };
         self.unsupported_fields.push(UnsupportedFieldReport {
@@ -178,7 +176,7 @@ impl<'a> FieldWalker<'a> {
 
     /// Whether ignoring an unknown field at the current path could hide an upgrade failure. True for any field of a
     /// Pod, pod template, PodDisruptionBudget, Service or Node.
-    fn unknown_field_may_hide_upgrade_failure(&self) -> bool {
+    fn is_unknown_field_risky(&self) -> bool {
         matches!(self.object.kind, Kind::Pod | Kind::Pdb | Kind::Service | Kind::Node)
             || self.path.starts_with(&["spec", "template"])
     }
@@ -201,8 +199,7 @@ fn record_unsupported_fields(
 ) {
     let mut seen = BTreeSet::new();
     for field in field_reports {
-        let (name, key) =
-            (field.path_without_spec_or_metadata_prefix(), field.path.last().copied().unwrap_or_default());
+        let (name, key) = (field.short_path(), field.path.last().copied().unwrap_or_default());
         match field.fix {
             Some(fix) if seen.insert(key.to_owned()) => {
                 let message = format!("`{name}` of {} is not simulated: {}", object.display_name(), field.effect);

@@ -5,8 +5,8 @@ use super::common::{
     IGNORED_STATUS_FIELD_RULE, LABEL_SELECTOR_FIELD_RULES, TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, FieldRuleSet, ManifestField, irrelevant_fields, nested_fields_rule, simulated_fields_rule,
-    unsupported_harmless_fields, unsupported_risky_fields,
+    FieldRule, FieldRuleSet, ManifestField, harmless_fields, irrelevant_fields, nested_fields_rule,
+    simulated_fields_rule, unsupported_risky_fields,
 };
 use super::{annotations, pod};
 use crate::import::objects::kinds::Kind;
@@ -15,7 +15,7 @@ use crate::import::objects::kinds::Kind;
 /// themselves.
 pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<FieldRuleSet> {
     Some(match kind {
-        Kind::Deployment if name != "Deployment" => ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES,
+        Kind::Deployment if name != "Deployment" => DEPLOYMENT_LIKE_FIELD_RULES,
         Kind::Deployment | Kind::ReplicaSet => DEPLOYMENT_FIELD_RULES,
         Kind::StatefulSet => STATEFUL_SET_FIELD_RULES,
         Kind::DaemonSet => DAEMON_SET_FIELD_RULES,
@@ -25,11 +25,11 @@ pub(super) fn field_rules_for_kind(kind: Kind, name: &str) -> Option<FieldRuleSe
         Kind::Service => SERVICE_FIELD_RULES,
         Kind::Ingress if name == "Ingress" => INGRESS_FIELD_RULES,
         Kind::Hpa => HPA_FIELD_RULES,
-        Kind::WebhookConfig => WEBHOOK_CONFIGURATION_FIELD_RULES,
+        Kind::WebhookConfig => WEBHOOK_CONFIG_FIELD_RULES,
         Kind::ApiService => API_SERVICE_FIELD_RULES,
         Kind::PriorityClass => PRIORITY_CLASS_FIELD_RULES,
         Kind::Node => NODE_FIELD_RULES,
-        Kind::Pvc => PERSISTENT_VOLUME_CLAIM_FIELD_RULES,
+        Kind::Pvc => PVC_FIELD_RULES,
         Kind::PersistentVolume => PERSISTENT_VOLUME_FIELD_RULES,
         Kind::StorageClass => STORAGE_CLASS_FIELD_RULES,
         Kind::Namespace => NAMESPACE_FIELD_RULES,
@@ -65,8 +65,8 @@ const POD_TEMPLATE_FIELD_RULE: FieldRule = nested_fields_rule("template", pod::P
 const REVISION_HISTORY_FIELD_RULE: FieldRule =
     irrelevant_fields("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
 const PAUSED_FIELD_RULE: FieldRule =
-    unsupported_harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
-        .report_only_when(|it| it.is_not_false_or_disabled());
+    harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
+        .report_only_when(|it| it.is_enabled());
 const UPDATE_STRATEGY_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("type"),
     nested_fields_rule("rollingUpdate", &[simulated_fields_rule("maxSurge maxUnavailable")]),
@@ -90,7 +90,7 @@ const DEPLOYMENT_FIELD_RULES: FieldRuleSet = &[
 ];
 
 /// Field rules for an Argo Rollout or an OpenShift DeploymentConfig.
-const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: FieldRuleSet = &[
+const DEPLOYMENT_LIKE_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     simulated_fields_rule("status"),
@@ -101,10 +101,7 @@ const ROLLOUT_AND_DEPLOYMENT_CONFIG_RULES: FieldRuleSet = &[
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
             PAUSED_FIELD_RULE,
-            unsupported_harmless_fields(
-                "strategy triggers",
-                "rollouts of this workload are simulated like those of a Deployment",
-            ),
+            harmless_fields("strategy triggers", "rollouts of this workload are simulated like those of a Deployment"),
             unsupported_risky_fields(
                 "workloadRef",
                 "the Rollout runs the pod template of another object",
@@ -124,12 +121,9 @@ const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
             simulated_fields_rule("minReadySeconds ordinals podManagementPolicy replicas selector"),
             nested_fields_rule(
                 "updateStrategy",
-                &[
-                    simulated_fields_rule("type"),
-                    nested_fields_rule("rollingUpdate", STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES),
-                ],
+                &[simulated_fields_rule("type"), nested_fields_rule("rollingUpdate", PARTITIONED_UPDATE_FIELD_RULES)],
             ),
-            nested_fields_rule("volumeClaimTemplates", PERSISTENT_VOLUME_CLAIM_FIELD_RULES),
+            nested_fields_rule("volumeClaimTemplates", PVC_FIELD_RULES),
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
             irrelevant_fields("persistentVolumeClaimRetentionPolicy", "an eviction never deletes a claim"),
@@ -138,7 +132,7 @@ const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
     ),
 ];
 
-const STATEFUL_SET_ROLLING_UPDATE_FIELD_RULES: FieldRuleSet = &[simulated_fields_rule("partition maxUnavailable")];
+const PARTITIONED_UPDATE_FIELD_RULES: FieldRuleSet = &[simulated_fields_rule("partition maxUnavailable")];
 
 const DAEMON_SET_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
@@ -216,17 +210,17 @@ const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
             irrelevant_fields("appProtocol nodePort protocol", "all ports share endpoints"),
         ],
     ),
-    unsupported_harmless_fields(
+    harmless_fields(
         "clusterIP",
         "only gRPC clients that name this headless Service are simulated as keeping pod addresses",
     )
     .report_only_when(is_headless),
-    unsupported_harmless_fields(
+    harmless_fields(
         "sessionAffinity",
         "to approximate clients that stay on one pod, set `connections = \"keep-alive\"`",
     )
     .report_only_when(|field| !field.is_one_of(&["None"])),
-    unsupported_harmless_fields(
+    harmless_fields(
         "topologyKeys trafficDistribution",
         "the real Service prefers endpoints that are close to the client",
     ),
@@ -276,12 +270,12 @@ const HPA_FIELD_RULES: FieldRuleSet = &[
         "spec",
         &[
             simulated_fields_rule("maxReplicas metrics minReplicas scaleTargetRef targetCPUUtilizationPercentage"),
-            unsupported_harmless_fields("behavior", "the autoscaler is simulated with the default scaling policies"),
+            harmless_fields("behavior", "the autoscaler is simulated with the default scaling policies"),
         ],
     ),
 ];
 
-const WEBHOOK_CONFIGURATION_FIELD_RULES: FieldRuleSet = &[
+const WEBHOOK_CONFIG_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     nested_fields_rule(
@@ -369,17 +363,17 @@ const NODE_FIELD_RULES: FieldRuleSet = &[
                 "the node is not Ready, so a drain may wait forever for its pods to stop",
                 "repair or remove the node",
             )
-            .report_only_when(is_ready_condition_not_true),
+            .report_only_when(is_not_ready),
             irrelevant_fields("*", "addresses, cached images and other reports of the kubelet"),
         ],
     ),
 ];
 
-fn is_ready_condition_not_true(conditions: &ManifestField<'_>) -> bool {
+fn is_not_ready(conditions: &ManifestField<'_>) -> bool {
     conditions.yaml.list_items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
 }
 
-const PERSISTENT_VOLUME_CLAIM_FIELD_RULES: FieldRuleSet = &[
+const PVC_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
     COMMON_METADATA_RULE,
     IGNORED_STATUS_FIELD_RULE,
@@ -405,7 +399,7 @@ const PERSISTENT_VOLUME_FIELD_RULES: FieldRuleSet = &[
             simulated_fields_rule(
                 "awsElasticBlockStore azureDisk csi fc gcePersistentDisk iscsi local nodeAffinity rbd",
             ),
-            unsupported_harmless_fields(
+            harmless_fields(
                 "cinder flexVolume flocker photonPersistentDisk portworxVolume scaleIO storageos vsphereVolume",
                 "the time to detach and attach this kind of volume is not simulated",
             ),

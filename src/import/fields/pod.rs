@@ -2,11 +2,11 @@
 
 use super::annotations;
 use super::common::{
-    API_BOOKKEEPING_METADATA_RULE, IDENTITY_METADATA_RULE, LABEL_SELECTOR_FIELD_RULES,
-    SELECTOR_REQUIREMENT_FIELD_RULES, TYPE_META_RULE,
+    API_BOOKKEEPING_METADATA_RULE, IDENTITY_METADATA_RULE, LABEL_SELECTOR_FIELD_RULES, REQUIREMENT_FIELD_RULES,
+    TYPE_META_RULE,
 };
 use super::rule::{
-    FieldRule, FieldRuleSet, irrelevant_fields, nested_fields_rule, simulated_fields_rule, unsupported_harmless_fields,
+    FieldRule, FieldRuleSet, harmless_fields, irrelevant_fields, nested_fields_rule, simulated_fields_rule,
     unsupported_risky_fields,
 };
 use crate::import::syntax::tree::YamlRef;
@@ -40,7 +40,7 @@ const POD_METADATA_FIELD_RULE: FieldRule = nested_fields_rule(
             "check that the controller removes it promptly",
         )
         .report_only_when(|field| {
-            field.belongs_to_pod_moved_by_drain() && field.yaml.list_items().any(|it| !is_job_tracking_finalizer(it))
+            field.is_on_drained_pod() && field.yaml.list_items().any(|it| !is_job_tracking_finalizer(it))
         }),
     ],
 );
@@ -51,7 +51,7 @@ const POD_SPEC_FIELD_RULES: FieldRuleSet = &[
     ),
     nested_fields_rule("containers initContainers", CONTAINER_FIELD_RULES),
     nested_fields_rule("affinity", AFFINITY_FIELD_RULES),
-    nested_fields_rule("resources", CONTAINER_RESOURCES_FIELD_RULES),
+    nested_fields_rule("resources", RESOURCES_FIELD_RULES),
     nested_fields_rule("tolerations", TOLERATION_FIELD_RULES),
     nested_fields_rule("topologySpreadConstraints", SPREAD_CONSTRAINT_FIELD_RULES),
     nested_fields_rule("volumes", VOLUME_FIELD_RULES),
@@ -66,19 +66,19 @@ const POD_SPEC_FIELD_RULES: FieldRuleSet = &[
         "a replacement pod needs a node with a free device",
         NODE_SELECTOR_FIX_HINT,
     )
-    .report_only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    .report_only_when(|field| field.is_on_drained_pod()),
     unsupported_risky_fields(
         "runtimeClassName",
         "the RuntimeClass can restrict the pods to some nodes and add to their requests",
         NODE_SELECTOR_FIX_HINT,
     )
-    .report_only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    .report_only_when(|field| field.is_on_drained_pod()),
     unsupported_risky_fields(
         "schedulerName",
         "another scheduler places the pods, by rules that are not known",
         NODE_SELECTOR_FIX_HINT,
     )
-    .report_only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["default-scheduler"])),
+    .report_only_when(|field| field.is_on_drained_pod() && !field.is_one_of(&["default-scheduler"])),
     unsupported_risky_fields(
         "schedulingGates",
         "a replacement pod stays Pending until a controller removes the gate",
@@ -110,12 +110,9 @@ const CONTAINER_FIELD_RULES: FieldRuleSet = &[
             irrelevant_fields("hostIP", "it can only avoid a port conflict"),
         ],
     ),
-    nested_fields_rule("resources", CONTAINER_RESOURCES_FIELD_RULES),
-    unsupported_harmless_fields(
-        "imagePullPolicy",
-        "with `Never`, the pods start only on nodes that already have the image",
-    )
-    .report_only_when(|field| field.is_one_of(&["Never"])),
+    nested_fields_rule("resources", RESOURCES_FIELD_RULES),
+    harmless_fields("imagePullPolicy", "with `Never`, the pods start only on nodes that already have the image")
+        .report_only_when(|field| field.is_one_of(&["Never"])),
     irrelevant_fields("resizePolicy restartPolicyRules", "they apply with or without an upgrade"),
     irrelevant_fields(
         "securityContext stdin stdinOnce terminationMessagePath terminationMessagePolicy tty volumeDevices \
@@ -126,10 +123,7 @@ const CONTAINER_FIELD_RULES: FieldRuleSet = &[
 
 const LIFECYCLE_FIELD_RULES: FieldRuleSet = &[
     nested_fields_rule("preStop", &[simulated_fields_rule("exec httpGet sleep tcpSocket")]),
-    unsupported_harmless_fields(
-        "postStart",
-        "the hook delays pod startup by an unknown time; add that time to `start_up`",
-    ),
+    harmless_fields("postStart", "the hook delays pod startup by an unknown time; add that time to `start_up`"),
     simulated_fields_rule("stopSignal"),
 ];
 
@@ -139,20 +133,20 @@ const PROBE_FIELD_RULES: FieldRuleSet = &[
     irrelevant_fields("terminationGracePeriodSeconds", "it applies to restarts, not to evictions"),
 ];
 
-const CONTAINER_RESOURCES_FIELD_RULES: FieldRuleSet = &[
+const RESOURCES_FIELD_RULES: FieldRuleSet = &[
     nested_fields_rule("limits requests", RESOURCE_LIST_FIELD_RULES),
     irrelevant_fields("claims", "the pod's `resourceClaims` is reported"),
 ];
 
 const RESOURCE_LIST_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("cpu memory"),
-    unsupported_harmless_fields("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
+    harmless_fields("ephemeral-storage", "every node is assumed to have enough ephemeral storage"),
     unsupported_risky_fields(
         "*",
         "a replacement pod needs a node with enough of this resource",
         NODE_SELECTOR_FIX_HINT,
     )
-    .report_only_when(|field| field.belongs_to_pod_moved_by_drain() && !field.is_one_of(&["0"])),
+    .report_only_when(|field| field.is_on_drained_pod() && !field.is_one_of(&["0"])),
 ];
 
 const AFFINITY_FIELD_RULES: FieldRuleSet = &[
@@ -163,23 +157,17 @@ const AFFINITY_FIELD_RULES: FieldRuleSet = &[
                 REQUIRED_AFFINITY_TERMS_KEY,
                 &[nested_fields_rule(
                     "nodeSelectorTerms",
-                    &[nested_fields_rule("matchExpressions matchFields", SELECTOR_REQUIREMENT_FIELD_RULES)],
+                    &[nested_fields_rule("matchExpressions matchFields", REQUIREMENT_FIELD_RULES)],
                 )],
             ),
-            unsupported_harmless_fields(
-                PREFERRED_AFFINITY_TERMS_KEY,
-                "preferred node affinity is ignored when pods are scheduled",
-            ),
+            harmless_fields(PREFERRED_AFFINITY_TERMS_KEY, "preferred node affinity is ignored when pods are scheduled"),
         ],
     ),
     nested_fields_rule(
         "podAffinity",
         &[
             nested_fields_rule(REQUIRED_AFFINITY_TERMS_KEY, POD_AFFINITY_TERM_FIELD_RULES),
-            unsupported_harmless_fields(
-                PREFERRED_AFFINITY_TERMS_KEY,
-                "preferred pod affinity is ignored when pods are scheduled",
-            ),
+            harmless_fields(PREFERRED_AFFINITY_TERMS_KEY, "preferred pod affinity is ignored when pods are scheduled"),
         ],
     ),
     nested_fields_rule(
@@ -214,7 +202,7 @@ const TOLERATION_FIELD_RULES: FieldRuleSet = &[
         "set `tolerations` in the imported scenario",
     )
     .report_only_when(|field| !field.is_one_of(&["Equal", "Exists"])),
-    unsupported_harmless_fields(
+    harmless_fields(
         "tolerationSeconds",
         "all pods share one value; set it with `cluster.control_plane.controllers.toleration`",
     )
@@ -223,7 +211,7 @@ const TOLERATION_FIELD_RULES: FieldRuleSet = &[
 
 const VOLUME_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("emptyDir hostPath name persistentVolumeClaim"),
-    unsupported_harmless_fields(
+    harmless_fields(
         "csi ephemeral",
         "mounting the volume delays pod startup by an unknown time; add that time to `start_up`",
     ),
@@ -233,7 +221,7 @@ const VOLUME_FIELD_RULES: FieldRuleSet = &[
         "a replacement pod waits until the disk is detached from the old node, and may be limited to its zone",
         "mount the disk through a PersistentVolumeClaim",
     )
-    .report_only_when(|field| field.belongs_to_pod_moved_by_drain()),
+    .report_only_when(|field| field.is_on_drained_pod()),
     irrelevant_fields("configMap downwardAPI gitRepo image projected secret", "the kubelet creates it on any node"),
     irrelevant_fields("azureFile cephfs glusterfs nfs quobyte", "any number of nodes can mount it at once"),
 ];

@@ -40,11 +40,11 @@ impl ManifestField<'_> {
     }
 
     /// True for any value but `false` and `disabled`.
-    pub(super) fn is_not_false_or_disabled(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         self.yaml.as_bool() != Some(false) && !self.is_one_of(&["disabled"])
     }
 
-    pub(super) fn belongs_to_pod_moved_by_drain(&self) -> bool {
+    pub(super) fn is_on_drained_pod(&self) -> bool {
         !self.is_for_daemon_set
     }
 }
@@ -116,7 +116,7 @@ pub(super) const fn rule_for_keys_with_prefix(prefix_glob: &'static str, suffix_
     FieldRule::new(prefix_glob, FieldHandling::NestedAfterPrefix(suffix_rules))
 }
 
-pub(super) const fn unsupported_harmless_fields(names: &'static str, effect: &'static str) -> FieldRule {
+pub(super) const fn harmless_fields(names: &'static str, effect: &'static str) -> FieldRule {
     FieldRule::new(names, FieldHandling::UnsupportedHarmless { effect })
 }
 
@@ -128,6 +128,6 @@ pub(super) const fn unsupported_risky_fields(
     FieldRule::new(names, FieldHandling::UnsupportedRisky { effect, fix })
 }
 
-pub(super) const fn rule_for_fields_with_unknown_effect(field_names: &'static str) -> FieldRule {
+pub(super) const fn unclassified_fields(field_names: &'static str) -> FieldRule {
     FieldRule::new(field_names, FieldHandling::Unclassified)
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::Collect;
-use crate::import::apps::network::routes::collect_backend_service_names;
+use crate::import::apps::network::routes::collect_backend_names;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Definition, FlattenedObjects, Labels, Object, is_workload_kind, labels_at};
@@ -128,7 +128,7 @@ fn references<'a>(object: &Object<'a>) -> Vec<(Option<&'a str>, Target<'a>)> {
     } else if matches!(object.kind, Kind::Ingress | Kind::Route) {
         let mut backends = BTreeSet::new();
         if let Some(spec) = yaml.field("spec") {
-            collect_backend_service_names(spec, own.unwrap_or_default(), &mut backends);
+            collect_backend_names(spec, own.unwrap_or_default(), &mut backends);
         }
         let given = |namespace: &'a str| Some(namespace).filter(|it| !it.is_empty());
         found.extend(backends.into_iter().map(|(namespace, name)| (given(namespace), Target::Named("Service", name))));

@@ -118,8 +118,7 @@ impl<'c, 'a> Context<'c, 'a> {
         {
             return Some((format!("refers to {}", target.display_name()), CHECK));
         }
-        let is_modelled =
-            unmodelled::configures_modelled_controller(object) || self.profiles.models_group(object.api_group());
+        let is_modelled = unmodelled::is_modelled_config(object) || self.profiles.models_group(object.api_group());
         is_modelled.then(|| ("configures a controller that is simulated".to_owned(), CHECK))
     }
 

@@ -1,7 +1,7 @@
 //! Classifies Kubernetes kinds by the role that they play in an import.
 
 use super::unmodelled;
-use crate::import::syntax::unrendered::deploys_chart_or_template;
+use crate::import::syntax::unrendered::deploys_objects;
 
 /// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
 pub(crate) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
@@ -117,12 +117,12 @@ impl Kind {
             ("", "Namespace") => Kind::Namespace,
             ("", "LimitRange") => Kind::LimitRange,
             ("", "ConfigMap") => Kind::ConfigMap,
-            _ => Kind::classify_cluster_infrastructure_kind(group, kind),
+            _ => Kind::classify_infrastructure(group, kind),
         }
     }
 
     /// The second half of [`Kind::classify`]: recognizes cluster and node group definitions, and all remaining kinds.
-    fn classify_cluster_infrastructure_kind(api_group: &str, kind: &str) -> Kind {
+    fn classify_infrastructure(api_group: &str, kind: &str) -> Kind {
         match (api_group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
             ("kops.k8s.io" | "kops", "InstanceGroup") => Kind::KopsInstanceGroup,
@@ -146,7 +146,7 @@ impl Kind {
             ("helm.toolkit.fluxcd.io", "HelmRelease")
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
             | ("argoproj.io", "Application" | "ApplicationSet") => Kind::ManifestGenerator,
-            _ if deploys_chart_or_template(api_group, kind) => Kind::ManifestGenerator,
+            _ if deploys_objects(api_group, kind) => Kind::ManifestGenerator,
             ("kind.x-k8s.io", "Cluster") => Kind::LocalKindConfig,
             _ if unmodelled::is_irrelevant_kind(api_group, kind) => Kind::Irrelevant,
             _ => Kind::Other,

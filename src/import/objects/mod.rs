@@ -132,7 +132,7 @@ pub struct ObjectFilter {
 }
 
 /// Adds objects that a controller would create to those of the input, in the same order as [`filtered_sorted_objects`].
-pub(super) fn add_controller_generated_objects<'o, 'a>(
+pub(super) fn with_generated<'o, 'a>(
     objects: &'o [Object<'a>],
     mut generated: Vec<Object<'a>>,
 ) -> Cow<'o, [Object<'a>]> {

@@ -95,7 +95,7 @@ pub(crate) fn irrelevance(object: &Object<'_>) -> Option<&'static str> {
 }
 
 /// Whether the object configures a controller that is simulated.
-pub(crate) fn configures_modelled_controller(object: &Object<'_>) -> bool {
+pub(crate) fn is_modelled_config(object: &Object<'_>) -> bool {
     TABLE.modelled.contains(object.api_group(), object.kind_name)
 }
 

@@ -37,7 +37,7 @@ pub(crate) enum UnsimulatedInputKind<'a> {
     },
 }
 
-const SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX: &str = "no-pods";
+const NO_PODS_ID_PREFIX: &str = "no-pods";
 const REFERENCE_ID_PREFIX: &str = "reference";
 
 /// A part of the input that is not simulated and could hide an upgrade failure. `L` is the type of its location: a
@@ -77,10 +77,10 @@ impl UnsimulatedInput {
             UnsimulatedInputKind::UnknownKind => format!("kind:{name}:{}", object.qualified_kind()),
             UnsimulatedInputKind::Reference => format!("{REFERENCE_ID_PREFIX}:{name}:{}", object.kind_name),
             UnsimulatedInputKind::PodlessService { namespace, service } => {
-                format!("{SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX}:{namespace}/{service}")
+                format!("{NO_PODS_ID_PREFIX}:{namespace}/{service}")
             }
         };
-        let id = replace_shell_special_chars(&id);
+        let id = sanitize_id(&id);
         Self { id, message, fix: fix.to_owned(), location: object.yaml.location(), object: Some(object.definition()) }
     }
 
@@ -89,8 +89,8 @@ impl UnsimulatedInput {
         Self::for_object(UnsimulatedInputKind::Field(field), object, message, fix)
     }
 
-    pub(crate) fn for_unsupported_node_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Self {
-        let id = replace_shell_special_chars(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
+    pub(crate) fn for_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Self {
+        let id = sanitize_id(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
         Self { id, message: setting.reason.clone(), fix: fix.to_owned(), location: setting.location, object: None }
     }
 
@@ -100,7 +100,7 @@ impl UnsimulatedInput {
     }
 
     pub(crate) fn for_unused_fact(name: &str, message: String, fix: &str, location: Location) -> Self {
-        let id = replace_shell_special_chars(&format!("facts:{name}"));
+        let id = sanitize_id(&format!("facts:{name}"));
         Self { id, message, fix: fix.to_owned(), location, object: None }
     }
 
@@ -111,7 +111,7 @@ impl UnsimulatedInput {
 }
 
 /// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
-pub(crate) fn unsimulated_input_id_prefix(message: &Message) -> Option<&'static str> {
+pub(crate) fn gap_id_prefix(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
         code::TERRAFORM => Some("terraform"),
@@ -122,10 +122,10 @@ pub(crate) fn unsimulated_input_id_prefix(message: &Message) -> Option<&'static 
     }
 }
 
-fn warning_as_unsimulated_input(message: &Message) -> Option<UnsimulatedInputWithFileAndLine> {
+fn gap_from_warning(message: &Message) -> Option<UnsimulatedInputWithFileAndLine> {
     let subject = strip_line_and_column(&message.place).trim_start_matches("./").trim_end_matches('/');
     Some(UnsimulatedInput {
-        id: replace_shell_special_chars(&format!("{}:{subject}", unsimulated_input_id_prefix(message)?)),
+        id: sanitize_id(&format!("{}:{subject}", gap_id_prefix(message)?)),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
         // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
@@ -151,8 +151,7 @@ pub(crate) fn collect_unsimulated_inputs(
 ) -> Vec<UnsimulatedInputWithFileAndLine> {
     // `--selector` omits workloads on purpose but keeps the objects that refer to them.
     let is_wanted = |gap: &&UnsimulatedInput| {
-        filters.selector.is_none()
-            || ![SERVICE_WITHOUT_PODS_WARNING_ID_PREFIX, REFERENCE_ID_PREFIX].iter().any(|it| gap.id.starts_with(it))
+        filters.selector.is_none() || ![NO_PODS_ID_PREFIX, REFERENCE_ID_PREFIX].iter().any(|it| gap.id.starts_with(it))
     };
     let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
     let located = |UnsimulatedInput { id, message, fix, location, object }: UnsimulatedInput| UnsimulatedInput {
@@ -163,7 +162,7 @@ pub(crate) fn collect_unsimulated_inputs(
         object,
     };
     let mut by_id: BTreeMap<String, (UnsimulatedInputWithFileAndLine, usize)> = BTreeMap::new();
-    for gap in messages.iter().filter_map(warning_as_unsimulated_input).chain(in_objects.map(located)) {
+    for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
         by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
     }
     let merged = |(gap, more): (UnsimulatedInputWithFileAndLine, usize)| match more {
@@ -174,7 +173,7 @@ pub(crate) fn collect_unsimulated_inputs(
 }
 
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
-pub(crate) fn render_unsimulated_input_toml(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
+pub(crate) fn render_gaps(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
     let mut text = String::new();
     for UnsimulatedInput { id, message, fix, location, .. } in gaps {
         text.push_str("\n[[gap]]\n");
@@ -190,6 +189,6 @@ pub(crate) fn render_unsimulated_input_toml(gaps: &[UnsimulatedInputWithFileAndL
 }
 
 /// Replaces with `_` each character that is special in a shell or in a comma-separated list.
-pub(crate) fn replace_shell_special_chars(id: &str) -> String {
+pub(crate) fn sanitize_id(id: &str) -> String {
     id.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_./:".contains(c), "_")
 }

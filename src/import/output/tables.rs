@@ -224,12 +224,7 @@ impl ScenarioTable {
         self.add_line(key, value, Origin::Taken(location));
     }
 
-    pub(crate) fn add_line_with_assumed_value(
-        &mut self,
-        key: &str,
-        value: impl Into<LineValue>,
-        reason: impl Into<String>,
-    ) {
+    pub(crate) fn add_assumed(&mut self, key: &str, value: impl Into<LineValue>, reason: impl Into<String>) {
         self.add_line(key, value, Origin::assumed(reason));
     }
 

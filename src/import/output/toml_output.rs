@@ -12,7 +12,7 @@ const MAX_TOML_LINE_WIDTH: usize = 110;
 
 /// A CPU (millicores) or memory (MiB) request below this value must be written with its unit, or loading the scenario
 /// warns that the unit is probably missing.
-const MIN_CPU_OR_MEMORY_WRITTEN_WITHOUT_UNIT: u32 = 10;
+const MIN_UNITLESS_REQUEST: u32 = 10;
 
 /// The header of a scenario file, which explains the comments that give each value's origin.
 const SCENARIO_FILE_HEADER_TEXT: &str = "\
@@ -37,7 +37,7 @@ pub(crate) fn render_scenario(tables: &[ScenarioTable], unused: &[String], file_
                 let _ = writeln!(text, "object = {}", printed_string(object));
             }
         }
-        table.lines.iter().for_each(|row| write_line_with_origin_comment(&mut text, row, file_names));
+        table.lines.iter().for_each(|row| write_commented_line(&mut text, row, file_names));
         if let Some((reason, line)) = &table.hint {
             let _ = writeln!(text, "# {reason}\n# {line}");
         }
@@ -48,7 +48,7 @@ pub(crate) fn render_scenario(tables: &[ScenarioTable], unused: &[String], file_
     text
 }
 
-fn write_line_with_origin_comment(text: &mut String, row: &TomlLine, file_names: &FileNames) {
+fn write_commented_line(text: &mut String, row: &TomlLine, file_names: &FileNames) {
     let line = format!("{} = {}", row.key, toml_value_with_unit(row));
     let origin = match &row.origin {
         Origin::Taken(location) => format!("read {}", location.format(file_names)),
@@ -70,7 +70,7 @@ fn toml_value_with_unit(row: &TomlLine) -> LineValue {
         Some(_) | None => return row.value.clone(),
     };
     match row.value.as_u32() {
-        Some(amount @ 1..MIN_CPU_OR_MEMORY_WRITTEN_WITHOUT_UNIT) => format!("{amount}{unit}").into(),
+        Some(amount @ 1..MIN_UNITLESS_REQUEST) => format!("{amount}{unit}").into(),
         Some(_) | None => row.value.clone(),
     }
 }

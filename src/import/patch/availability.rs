@@ -15,17 +15,17 @@ use crate::import::objects::selector::Selector;
 use crate::import::syntax::tree::YamlRef;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
-const UNHEALTHY_EVICTION_SINCE_K8S_MINOR: u16 = 27;
+const UNHEALTHY_EVICTION_MINOR: u16 = 27;
 /// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.
-const TOPOLOGY_SPREAD_SINCE_K8S_MINOR: u16 = 18;
+const TOPOLOGY_SPREAD_MINOR: u16 = 18;
 /// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
 /// Constraints.
-const NODE_TAINTS_POLICY_SINCE_K8S_MINOR: u16 = 26;
+const NODE_TAINTS_POLICY_MINOR: u16 = 26;
 /// The first minor version that enables `matchLabelKeys` in topology spread constraints by default. Source:
 /// kubernetes.io, Pod Topology Spread Constraints.
-const SPREAD_LABEL_KEYS_SINCE_K8S_MINOR: u16 = 27;
+const SPREAD_LABEL_KEYS_MINOR: u16 = 27;
 /// The first minor version that enables `matchLabelKeys` in pod affinity terms by default. Source: KEP-3633.
-const AFFINITY_LABEL_KEYS_SINCE_K8S_MINOR: u16 = 31;
+const AFFINITY_LABEL_KEYS_MINOR: u16 = 31;
 
 const PDB_PATCH_COMMENT: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
 const TAINTS_POLICY_PATCH_COMMENT: &str = "Does not count cordoned nodes, which would keep replacement pods Pending.";
@@ -107,7 +107,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             return Err(format!("A pod must not have two, so change {shared} or exclude these pods from it."));
         }
         check_template_patchable(app)?;
-        self.check_cluster_supports_fields(fields)?;
+        self.require_field_support(fields)?;
         if app.workload_kind == WorkloadKind::DaemonSet {
             return Err("A drain does not evict the pods of a DaemonSet.".to_owned());
         }
@@ -122,7 +122,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let name = names.find(is_free).unwrap_or_default();
         let mut spec = fields.iter().map(|(field, value)| CommentedMapEntry::new(field, value.to_yaml())).collect_vec();
         spec.iter_mut().take(1).for_each(|first| first.comment = PDB_PATCH_COMMENT.to_owned());
-        spec.push(CommentedMapEntry::new("selector", self.selector_for_only_this_workload(app)?));
+        spec.push(CommentedMapEntry::new("selector", self.exclusive_selector(app)?));
         let api =
             if self.oldest_version.at_least(1, POLICY_V1_SINCE_K8S_MINOR) { "policy/v1" } else { "policy/v1beta1" };
         let namespace = app.object.yaml.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
@@ -136,7 +136,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     pub(super) fn plan_pdb_update(&self, pdb: Object<'a>, fields: &FieldValues) -> PlanResult<'a> {
-        self.check_cluster_supports_fields(fields)?;
+        self.require_field_support(fields)?;
         let mut edits = Vec::new();
         for (field, value) in fields {
             let other = match *field {
@@ -154,11 +154,9 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     /// Fails if the cluster's Kubernetes version is too old to support one of `fields`.
-    fn check_cluster_supports_fields(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
-        let minors = [
-            ("unhealthyPodEvictionPolicy", UNHEALTHY_EVICTION_SINCE_K8S_MINOR),
-            ("nodeTaintsPolicy", NODE_TAINTS_POLICY_SINCE_K8S_MINOR),
-        ];
+    fn require_field_support(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
+        let minors =
+            [("unhealthyPodEvictionPolicy", UNHEALTHY_EVICTION_MINOR), ("nodeTaintsPolicy", NODE_TAINTS_POLICY_MINOR)];
         let mut needed = minors.into_iter().filter(|(name, _)| fields.iter().any(|(field, _)| field == name));
         needed.try_for_each(|(_, minor)| self.require_minor_version(minor))
     }
@@ -172,7 +170,7 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Adds a hard topology spread constraint, or tightens the one that the workload has for this topology.
     pub(super) fn plan_topology_spread(&self, app: &App<'a>, topology: SpreadTopology) -> PlanResult<'a> {
-        self.require_minor_version(TOPOLOGY_SPREAD_SINCE_K8S_MINOR)?;
+        self.require_minor_version(TOPOLOGY_SPREAD_MINOR)?;
         let (key, reason) = match topology {
             SpreadTopology::Hosts => {
                 (HOSTNAME_LABEL, "Spreads the replicas over nodes, so that one drain does not evict them all.")
@@ -186,11 +184,11 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedMapEntry::new("topologyKey", key),
             CommentedMapEntry::new("whenUnsatisfiable", "DoNotSchedule"),
         ];
-        let has_taints_policy = self.oldest_version.at_least(1, NODE_TAINTS_POLICY_SINCE_K8S_MINOR);
+        let has_taints_policy = self.oldest_version.at_least(1, NODE_TAINTS_POLICY_MINOR);
         if has_taints_policy {
             fields.push(CommentedMapEntry::new("nodeTaintsPolicy", "Honor").with_comment(TAINTS_POLICY_PATCH_COMMENT));
         }
-        let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_SINCE_K8S_MINOR);
+        let revisions = self.match_label_keys_entry(app, SPREAD_LABEL_KEYS_MINOR);
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
         let constraints = app.pod_spec.items_at("topologySpreadConstraints").enumerate();
         let same_key = constraints.filter(|(_, it)| it.text_at("topologyKey") == Some(key));
@@ -212,7 +210,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                 fields.into_iter().map(edit).collect_vec()
             }
             None => {
-                fields.push(CommentedMapEntry::new("labelSelector", self.selector_for_only_this_workload(app)?));
+                fields.push(CommentedMapEntry::new("labelSelector", self.exclusive_selector(app)?));
                 fields.extend(revisions);
                 vec![Edit::append_to_list(self.object_with_planned_edits(&app.object), path, Yaml::Map(fields), reason)]
             }
@@ -223,8 +221,8 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     /// Sets fields of all hard topology spread constraints.
-    pub(super) fn plan_spread_constraint_fields(&self, app: &App<'a>, fields: &FieldValues) -> PlanResult<'a> {
-        self.check_cluster_supports_fields(fields)?;
+    pub(super) fn plan_spread_fields(&self, app: &App<'a>, fields: &FieldValues) -> PlanResult<'a> {
+        self.require_field_support(fields)?;
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
         let list = path.find_value_in(self.object_with_planned_edits(&app.object));
         let constraints = list.into_iter().flat_map(YamlRef::list_items).enumerate();
@@ -249,9 +247,9 @@ impl<'a> PatchPlanner<'_, 'a> {
     pub(super) fn plan_host_anti_affinity(&self, app: &App<'a>) -> PlanResult<'a> {
         let mut term = vec![
             CommentedMapEntry::new("topologyKey", HOSTNAME_LABEL),
-            CommentedMapEntry::new("labelSelector", self.selector_for_only_this_workload(app)?),
+            CommentedMapEntry::new("labelSelector", self.exclusive_selector(app)?),
         ];
-        let revisions = self.match_label_keys_entry(app, AFFINITY_LABEL_KEYS_SINCE_K8S_MINOR);
+        let revisions = self.match_label_keys_entry(app, AFFINITY_LABEL_KEYS_MINOR);
         let note = (revisions.is_none() && revision_hash_label_key(app).is_some())
             .then_some("with this podAntiAffinity, a rolling update needs a spare node or maxUnavailable above 0.");
         term.extend(revisions.map(|it| it.with_comment("A rolling update needs no spare node.")));
@@ -269,7 +267,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         )
     }
 
-    pub(super) fn plan_do_not_disrupt_removal(&self, app: &App<'a>) -> PlannedEdits<'a> {
+    pub(super) fn plan_allow_disruption(&self, app: &App<'a>) -> PlannedEdits<'a> {
         let path =
             FieldPath::new("spec.template.metadata.annotations").with_key_appended("karpenter.sh/do-not-disrupt");
         let reason = "Karpenter does not replace a node that runs a pod with this annotation.";

@@ -10,18 +10,16 @@ use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
     AWS_READINESS_GATE_LABELS, AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, find_gke_backend_config,
 };
-use crate::import::apps::network::routes::collect_backend_service_names;
+use crate::import::apps::network::routes::collect_backend_names;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::Origin;
 use crate::import::output::tables::LineValue;
 
-const CONNECTION_DRAINING_PATCH_COMMENT: &str =
-    "Lets requests in flight finish when the load balancer removes a target.";
+const DRAINING_PATCH_COMMENT: &str = "Lets requests in flight finish when the load balancer removes a target.";
 const HEALTH_CHECK_PATCH_COMMENT: &str =
     "Changes how quickly the load balancer notices that a target has started or stopped.";
-const CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE: &str =
-    "The input has no field for that, so configure it at your cloud provider.";
+const CONFIGURE_AT_PROVIDER: &str = "The input has no field for that, so configure it at your cloud provider.";
 
 /// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
 #[derive(Clone, Copy)]
@@ -46,7 +44,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     ) -> PlanResult<'a> {
         let preset = subject.app.table.value("load_balancer.preset").and_then(LineValue::as_str).unwrap_or_default();
         match change {
-            BalancerChange::TrafficPolicy(policy) => return plan_external_traffic_policy(subject, policy),
+            BalancerChange::TrafficPolicy(policy) => return plan_traffic_policy(subject, policy),
             BalancerChange::ReadinessGate if matches!(preset, "nlb-ip" | "alb-ip") => {
                 return self.plan_readiness_gate(subject);
             }
@@ -71,9 +69,9 @@ impl<'a> PatchPlanner<'_, 'a> {
                 "google-http" => Some(self.plan_gke_backend_config(backend, change)?),
                 _ => None,
             };
-            plan.edits.extend(planned.ok_or(CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE)?.edits);
+            plan.edits.extend(planned.ok_or(CONFIGURE_AT_PROVIDER)?.edits);
         }
-        if plan.edits.is_empty() { Err(CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE.to_owned()) } else { Ok(plan) }
+        if plan.edits.is_empty() { Err(CONFIGURE_AT_PROVIDER.to_owned()) } else { Ok(plan) }
     }
 
     /// The workload's Services behind the load balancer that the scenario simulates.
@@ -93,7 +91,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             let mut names = BTreeSet::new();
             let creates_balancer = origin == Some(&Origin::Taken(ingress.yaml.location()));
             if creates_balancer && let Some(spec) = ingress.yaml.field("spec") {
-                collect_backend_service_names(spec, ingress.namespace, &mut names);
+                collect_backend_names(spec, ingress.namespace, &mut names);
             }
             let routed = services.clone().filter(|it| names.contains(&(it.object.namespace, it.object.name)));
             backends.extend(routed.map(|service| BalancerBackend { service: service.object, ingress: Some(*ingress) }));
@@ -139,13 +137,13 @@ impl<'a> PatchPlanner<'_, 'a> {
         let others = existing.unwrap_or_default().split(',').map(str::trim);
         let others = others.filter(|it| it.split_once('=').is_some_and(|(key, _)| key.trim() != name));
         let attributes = others.map(str::to_owned).chain([format!("{name}={value}")]).collect_vec();
-        Some(vec![Edit::set(path, attributes.join(","), CONNECTION_DRAINING_PATCH_COMMENT)])
+        Some(vec![Edit::set(path, attributes.join(","), DRAINING_PATCH_COMMENT)])
     }
 
     fn plan_gke_backend_config(&self, backend: BalancerBackend<'a>, change: &BalancerChange) -> PlanResult<'a> {
         let (field, value, reason) = match change {
             BalancerChange::DrainingTimeout(seconds) => {
-                ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, CONNECTION_DRAINING_PATCH_COMMENT)
+                ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, DRAINING_PATCH_COMMENT)
             }
             BalancerChange::HealthCheck { index, value } => {
                 (format!("healthCheck.{}", GKE_HEALTH_CHECK_FIELDS[*index]), *value, HEALTH_CHECK_PATCH_COMMENT)
@@ -154,7 +152,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             | BalancerChange::KeepUnhealthyConnections
             | BalancerChange::TrafficPolicy(_)
             | BalancerChange::ReadinessGate
-            | BalancerChange::PodTargets => return Err(CONFIGURE_LB_AT_CLOUD_PROVIDER_MESSAGE.to_owned()),
+            | BalancerChange::PodTargets => return Err(CONFIGURE_AT_PROVIDER.to_owned()),
         };
         let config = find_gke_backend_config(&backend.service, self.input.object_index).ok_or_else(|| {
             let service = backend.service.display_name();
@@ -193,7 +191,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 }
 
-fn plan_external_traffic_policy<'a>(subject: &WorkloadWithServices<'_, 'a>, policy: &str) -> PlanResult<'a> {
+fn plan_traffic_policy<'a>(subject: &WorkloadWithServices<'_, 'a>, policy: &str) -> PlanResult<'a> {
     let is_cluster = policy == "Cluster";
     let mut plan = PlannedEdits::default();
     for service in subject.services.iter().filter(|service| service.service_type() != "ClusterIP") {
@@ -218,7 +216,7 @@ fn plan_external_traffic_policy<'a>(subject: &WorkloadWithServices<'_, 'a>, poli
 
 fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
     let path = |name| annotation_path(AWS_LB_ANNOTATION_PREFIX, name);
-    let enable = Edit::set(path("connection-draining-enabled"), "true", CONNECTION_DRAINING_PATCH_COMMENT);
+    let enable = Edit::set(path("connection-draining-enabled"), "true", DRAINING_PATCH_COMMENT);
     match change {
         BalancerChange::DrainingTimeout(seconds) => {
             Some(vec![enable, Edit::set(path("connection-draining-timeout"), seconds.to_string(), "In seconds.")])

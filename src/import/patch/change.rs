@@ -208,7 +208,7 @@ impl BalancerChange {
     }
 
     fn manual_instruction_text(&self) -> String {
-        const HEALTH_CHECK_SETTING_NAMES_AND_UNITS: [(&str, &str); 4] =
+        const HEALTH_CHECK_LABELS: [(&str, &str); 4] =
             [("interval", " s"), ("timeout", " s"), ("unhealthy threshold", ""), ("healthy threshold", "")];
         match self {
             Self::TrafficPolicy(policy) => format!("set externalTrafficPolicy: {policy} on its Service"),
@@ -224,7 +224,7 @@ impl BalancerChange {
             Self::KeepUnhealthyConnections => "make its load balancer keep connections to unhealthy targets".to_owned(),
             Self::ReadinessGate => "enable the pod readiness gates of its load balancer".to_owned(),
             Self::HealthCheck { index, value } => {
-                let (name, unit) = HEALTH_CHECK_SETTING_NAMES_AND_UNITS[*index];
+                let (name, unit) = HEALTH_CHECK_LABELS[*index];
                 format!("set the health check {name} of its load balancer to {value}{unit}")
             }
             Self::PodTargets => "make its load balancer send requests to pods (target type `ip`)".to_owned(),

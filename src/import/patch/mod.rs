@@ -27,14 +27,14 @@ use super::objects::{FlattenedObjects, Object};
 use super::output::tables::ScenarioTable;
 use super::sources::files::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlValue};
-use super::{Options, import_with_objects_callback};
+use super::{Options, import_with};
 use crate::base::{Collect, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
 use planner::PatchPlanner;
 #[cfg(feature = "cli")]
-pub(crate) use selectors::is_label_stable_across_releases;
+pub(crate) use selectors::is_stable_label;
 
 pub(super) struct ImportedObjects<'r, 'a> {
     pub(super) objects: &'r [Object<'a>],
@@ -88,9 +88,9 @@ pub(crate) fn plan_patches(
     requests: &[SettingChangeRequest],
 ) -> Result<PlannedPatches, UnusableInput> {
     let mut draft = PlannedPatches::default();
-    import_with_objects_callback(files, options, &mut |input| {
+    import_with(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
-        let outcomes = planner.plan_patches_for_setting_changes(requests);
+        let outcomes = planner.plan_all(requests);
         draft = PlannedPatches {
             outcomes,
             helm: None,

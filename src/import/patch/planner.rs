@@ -113,7 +113,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
     }
 
     /// Plans a patch for each requested setting change, and returns the outcomes in the same order.
-    pub(super) fn plan_patches_for_setting_changes(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
+    pub(super) fn plan_all(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
         let mut subjects =
             self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect_vec();
         for service in self.input.services {
@@ -176,10 +176,10 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
             WorkloadChange::StartupProbe(timing) => self.plan_startup_probe(subject, timing),
             WorkloadChange::Spread(topology) => self.plan_topology_spread(app, *topology),
             WorkloadChange::HostAntiAffinity => self.plan_host_anti_affinity(app),
-            WorkloadChange::SpreadField(fields) => self.plan_spread_constraint_fields(app, fields),
+            WorkloadChange::SpreadField(fields) => self.plan_spread_fields(app, fields),
             WorkloadChange::NativeSidecar => self.plan_native_sidecar(app),
-            WorkloadChange::SidecarDrain(seconds) => self.plan_sidecar_drain_duration_patch(app, *seconds),
-            WorkloadChange::RemoveDoNotDisrupt => Ok(self.plan_do_not_disrupt_removal(app)),
+            WorkloadChange::SidecarDrain(seconds) => self.plan_sidecar_drain(app, *seconds),
+            WorkloadChange::RemoveDoNotDisrupt => Ok(self.plan_allow_disruption(app)),
             WorkloadChange::Balancer(change) => self.plan_load_balancer(subject, change),
         }
     }
@@ -203,7 +203,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
             planned
                 .edits
                 .retain(|(object, edit)| EditedObject::would_change(self.object_with_planned_edits(object), edit));
-            planned.edits.iter().try_for_each(|(object, _)| check_not_controller_managed(object))?;
+            planned.edits.iter().try_for_each(|(object, _)| require_unmanaged(object))?;
             Ok(planned)
         });
         let planned = match planned {
@@ -258,7 +258,7 @@ pub(super) fn check_template_patchable(app: &App<'_>) -> Result<(), ManualChange
 }
 
 /// Fails if a controller would revert a change to the object.
-fn check_not_controller_managed(object: &Object<'_>) -> Result<(), ManualChangeReason> {
+fn require_unmanaged(object: &Object<'_>) -> Result<(), ManualChangeReason> {
     if let Some((kind, name)) = object.owner_kind_and_name() {
         return Err(format!("An operator manages this {}, so make the change in {kind} {name}.", object.kind_name));
     }

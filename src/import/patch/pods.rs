@@ -20,7 +20,7 @@ use crate::world::spec::ContainerRole;
 const ENVOY_GATEWAY_SHUTDOWN_PATH: &str = "/shutdown/ready";
 
 /// The least time that a container gets to shut down after its preStop hook, in seconds; an estimate.
-const MIN_GRACE_AFTER_PRE_STOP_SECONDS: u64 = 5;
+const MIN_SHUTDOWN_SECONDS: u64 = 5;
 /// The first Kubernetes minor version that enables native sidecars by default. Source: KEP-753.
 const NATIVE_SIDECAR_SINCE_K8S_MINOR: u16 = 29;
 const LOOPBACK_NAMES: [&str; 4] = ["127.0.0.1", "localhost", "[::1]", "unix:"];
@@ -126,7 +126,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let hook = self.pre_stop_sleep_edits(container, seconds)?;
         let before = app.pod_spec.u64_at("terminationGracePeriodSeconds").unwrap_or(DEFAULT_GRACE_PERIOD_SECONDS);
         let inserted = Some(hook.inserted_sleep_seconds).filter(|inserted| *inserted > 0);
-        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + MIN_GRACE_AFTER_PRE_STOP_SECONDS);
+        let grace = inserted.map_or(0, |inserted| before + inserted).max(seconds + MIN_SHUTDOWN_SECONDS);
         let note = hook.needs_sleep_binary.then_some(
             "the preStop hook runs `sleep` in the container. Check that the image has it; distroless and scratch \
              images do not, and the hook then has no effect.",
@@ -224,7 +224,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                     "The manifests show no TCP port or health endpoint to probe. Probe only a port that it listens on.",
                 )?;
         let reason = format!("{READINESS_PROBE_PATCH_COMMENT} {caveat}");
-        let edit = Edit::set(path, probe_yaml_with_timing_fields(fields, timing), &reason);
+        let edit = Edit::set(path, probe_with_timing(fields, timing), &reason);
         Ok(PlannedEdits::for_object(object, [edit]).with_note_for_reviewer(note))
     }
 
@@ -244,7 +244,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             } else if let Some(liveness) = server.yaml.field("livenessProbe") {
                 let fields = copy_probe_handler(liveness, &["httpGet", "grpc", "tcpSocket", "exec"])
                     .ok_or("Copy the check of its livenessProbe, which may contain a credential.")?;
-                edits.push(Edit::set(path, probe_yaml_with_timing_fields(fields, timing), reason));
+                edits.push(Edit::set(path, probe_with_timing(fields, timing), reason));
             }
         }
         match edits.is_empty() {
@@ -254,7 +254,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     }
 
     fn mesh_proxy_annotations(&self, app: &App<'a>) -> Result<mesh::MeshProxyAnnotationNames, ManualChangeReason> {
-        mesh::mesh_proxy_annotation_names(app, self.input.object_index)
+        mesh::proxy_annotation_names(app, self.input.object_index)
             .ok_or_else(|| "No service mesh injects the proxy into these pods.".to_owned())
     }
 
@@ -266,7 +266,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             .with_note_for_reviewer(Some("check that your version of the mesh supports native sidecars.")))
     }
 
-    pub(super) fn plan_sidecar_drain_duration_patch(&self, app: &App<'a>, seconds: u64) -> PlanResult<'a> {
+    pub(super) fn plan_sidecar_drain(&self, app: &App<'a>, seconds: u64) -> PlanResult<'a> {
         let reason = "Keeps the proxy forwarding requests until the application has stopped serving.";
         let istio_config = pod_annotation_path(ISTIO_PROXY_CONFIG_ANNOTATION);
         let edit = match self.mesh_proxy_annotations(app)?.exit_delay {
@@ -282,7 +282,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             }
             None => Edit::set(istio_config, format!("terminationDrainDuration: {seconds}s"), reason),
         };
-        let edits = self.raise_grace_period(app, seconds + MIN_GRACE_AFTER_PRE_STOP_SECONDS).into_iter().chain([edit]);
+        let edits = self.raise_grace_period(app, seconds + MIN_SHUTDOWN_SECONDS).into_iter().chain([edit]);
         Ok(PlannedEdits::for_object(app.object, edits))
     }
 }
@@ -291,7 +291,7 @@ fn probe_timing_edits(probe: &FieldPath, timing: &FieldValues, reason: &str) -> 
     timing.iter().map(|(field, value)| Edit::set(probe.with_key_appended(field), value.to_yaml(), reason)).collect_vec()
 }
 
-fn probe_yaml_with_timing_fields(mut fields: Vec<CommentedMapEntry>, timing: &FieldValues) -> Yaml {
+fn probe_with_timing(mut fields: Vec<CommentedMapEntry>, timing: &FieldValues) -> Yaml {
     fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
     fields.extend(timing.iter().map(|(field, value)| CommentedMapEntry::new(field, value.to_yaml())));
     Yaml::Map(fields)

@@ -9,12 +9,12 @@ use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, labels_at};
 
 /// Substrings of label keys whose values are likely to change with each release or rollout; an estimate.
-const RELEASE_SPECIFIC_LABEL_KEY_SUBSTRINGS: [&str; 8] =
+const UNSTABLE_LABEL_KEYWORDS: [&str; 8] =
     ["version", "chart", "hash", "revision", "commit", "build", "-uid", "checksum"];
 
 /// Whether a pod label is likely to keep its value in the next release.
-pub(crate) fn is_label_stable_across_releases(key: &str) -> bool {
-    !RELEASE_SPECIFIC_LABEL_KEY_SUBSTRINGS.iter().any(|part| key.contains(part))
+pub(crate) fn is_stable_label(key: &str) -> bool {
+    !UNSTABLE_LABEL_KEYWORDS.iter().any(|part| key.contains(part))
 }
 
 struct SelectorBuilder<'a> {
@@ -27,8 +27,7 @@ impl<'a> SelectorBuilder<'a> {
     fn from_workload(app: &App<'a>) -> SelectorBuilder<'a> {
         let given = app.object.yaml.get("spec.selector").filter(|at| at.map_entries().next().is_some());
         let Some(at) = given else {
-            let labels =
-                app.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key)).copied().collect_vec();
+            let labels = app.labels.iter().filter(|(key, _)| is_stable_label(key)).copied().collect_vec();
             return SelectorBuilder { labels, expressions: Vec::new() };
         };
         let is_plain = at.field("matchLabels").or(at.field("matchExpressions")).is_none();
@@ -52,7 +51,7 @@ impl<'a> SelectorBuilder<'a> {
     /// Adds a requirement that matches pods with the labels `own_labels` but not those with `other_labels`. `None` if
     /// no stable label differs.
     fn exclude_other_pods(&mut self, own_labels: &Labels<'a>, other_labels: &Labels<'a>) -> Option<()> {
-        let stable = |label: &&(&str, &str)| is_label_stable_across_releases(label.0);
+        let stable = |label: &&(&str, &str)| is_stable_label(label.0);
         if let Some(label) = own_labels.iter().filter(stable).find(|label| !other_labels.contains(label)) {
             self.labels.push(*label);
             return Some(());
@@ -67,7 +66,7 @@ impl<'a> SelectorBuilder<'a> {
 impl<'a> PatchPlanner<'_, 'a> {
     /// Builds a label selector that matches only this workload's pods. `spec.selector` alone may also match a canary's
     /// or a Job's pods. A new PDB could then be their second one, and a pod with two PDBs cannot be evicted.
-    pub(super) fn selector_for_only_this_workload(&self, app: &App<'a>) -> Result<Yaml, ManualChangeReason> {
+    pub(super) fn exclusive_selector(&self, app: &App<'a>) -> Result<Yaml, ManualChangeReason> {
         let mut terms = SelectorBuilder::from_workload(app);
         let mut selector = terms.to_selector();
         if selector.is_empty() {

@@ -14,7 +14,7 @@ use crate::world::behaviour::preflight::PreflightRule::RemovedFeature;
 /// Source: kubernetes CHANGELOG-1.24.
 const DOCKERSHIM_REMOVED_IN: u16 = 24;
 /// Source: kubernetes `pkg/api/pod/warnings.go`.
-const SECCOMP_ANNOTATIONS_IGNORED_SINCE: u16 = 27;
+const SECCOMP_IGNORED_SINCE: u16 = 27;
 
 pub(super) fn check(templates: &[PodTemplate<'_, '_>], index: &ObjectIndex<'_>, from: Version) -> Vec<Problem> {
     let host_paths = templates.iter().flat_map(host_paths).collect_set();
@@ -99,9 +99,9 @@ fn seccomp_annotation(template: &PodTemplate<'_, '_>) -> Option<Problem> {
         .find(|(key, _)| key.contains("seccomp.security.alpha.kubernetes.io/"))?;
     let has_field =
         template.containers().chain([template.spec]).any(|it| it.get("securityContext.seccompProfile").is_some());
-    let text = format!("its seccomp annotation has no effect from Kubernetes 1.{SECCOMP_ANNOTATIONS_IGNORED_SINCE}");
+    let text = format!("its seccomp annotation has no effect from Kubernetes 1.{SECCOMP_IGNORED_SINCE}");
     let problem = Problem::of_pods(RemovedFeature, template, text, "set securityContext.seccompProfile");
-    (!has_field).then(|| Problem { since: Some(SECCOMP_ANNOTATIONS_IGNORED_SINCE), ..problem.about("seccomp") })
+    (!has_field).then(|| Problem { since: Some(SECCOMP_IGNORED_SINCE), ..problem.about("seccomp") })
 }
 
 /// The feature gate is alpha in 1.36. A live object that has the field shows that the gate is on.

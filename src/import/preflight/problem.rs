@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::config::printed::printed_string;
 use crate::import::objects::Object;
 use crate::import::output::UnsimulatedInputWithFileAndLine;
-use crate::import::output::gaps::replace_shell_special_chars;
+use crate::import::output::gaps::sanitize_id;
 use crate::import::syntax::file_names::FileNames;
 use crate::import::syntax::tree::Location;
 use crate::world::behaviour::preflight::PreflightRule;
@@ -75,7 +75,7 @@ impl Problems {
     pub(super) fn new(problems: Vec<Problem>, file_names: &FileNames) -> Problems {
         let mut toml = String::new();
         let write = |problem: Problem| {
-            let id = replace_shell_special_chars(&format!("{}:{}", problem.rule.id(), problem.subject));
+            let id = sanitize_id(&format!("{}:{}", problem.rule.id(), problem.subject));
             let location = problem.location.map(|at| at.format(file_names));
             let [since, before] = [problem.since, problem.before].map(|minor| Some(format!("1.{}", minor?)));
             toml.push_str("\n[[preflight]]\n");

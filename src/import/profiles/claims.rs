@@ -27,18 +27,16 @@ impl<'a> StorageSystemPvcs<'a> {
     ) -> StorageSystemPvcs<'a> {
         let mut claims = StorageSystemPvcs::default();
         for claim in index.all_of_kind("PersistentVolumeClaim") {
-            claims.count += u64::from(claims.record_pvc_if_provisioner_matches(claim.yaml, provisioner, index));
+            claims.count += u64::from(claims.try_record(claim.yaml, provisioner, index));
         }
         for (user, app) in apps.iter().enumerate() {
             let claim = |name: &str| index.get("PersistentVolumeClaim", app.object.namespace, name);
             let names = app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName"));
-            let mut is_user = names
-                .filter_map(claim)
-                .any(|claim| claims.record_pvc_if_provisioner_matches(claim.yaml, provisioner, index));
+            let mut is_user = names.filter_map(claim).any(|claim| claims.try_record(claim.yaml, provisioner, index));
             for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
                 let first = format!("{}-{}-0", template.text_at("metadata.name").unwrap_or_default(), app.object.name);
                 let created = claim(&first).map(|claim| claim.yaml);
-                if claims.record_pvc_if_provisioner_matches(created.unwrap_or(template), provisioner, index) {
+                if claims.try_record(created.unwrap_or(template), provisioner, index) {
                     claims.count += if created.is_some() { 0 } else { u64::from(app.replicas.value) };
                     is_user = true;
                 }
@@ -51,12 +49,7 @@ impl<'a> StorageSystemPvcs<'a> {
     /// Returns whether the PVC `claim` uses the provisioner `source`, and if so records its StorageClass. Also true if
     /// the PVC names no class and the default class is not in the input, because a storage system usually installs the
     /// default class.
-    fn record_pvc_if_provisioner_matches(
-        &mut self,
-        claim: YamlRef<'_>,
-        source: &StorageProvisioner,
-        index: &ObjectIndex<'a>,
-    ) -> bool {
+    fn try_record(&mut self, claim: YamlRef<'_>, source: &StorageProvisioner, index: &ObjectIndex<'a>) -> bool {
         let (name, class) = storage_class_of(claim, index);
         let is_provided = match class {
             Some(class) => class.yaml.text_at("provisioner") == Some(&source.provisioner),

@@ -11,7 +11,7 @@ use crate::config::{Item, Reader};
 use crate::import::apps::App;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::{Location, YamlRef};
-use crate::import::syntax::versions::{parse_version_with_optional_patch, version_from_image_tag};
+use crate::import::syntax::versions::{parse_partial_version, version_from_image_tag};
 
 /// The variables of every expression: the metadata of the pods and of their Namespace, and the proxy's container.
 const VARIABLES: [&str; 3] = ["pod", "namespace", "container"];
@@ -201,7 +201,7 @@ fn parse_duration(text: &str) -> Option<Span> {
 }
 
 fn parse_mesh_version(text: &str) -> Option<Version> {
-    let plain = || parse_version_with_optional_patch(text).filter(|_| !text.contains('/'));
+    let plain = || parse_partial_version(text).filter(|_| !text.contains('/'));
     version_from_image_tag(text).or_else(|| plain().map(|(version, _)| version))
 }
 

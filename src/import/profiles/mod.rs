@@ -185,11 +185,11 @@ impl ProductProfiles {
 pub(super) fn parse_profile_text(name: &str, text: &str) -> Result<ProductProfile, UnusableInput> {
     let mut sources = Sources::new();
     let id = sources.add(name, text);
-    parse_and_validate_profile(&sources, Some(id), &Diagnostics::new())
+    parse_profile(&sources, Some(id), &Diagnostics::new())
 }
 
 /// Parses and validates the profile in the file `id`, which is `None` if the file could not be read.
-pub(super) fn parse_and_validate_profile(
+pub(super) fn parse_profile(
     sources: &Sources,
     id: Option<SourceId>,
     problems: &Diagnostics,

@@ -158,7 +158,7 @@ pub(crate) enum GatewayDataPlaneKind {
 }
 
 /// The boolean keys of a scenario's `l2_announcement`.
-const L2_ANNOUNCEMENT_BOOLEAN_TOML_KEYS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
+const L2_BOOLEAN_KEYS: [&str; 3] = ["follows_endpoints", "waits_for_network", "honors_exclude_label"];
 
 pub(super) fn read_optional_string(reader: &mut Reader<'_>, key: &'static str) -> Option<String> {
     reader.optional(key).string().map(str::to_owned)
@@ -239,7 +239,7 @@ impl L2Announcer {
         };
         let since = |reader: &mut Reader<'_>| {
             let version = |key: &'static str| Some((key.to_owned(), reader.optional(key).version()?));
-            L2_ANNOUNCEMENT_BOOLEAN_TOML_KEYS.into_iter().filter_map(version).collect_vec()
+            L2_BOOLEAN_KEYS.into_iter().filter_map(version).collect_vec()
         };
         let preset = reader.required("preset").choice(&[("metallb", "metallb"), ("cilium", "cilium")]);
         L2Announcer {
@@ -330,11 +330,7 @@ impl ProductProfile {
     }
 
     /// Returns the first of `apps` that this profile recognizes as having the network role `role`, such as DNS cache.
-    pub(crate) fn find_workload_with_network_role<'r, 'a>(
-        &self,
-        apps: &'r [App<'a>],
-        role: NetworkRole,
-    ) -> Option<&'r App<'a>> {
+    pub(crate) fn find_by_network_role<'r, 'a>(&self, apps: &'r [App<'a>], role: NetworkRole) -> Option<&'r App<'a>> {
         apps.iter().find(|app| self.has_network_rule_for(app, |rule| rule.role == Some(role)))
     }
 }

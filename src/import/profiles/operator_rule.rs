@@ -12,9 +12,9 @@ use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPL
 
 /// The variables that every `$(...)` expression in a `[[workload]]` table of a profile file may use. The table's
 /// `lookup` can define more.
-const PREDEFINED_EXPRESSION_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
+const PREDEFINED_VARIABLES: [&str; 4] = ["instance", "pod", "config", "classes"];
 /// Keys of a profile's `[[workload]]` table that are valid only with a `replication` or `evictions` table.
-const KEYS_REQUIRING_REPLICATION_OR_EVICTIONS: [&str; 16] = [
+const DEPENDENT_KEYS: [&str; 16] = [
     "group_by",
     "min_members",
     "members",
@@ -126,13 +126,13 @@ impl ReplicationAndOperatorRule {
     pub(super) fn parse(reader: &mut Reader<'_>) -> Option<ReplicationAndOperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
         if !replicates && !evicts {
-            let items = KEYS_REQUIRING_REPLICATION_OR_EVICTIONS.map(|key| reader.optional(key));
+            let items = DEPENDENT_KEYS.map(|key| reader.optional(key));
             for item in items.iter().filter(|item| item.is_given()) {
                 item.error(code::MISSING, format!("`{}` needs a `replication` or `evictions` table", item.path()));
             }
             return None;
         }
-        let mut names = PREDEFINED_EXPRESSION_VARIABLES.to_vec();
+        let mut names = PREDEFINED_VARIABLES.to_vec();
         let resource = ObjectQuery::parse(&reader.optional("resource"), &names);
         let lookups = NamedObjectQueries::parse(&reader.optional("lookup"), &mut names);
         let counts = reader.optional("count").entries();
@@ -274,7 +274,7 @@ fn parse_assignments(
         assignments
             .extend(value.map(|value| ScenarioKeyAssignment { key: format!("{}.{}", entry.name, setting.key), value }));
     }
-    SettingValues::read_given_keys_and_default_the_rest(entry, &literals, &mut table);
+    SettingValues::read_subset(entry, &literals, &mut table);
     table.finish();
     assignments
 }

@@ -22,7 +22,7 @@ use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, toml_array};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
-use crate::world::spec::MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT;
+use crate::world::spec::MAX_STORAGE_COUNT;
 
 /// The workloads that form one installation of known software, such as a database cluster, and the `[[workload]]` table
 /// that matched them.
@@ -64,7 +64,7 @@ struct InstallationDetectionInput<'c, 'a> {
 impl ProductProfiles {
     /// Groups the workloads into installations of known software, such as one database cluster. A workload is
     /// identified by the first profile rule that matches it and has `replication` or `evictions` settings.
-    fn group_workloads_into_installations(&self, apps: &[App<'_>]) -> Vec<SoftwareInstallation<'_>> {
+    fn group_workloads(&self, apps: &[App<'_>]) -> Vec<SoftwareInstallation<'_>> {
         let mut all: Vec<SoftwareInstallation<'_>> = Vec::new();
         let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
         for (index, app) in apps.iter().enumerate() {
@@ -90,7 +90,7 @@ impl ProductProfiles {
 
     /// Finds the installations of known software, such as databases and operators, among the workloads.
     /// `format_location` formats a location as `FILE:LINE`.
-    pub(crate) fn detect_software_installations<'p, 'a>(
+    pub(crate) fn detect_installations<'p, 'a>(
         &'p self,
         objects: &[Object<'a>],
         apps: &[App<'a>],
@@ -100,13 +100,13 @@ impl ProductProfiles {
         let context =
             InstallationDetectionInput { apps, index, services: ServicesByLabel::new(objects), format_location };
         let mut products = DetectedInstallations::default();
-        for mut installation in self.group_workloads_into_installations(apps) {
+        for mut installation in self.group_workloads(apps) {
             // Move a workload that holds data to the front, because the first workload gets the replication settings.
             let members = installation.workloads_with_labels(installation.rule.members.as_ref(), apps);
             let first = installation.workload_indices.iter().position(|index| members.contains(index));
             installation.workload_indices.swap(0, first.unwrap_or(0));
-            if installation.has_min_pods_and_leader_service(&context) {
-                products.add_installation_with_settings(installation, &context);
+            if installation.meets_requirements(&context) {
+                products.add_installation(installation, &context);
             }
         }
         products
@@ -122,14 +122,13 @@ impl SoftwareInstallation<'_> {
     }
 
     /// Whether the installation has the rule's `min_members`, and a leader Service if the rule needs one.
-    fn has_min_pods_and_leader_service(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
+    fn meets_requirements(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
         let pods =
             |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
         let InstallationDetectionInput { services, apps: all_apps, .. } = context;
-        let has_leader_service = |app: &App<'_>| {
-            !services.services_selecting_leader_or_follower(&self.rule.leader_labels, app, all_apps).is_empty()
-        };
+        let has_leader_service =
+            |app: &App<'_>| !services.selecting_role(&self.rule.leader_labels, app, all_apps).is_empty();
         apps().map(pods).fold(0, u32::saturating_add) >= self.rule.min_members
             && (!self.rule.needs_leader_service || apps().any(has_leader_service))
     }
@@ -158,7 +157,7 @@ impl SoftwareInstallation<'_> {
 
     /// For software that consists of several workloads, records which of the others also hold data (`replication.with`)
     /// and which vote in the quorum (`replication.voters`).
-    fn record_data_and_voting_workloads(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
+    fn record_members(&self, settings: &mut InstallationSettings, apps: &[App<'_>]) {
         let (first, location) = (self.workload_indices[0], apps[self.workload_indices[0]].object.yaml.location());
         let members = self.workloads_with_labels(self.rule.members.as_ref(), apps);
         let with = members.iter().copied().filter(|index| *index != first).collect_vec();
@@ -191,7 +190,7 @@ fn workload_names_as_toml<'i>(indexes: impl IntoIterator<Item = &'i usize>, apps
 }
 
 impl<'p, 'a> DetectedInstallations<'p, 'a> {
-    fn add_installation_with_settings(
+    fn add_installation(
         &mut self,
         installation: SoftwareInstallation<'p>,
         context: &InstallationDetectionInput<'_, 'a>,
@@ -203,21 +202,20 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         let mut scope = installation.expression_variables(&claims, context);
         let resource = self.bind_custom_resource(&installation, &mut scope, context);
         rule.lookups.bind_results_as_variables(&mut scope, context.index, Some(object.namespace));
-        let mut settings =
-            InstallationSettings::from_applicable_rule_settings(installation.profile, rule, &scope, &object);
+        let mut settings = InstallationSettings::from_rule(installation.profile, rule, &scope, &object);
         if let Some(resource) = resource.filter(|_| settings.setting_value("operator.resource").is_none()) {
             settings.set_from_input("operator.resource", &resource, object.yaml.location());
         }
         if let Some(location) = claims.example_location.filter(|_| workload_kind == WorkloadKind::DaemonSet) {
-            let volumes = claims.count.clamp(1, MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT);
+            let volumes = claims.count.clamp(1, MAX_STORAGE_COUNT);
             settings.set_from_input("replication.volumes", volumes, location);
             let users = workload_names_as_toml(&claims.mounting_workloads, apps);
             settings.set_from_input("replication.used_by", users, location);
         }
         if rule.is_replicated {
-            installation.record_data_and_voting_workloads(&mut settings, apps);
-            self.record_leader_follower_services(&installation, &mut settings, context);
-            self.record_operator_managed_pdbs(&installation, &mut settings, &scope, context);
+            installation.record_members(&mut settings, apps);
+            self.record_role_services(&installation, &mut settings, context);
+            self.record_operator_pdbs(&installation, &mut settings, &scope, context);
         }
         self.products.push(SoftwareInstallationWithSettings { installation, settings });
     }
@@ -251,7 +249,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
 
     /// Records the Services that select pods by a leader or follower label. If a workload has both kinds of Service,
     /// requests are simulated only to the leader.
-    fn record_leader_follower_services(
+    fn record_role_services(
         &mut self,
         installation: &SoftwareInstallation<'_>,
         settings: &mut InstallationSettings,
@@ -260,7 +258,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         let (rule, apps) = (installation.rule, context.apps);
         for (labels, role) in [(&rule.leader_labels, "leader"), (&rule.follower_labels, "followers")] {
             for index in &installation.workload_indices {
-                for service in context.services.services_selecting_leader_or_follower(labels, &apps[*index], apps) {
+                for service in context.services.selecting_role(labels, &apps[*index], apps) {
                     self.workloads_by_role_service.entry(service.identity()).or_default().insert(*index);
                     if settings.setting_value("replication.service").is_none() && settings.has_leader() {
                         settings.set_from_input("replication.service", role, service.yaml.location());
@@ -272,7 +270,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
 
     /// Records the PodDisruptionBudgets that the installation's operator manages. The `operator.pdb` setting is
     /// simulated in their place. If the input has no such PDB, the operator is treated as managing none.
-    fn record_operator_managed_pdbs(
+    fn record_operator_pdbs(
         &mut self,
         installation: &SoftwareInstallation<'_>,
         settings: &mut InstallationSettings,
@@ -288,7 +286,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         let names = patterns.map(|it| GlobPattern::new(&it)).collect_vec();
         let is_own = |pdb: &Object<'_>| {
             names.iter().any(|name| name.fits(pdb.name))
-                && indices.iter().any(|index| rule.pdb_selects_ignoring_leader_labels(pdb, &context.apps[*index]))
+                && indices.iter().any(|index| rule.pdb_selects_any_role(pdb, &context.apps[*index]))
         };
         let own = context.index.all_of_kind("PodDisruptionBudget").filter(is_own).collect_vec();
         if own.is_empty() {
@@ -298,7 +296,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
     }
 
     /// The PodDisruptionBudgets among `objects` whose limits stay as they are during a drain.
-    pub(crate) fn pdbs_not_managed_by_operator(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
+    pub(crate) fn unmanaged_pdbs(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
         let is_plain =
             |object: &&Object<'a>| object.kind == Kind::Pdb && !self.operator_pdbs.contains(&object.identity());
         objects.iter().filter(is_plain).copied().collect_vec()
@@ -327,7 +325,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                 let has_bare_pods = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::StatefulSet;
                 if has_bare_pods && !app.table.has_key("pod_management") {
                     let reason = "an operator replaces each pod on its own";
-                    app.table.add_line_with_assumed_value("pod_management", "Parallel", reason);
+                    app.table.add_assumed("pod_management", "Parallel", reason);
                 }
             }
         }
@@ -355,7 +353,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
     /// Adds the `evictions` settings of each recognized eviction webhook to its table in `webhooks`, and removes the
     /// "not simulated" report for that webhook from `cluster`. If the webhook's server is in the input but its
     /// ValidatingWebhookConfiguration is not, reports that instead.
-    pub(crate) fn add_eviction_webhook_settings(
+    pub(crate) fn configure_webhooks(
         &self,
         webhooks: &mut [ScenarioTable],
         apps: &mut [App<'_>],
@@ -391,7 +389,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                     }
                 }
                 table.add_from_input("evictions.of", list.clone(), server.object.yaml.location());
-                table.lines.extend(settings.eviction_webhook_toml_lines());
+                table.lines.extend(settings.webhook_lines());
             }
         }
     }

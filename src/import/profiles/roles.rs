@@ -25,7 +25,7 @@ impl<'a> ServicesByLabel<'a> {
 
     /// Returns the Services that would select a pod of `app` once it gets one of the leader or follower `labels` at run
     /// time. Ignores labels that the pod template sets, and Services that already select some workload's pod template.
-    pub(super) fn services_selecting_leader_or_follower(
+    pub(super) fn selecting_role(
         &self,
         labels: &[LeaderOrFollowerLabel],
         app: &App<'a>,
@@ -54,7 +54,7 @@ impl<'a> ServicesByLabel<'a> {
 
 impl ReplicationAndOperatorRule {
     /// Whether a PodDisruptionBudget selects pods of `app` when leader and follower labels in its selector are ignored.
-    pub(super) fn pdb_selects_ignoring_leader_labels(&self, pdb: &Object<'_>, app: &App<'_>) -> bool {
+    pub(super) fn pdb_selects_any_role(&self, pdb: &Object<'_>, app: &App<'_>) -> bool {
         let is_role = |key: &str| self.leader_labels.iter().chain(&self.follower_labels).any(|label| label.key == key);
         let selector = pdb.yaml.get("spec.selector").map(|at| Selector::from_label_selector(at).without_keys(is_role));
         selector.is_some_and(|selector| app.pods_matching_selector(pdb.namespace, &selector) != SelectedPodCount::None)

@@ -13,7 +13,7 @@ use crate::world::spec::REPLICATION_SETTINGS_SCHEMA;
 
 /// Prefixes of the operator settings that are copied to every workload of an installation, such as a database cluster.
 /// Other settings are written only to its main workload.
-const KEY_PREFIXES_COPIED_TO_SIBLING_WORKLOADS: [&str; 2] = ["operator.resource", "operator.fields."];
+const SHARED_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
 
 /// The scenario settings (`replication`, `operator` and `evictions`) for one installation of known software, such as a
 /// database cluster, and reports of its features that are not simulated.
@@ -26,7 +26,7 @@ pub(super) struct InstallationSettings {
 impl InstallationSettings {
     /// Collects the scenario settings from `rule`, skipping those whose conditions evaluate to false in `scope`.
     /// `workload` is the main workload of the software, such as a database's StatefulSet.
-    pub(super) fn from_applicable_rule_settings(
+    pub(super) fn from_rule(
         profile: &ProductProfile,
         rule: &ReplicationAndOperatorRule,
         scope: &ExprVariables<'_>,
@@ -43,8 +43,8 @@ impl InstallationSettings {
                     LiteralOrComputedValue::Literal(value) => settings.set_setting(key, value.clone(), origin),
                     LiteralOrComputedValue::Computed(entry, setting, template) => {
                         let Some(found) = template.evaluate(scope) else { continue };
-                        let Some(value) = setting_value_as_toml_if_valid(entry, setting, &found) else {
-                            let gap = report_invalid_computed_setting(key, &found, profile, workload);
+                        let Some(value) = to_setting_value(entry, setting, &found) else {
+                            let gap = invalid_setting_gap(key, &found, profile, workload);
                             settings.unsimulated_inputs.push(gap);
                             continue;
                         };
@@ -58,14 +58,14 @@ impl InstallationSettings {
             }));
         }
         if rule.is_replicated {
-            settings.add_default_replication_timings(&assumed);
+            settings.add_default_timings(&assumed);
         }
         settings
     }
 
     /// Sets each unset replication timing, such as the failover time, to its default. Only values that are written to
     /// the scenario are listed as guesses, and then simulated again with more pessimistic values.
-    fn add_default_replication_timings(&mut self, origin: &Origin) {
+    fn add_default_timings(&mut self, origin: &Origin) {
         let switches =
             self.setting_value("replication.switchover").is_some_and(|value| value.as_str() != Some("never"));
         let used = [("catch_up", true), ("failover_time", self.has_leader()), ("switchover_time", switches)];
@@ -110,23 +110,18 @@ impl InstallationSettings {
     /// The lines to add to a workload's `[app.NAME]` table. If an installation has several workloads, only the main one
     /// gets all `replication` and `operator` keys.
     pub(super) fn workload_toml_lines(&self, is_main_workload: bool) -> impl Iterator<Item = TomlLine> {
-        let prefixes =
-            if is_main_workload { ["replication.", "operator."] } else { KEY_PREFIXES_COPIED_TO_SIBLING_WORKLOADS };
+        let prefixes = if is_main_workload { ["replication.", "operator."] } else { SHARED_KEY_PREFIXES };
         prefixes.into_iter().flat_map(|prefix| self.lines_with_key_prefix(prefix))
     }
 
     /// Returns the `evictions.*` TOML lines to add to the scenario's `[[webhook]]` table.
-    pub(super) fn eviction_webhook_toml_lines(&self) -> impl Iterator<Item = TomlLine> {
+    pub(super) fn webhook_lines(&self) -> impl Iterator<Item = TomlLine> {
         self.lines_with_key_prefix("evictions.")
     }
 }
 
 /// Converts a value read from the manifests. `None` if it is not valid for `setting`.
-fn setting_value_as_toml_if_valid(
-    entry: &'static CatalogEntry,
-    setting: &Setting,
-    input_value: &ExprValue<'_>,
-) -> Option<Value> {
+fn to_setting_value(entry: &'static CatalogEntry, setting: &Setting, input_value: &ExprValue<'_>) -> Option<Value> {
     let text = input_value.text()?.trim();
     let value = match setting.kind {
         SettingKind::Count { .. } => i64::try_from(text.parse::<u64>().ok()?).ok()?.into(),
@@ -135,12 +130,12 @@ fn setting_value_as_toml_if_valid(
     };
     let (table, problems) = (Table::of([(setting.key, value.clone())]), Diagnostics::new());
     let mut reader = Reader::new(&table, &problems);
-    SettingValues::read_given_keys_and_default_the_rest(entry, &[setting.key], &mut reader);
+    SettingValues::read_subset(entry, &[setting.key], &mut reader);
     reader.finish();
     (!problems.has_errors()).then_some(value)
 }
 
-fn report_invalid_computed_setting(
+fn invalid_setting_gap(
     key: &str,
     found: &ExprValue<'_>,
     profile: &ProductProfile,

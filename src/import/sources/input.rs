@@ -15,9 +15,9 @@ use crate::config::{Diagnostics, Sources};
 use crate::import::facts::discovery::{self, Discovered};
 use crate::import::facts::parse::parse_facts_file;
 use crate::import::message::{Message, UnusableInput, code};
-use crate::import::profiles::{parse_and_validate_profile, parse_profile_text};
+use crate::import::profiles::{parse_profile, parse_profile_text};
 use crate::import::syntax::pattern::GlobPattern;
-use crate::import::syntax::versions::{DEFAULT_START_VERSION, parse_version_with_optional_patch};
+use crate::import::syntax::versions::{DEFAULT_START_VERSION, parse_partial_version};
 
 /// The sources that an import reads its objects from.
 #[derive(Clone, Debug, Default)]
@@ -68,7 +68,7 @@ impl Input {
                 None => plain.push(path.clone()),
             }
         }
-        let mut files = InputFiles::read_without_cross_file_checks(&plain, stdin, &self.exclude);
+        let mut files = InputFiles::read_unvalidated(&plain, stdin, &self.exclude);
         for (file, text) in &self.embedded {
             files.parse_file_contents(file.display().to_string(), text.as_bytes().to_vec(), false);
         }
@@ -91,7 +91,7 @@ impl Input {
         let files =
             self.profiles.iter().fold(files.run_cross_file_checks(), |files, path| read_profile_file(files, path));
         match facts.file {
-            Some(path) => add_user_supplied_values_file(files, &path, facts.covers_more),
+            Some(path) => add_facts_file(files, &path, facts.covers_more),
             None => files,
         }
     }
@@ -127,9 +127,9 @@ impl Input {
         let found = || discovery::discover(&self.paths, &files.nested_facts, &self.exclude).ok()?.file;
         // A pipe can be read only once.
         let path = self.facts.clone().or_else(found).filter(|path| path.is_file());
-        let read = |path: PathBuf| add_user_supplied_values_file(Ok(InputFiles::default()), &path, false).ok();
+        let read = |path: PathBuf| add_facts_file(Ok(InputFiles::default()), &path, false).ok();
         let stated = path.and_then(read).map(|files| files.facts.cluster).unwrap_or_default();
-        let asked = self.to.as_deref().and_then(parse_version_with_optional_patch).map(|(to, _)| to);
+        let asked = self.to.as_deref().and_then(parse_partial_version).map(|(to, _)| to);
         let before = |to: Version| Version::new(to.major, to.minor.saturating_sub(1), 0);
         let before_target = asked.or(stated.to.map(|to| to.value)).map_or(DEFAULT_START_VERSION, before);
         self.from.or(stated.from.map(|from| from.value)).unwrap_or(before_target)
@@ -194,7 +194,7 @@ impl InputFiles {
 }
 
 /// Reports the errors of the facts file together with those of the manifests.
-fn add_user_supplied_values_file(
+fn add_facts_file(
     files: Result<InputFiles, UnusableInput>,
     path: &Path,
     covers_more: bool,
@@ -218,7 +218,7 @@ fn add_user_supplied_values_file(
 fn read_profile_file(files: Result<InputFiles, UnusableInput>, path: &Path) -> Result<InputFiles, UnusableInput> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);
-    match (files, parse_and_validate_profile(&sources, id, &problems)) {
+    match (files, parse_profile(&sources, id, &problems)) {
         (Ok(mut files), Ok(profile)) => files.profiles.add_user_profile(profile).map(|()| files),
         (Err(unusable), Ok(_)) | (Ok(_), Err(unusable)) => Err(unusable),
         (Err(earlier), Err(own)) => Err(UnusableInput { messages: [earlier.messages, own.messages].concat() }),

@@ -16,7 +16,7 @@ pub(crate) const PATCH_KUSTOMIZATION_HEADER: &str = "# Add this folder to `compo
 /// The first line of the other YAML files that `advise --patch` writes for Helm.
 pub(crate) const ADVICE_HEADER: &str = "# Written by `rollproof advise --patch`.";
 /// The first line of the kustomization that `advise --patch` wrote in version 0.1.0.
-const LEGACY_GENERATED_KUSTOMIZATION_HEADER: &str = "# Name this folder under `components` of your kustomization.";
+const LEGACY_GENERATED_HEADER: &str = "# Name this folder under `components` of your kustomization.";
 
 /// The file names that kustomize looks for in a directory.
 pub(crate) const KUSTOMIZATION_FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -60,7 +60,7 @@ impl Kustomization {
         };
         let is_neutral = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "resources");
         let line = document.node.line;
-        let generated_headers = [PATCH_KUSTOMIZATION_HEADER, LEGACY_GENERATED_KUSTOMIZATION_HEADER];
+        let generated_headers = [PATCH_KUSTOMIZATION_HEADER, LEGACY_GENERATED_HEADER];
         Some(Kustomization {
             file,
             resources: paths(&KUSTOMIZE_RESOURCE_LIST_FIELDS),

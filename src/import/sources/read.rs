@@ -29,7 +29,7 @@ pub const MAX_FILES: usize = MAX_ENTRIES;
 const STDIN_SNIFF_BYTES: usize = 4 << 20;
 const NO_OBJECTS: &str = "the file contains no Kubernetes objects";
 const STDIN_NAME: &str = "<stdin>";
-const SKIP_REASON_FOR_GENERATED_PATCH_FILES: &str = "written by `rollproof advise --patch`";
+const GENERATED_PATCH_REASON: &str = "written by `rollproof advise --patch`";
 
 impl InputFiles {
     /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
@@ -38,16 +38,12 @@ impl InputFiles {
     /// # Errors
     /// Lists every file that is unreadable or damaged.
     pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<InputFiles, UnusableInput> {
-        Self::read_without_cross_file_checks(paths, stdin, &[]).run_cross_file_checks()
+        Self::read_unvalidated(paths, stdin, &[]).run_cross_file_checks()
     }
 
     /// Like [`InputFiles::read`], but skips paths that match `exclude` and does not validate. Call
     /// [`InputFiles::run_cross_file_checks`] after adding any other input.
-    pub(crate) fn read_without_cross_file_checks(
-        paths: &[PathBuf],
-        stdin: &mut dyn Read,
-        exclude: &[GlobPattern],
-    ) -> Self {
+    pub(crate) fn read_unvalidated(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[GlobPattern]) -> Self {
         let mut files = Self::default();
         let mut asked = BTreeSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
@@ -84,7 +80,7 @@ impl InputFiles {
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
             let objects = FlattenedObjects::from_documents(documents);
-            errors.extend(damaged_objects::check_api_version_kind_and_name(&objects, &self));
+            errors.extend(damaged_objects::check_headers(&objects, &self));
         }
         self.messages.extend(errors);
         if self.documents.is_empty() {
@@ -125,7 +121,7 @@ impl InputFiles {
         let advice = self.file_names.iter().zip(&roles).filter(|(_, role)| **role == KustomizeRole::WrittenByAdvise);
         self.skipped.extend(advice.map(|(name, _)| SkippedFile {
             name: name.clone(),
-            reason: SKIP_REASON_FOR_GENERATED_PATCH_FILES,
+            reason: GENERATED_PATCH_REASON,
             is_noteworthy: false,
         }));
         self.kustomize_roles = roles;
@@ -169,7 +165,7 @@ impl InputFiles {
         let name = folder.display().to_string();
         let entries = match walk_directory(folder, exclude) {
             Ok(entries) => entries,
-            Err(error) => return self.report_directory_limit_exceeded(&name, &error),
+            Err(error) => return self.report_walk_limit(&name, &error),
         };
         let size = |entry: &WalkEntry| if let WalkEntry::File(_, size) = entry { *size } else { 0 };
         if entries.iter().map(size).fold(self.total_bytes, u64::saturating_add) > MAX_BYTES {
@@ -180,9 +176,7 @@ impl InputFiles {
             match entry {
                 WalkEntry::File(path, _) => self.read_file(path, false),
                 WalkEntry::Facts(path) => self.nested_facts.push(path.clone()),
-                WalkEntry::HelmChart(path) => {
-                    self.messages.push(unrendered::unrendered_helm_chart_warning(&place(path)))
-                }
+                WalkEntry::HelmChart(path) => self.messages.push(unrendered::helm_chart_warning(&place(path))),
                 WalkEntry::UnreadablePath { path, error, is_manifest } => {
                     let text = format!("cannot read this path or the target of this symbolic link: {error}");
                     let message = Message::warning(config_code::UNREADABLE, place(path), text)
@@ -208,7 +202,7 @@ impl InputFiles {
         }
     }
 
-    fn report_directory_limit_exceeded(&mut self, name: &str, error: &DirWalkLimitError) {
+    fn report_walk_limit(&mut self, name: &str, error: &DirWalkLimitError) {
         let help = "pass only the directory that contains the manifests, or pass the files directly";
         match error {
             DirWalkLimitError::TooManyEntries => {
@@ -283,7 +277,7 @@ impl InputFiles {
             Err(error) => return self.messages.push(error),
         };
         if !named_by_user && text.starts_with(kustomize::ADVICE_HEADER) {
-            let reason = SKIP_REASON_FOR_GENERATED_PATCH_FILES;
+            let reason = GENERATED_PATCH_REASON;
             return self.skipped.push(SkippedFile { name, reason, is_noteworthy: false });
         }
         if terraform::is_terraform_file(&name, &text) {
@@ -300,7 +294,7 @@ impl InputFiles {
             }
             return;
         }
-        if !named_by_user && unrendered::has_template_file_extension(&name) {
+        if !named_by_user && unrendered::has_template_extension(&name) {
             return match looks_like_manifest(&text) {
                 true => self.messages.push(unrendered::template_file_warning(&name)),
                 false => self.skip_non_manifest(name),
@@ -309,7 +303,7 @@ impl InputFiles {
         let is_expected = || {
             let is_kustomization =
                 kustomize::KUSTOMIZATION_FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
-            named_by_user || is_kustomization || looks_like_manifest(&text) || parse::is_kubectl_table_or_error(&text)
+            named_by_user || is_kustomization || looks_like_manifest(&text) || parse::is_kubectl_text(&text)
         };
         match parse::parse_manifest_file(&name, &text) {
             Ok(parsed) if self.documents.len() + parsed.documents.len() > MAX_DOCUMENTS => {
@@ -317,7 +311,7 @@ impl InputFiles {
             }
             Ok(parsed) => self.add_documents(name, &text, parsed, named_by_user),
             Err(FileParseFailure::UnrenderedTemplate { location: place })
-                if is_expected() || unrendered::has_top_level_template_action(&text) =>
+                if is_expected() || unrendered::has_top_level_action(&text) =>
             {
                 self.messages.push(unrendered::go_template_warning(&place));
             }
@@ -334,7 +328,7 @@ impl InputFiles {
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
         for mut node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
             if internal_format::is_k8s_go_struct_dump(&node) {
-                node = internal_format::go_struct_dump_to_k8s_manifest(node);
+                node = internal_format::to_versioned(node);
             }
             if let Some(kustomization) = Kustomization::from_document(node.root(), &name, text) {
                 self.kustomizations.push(kustomization);

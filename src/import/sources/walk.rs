@@ -8,7 +8,7 @@ use super::terraform::has_terraform_extension;
 use crate::base::DynSort;
 use crate::import::facts::discovery::is_facts_file;
 use crate::import::syntax::pattern::GlobPattern;
-use crate::import::syntax::unrendered::has_template_file_extension;
+use crate::import::syntax::unrendered::has_template_extension;
 
 /// The maximum number of files and subdirectories below one directory. A large company's repository has tens of
 /// thousands; a home directory or a whole disk has more.
@@ -122,9 +122,7 @@ fn is_hidden(path: &Path) -> bool {
 }
 
 fn has_importable_file_name(path: &Path) -> bool {
-    has_manifest_file_name(path)
-        || has_terraform_extension(path)
-        || has_template_file_extension(&path.to_string_lossy())
+    has_manifest_file_name(path) || has_terraform_extension(path) || has_template_extension(&path.to_string_lossy())
 }
 
 fn has_manifest_file_name(path: &Path) -> bool {

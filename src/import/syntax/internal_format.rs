@@ -10,10 +10,10 @@ pub(crate) fn is_k8s_go_struct_dump(document: &YamlNode) -> bool {
 }
 
 /// Converts a tree from Kubernetes' internal format to the versioned API format.
-pub(crate) fn go_struct_dump_to_k8s_manifest(node: YamlNode) -> YamlNode {
+pub(crate) fn to_versioned(node: YamlNode) -> YamlNode {
     let value = match node.value {
         YamlValue::Scalar { text, quoted } => YamlValue::Scalar { text, quoted },
-        YamlValue::List(items) => YamlValue::List(items.into_iter().map(go_struct_dump_to_k8s_manifest).collect_vec()),
+        YamlValue::List(items) => YamlValue::List(items.into_iter().map(to_versioned).collect_vec()),
         YamlValue::Map(entries) => {
             let is_object = entries.iter().any(|(key, _)| &**key == "Spec");
             let (data, own): (Vec<_>, Vec<_>) =
@@ -21,13 +21,13 @@ pub(crate) fn go_struct_dump_to_k8s_manifest(node: YamlNode) -> YamlNode {
             let one = |(key, node): (Box<str>, YamlNode)| {
                 // Leave a map of labels unchanged, because its keys are user-defined and not Go field names.
                 let is_label_map = LABEL_MAP_FIELD_NAMES.contains(&&*key) && node.child("matchLabels").is_none();
-                (json_field_name(&key), if is_label_map { node } else { go_struct_dump_to_k8s_manifest(node) })
+                (json_field_name(&key), if is_label_map { node } else { to_versioned(node) })
             };
             let mut all = own.into_iter().map(one).collect_vec();
             if is_object {
                 all.insert(0, ("metadata".into(), YamlNode { line: node.line, value: YamlValue::Map(data) }));
             }
-            copy_host_network_to_pod_spec(&mut all);
+            copy_host_network(&mut all);
             YamlValue::Map(all)
         }
     };
@@ -67,7 +67,7 @@ fn json_field_name(key: &str) -> Box<str> {
 }
 
 /// Copies `hostNetwork` to the pod spec. The internal Pod type keeps it in `securityContext`.
-fn copy_host_network_to_pod_spec(entries: &mut Vec<(Box<str>, YamlNode)>) {
+fn copy_host_network(entries: &mut Vec<(Box<str>, YamlNode)>) {
     let context = entries.iter().find(|(key, _)| &**key == "securityContext").map(|(_, node)| node);
     if let Some(network) = context.and_then(|node| node.child("hostNetwork")).cloned() {
         entries.push(("hostNetwork".into(), network));
@@ -85,7 +85,7 @@ mod tests {
             "Template": {"labels": {"k8s-app": "x"}, "Spec": {"SecurityContext": {"HostNetwork": true}}}}}]}"#;
         let inner = parse_documents(text, 1, &mut Vec::new()).expect("the text is JSON").remove(0);
         assert!(is_k8s_go_struct_dump(&inner));
-        let node = go_struct_dump_to_k8s_manifest(inner);
+        let node = to_versioned(inner);
         let Some(YamlValue::List(items)) = node.child("items").map(|items| &items.value) else { panic!("{node:?}") };
         let at = |path: &str| path.split('/').try_fold(&items[0], YamlNode::child).and_then(YamlNode::text);
         assert_eq!(at("metadata/name"), Some("a"));

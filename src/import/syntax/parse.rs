@@ -1,6 +1,6 @@
 //! Parses the text of one file, and distinguishes a syntax error from an unrendered template.
 
-use super::segments::{FileSegment, blank_out_log_lines, split_yaml_and_json_segments};
+use super::segments::{FileSegment, blank_out_log_lines, split_segments};
 use super::sniff::looks_like_manifest;
 use super::tree::YamlNode;
 use super::yaml::{self, DuplicateKey, MAX_DOCUMENTS, MAX_WIDTH, YamlParseError};
@@ -32,7 +32,7 @@ pub(crate) enum FileParseFailure {
 
 /// Parses all YAML and JSON documents in `text`. `file_name` identifies the file in messages.
 pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedFile, FileParseFailure> {
-    let segments = split_yaml_and_json_segments(text);
+    let segments = split_segments(text);
     if segments.len() > MAX_DOCUMENTS {
         return Err(FileParseFailure::Invalid(too_many_documents_error(file_name)));
     }
@@ -43,7 +43,7 @@ pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
         ));
     }
     // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
-    if let Some(error) = segments.iter().find_map(|segment| find_git_conflict_or_kubectl_error(file_name, *segment)) {
+    if let Some(error) = segments.iter().find_map(|segment| find_stray_output(file_name, *segment)) {
         return Err(FileParseFailure::Invalid(error));
     }
     let mut parsed = ParsedFile::default();
@@ -62,12 +62,12 @@ pub(crate) fn too_many_documents_error(place: &str) -> Message {
 }
 
 /// Whether the text is a table or an error message from kubectl.
-pub(crate) fn is_kubectl_table_or_error(text: &str) -> bool {
+pub(crate) fn is_kubectl_text(text: &str) -> bool {
     unrendered::is_kubectl_table(text) || text.starts_with(KUBECTL_SERVER_ERROR_PREFIX)
 }
 
 /// Reports the first Git conflict marker or kubectl error in a segment of the file.
-fn find_git_conflict_or_kubectl_error(file_name: &str, segment: FileSegment<'_>) -> Option<Message> {
+fn find_stray_output(file_name: &str, segment: FileSegment<'_>) -> Option<Message> {
     let is_marker = |line: &str| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>") || line == "=======";
     let mut lines = segment.text.lines().zip(segment.first_line..);
     let (line, number) = lines.find(|(line, _)| is_marker(line) || line.starts_with(KUBECTL_SERVER_ERROR_PREFIX))?;
@@ -119,7 +119,7 @@ fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &Yaml
         }
         YamlParseError::TooManyDocuments { .. } => too_many_documents_error(&place),
         YamlParseError::UnrenderedTemplate { .. } | YamlParseError::Syntax { .. }
-            if unrendered::is_syntax_error_caused_by_template(text, line_start) =>
+            if unrendered::is_template_error(text, line_start) =>
         {
             return FileParseFailure::UnrenderedTemplate { location: place };
         }

@@ -21,7 +21,7 @@ pub(crate) struct CpuAndMemory<T = u32> {
 }
 
 /// Reads CPU and memory from a resource list such as `requests`. Each is `None` if it is missing or invalid.
-pub(crate) fn parse_millicores_and_mib(resource_list: Option<YamlRef<'_>>) -> CpuAndMemory<Option<u32>> {
+pub(crate) fn parse_resources(resource_list: Option<YamlRef<'_>>) -> CpuAndMemory<Option<u32>> {
     let amount = |name: &str, parse: fn(&str) -> Option<u32>| parse(resource_list?.field(name)?.text()?);
     CpuAndMemory { millicores: amount("cpu", parse_millicores), memory_mib: amount("memory", parse_mebibytes) }
 }

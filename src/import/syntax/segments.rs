@@ -14,13 +14,13 @@ pub(crate) struct FileSegment<'t> {
 
 /// The markers around each container's logs in `kubectl cluster-info dump`. Source: kubectl
 /// `pkg/cmd/clusterinfo/clusterinfo_dump.go`.
-const CONTAINER_LOG_START_END_MARKERS: (&str, &str) = ("==== START logs", "==== END logs");
+const CONTAINER_LOG_MARKERS: (&str, &str) = ("==== START logs", "==== END logs");
 
 /// The line after which `helm install --dry-run` prints the free-form notes of a chart.
 const HELM_NOTES_HEADING: &str = "NOTES:";
 
 /// Splits a text into YAML and JSON segments, and skips container logs and Helm notes.
-pub(crate) fn split_yaml_and_json_segments(text: &str) -> Vec<FileSegment<'_>> {
+pub(crate) fn split_segments(text: &str) -> Vec<FileSegment<'_>> {
     let mut cutter = SegmentSplitter { text, offset: 0, line: 1, segments: Vec::new() };
     while cutter.offset < text.len() {
         cutter.split_next_segment();
@@ -47,8 +47,8 @@ impl SegmentSplitter<'_> {
             self.skip_bytes(skipped);
         } else if is_helm_notes(rest) {
             self.skip_bytes(end_of_helm_notes(rest));
-        } else if rest.starts_with(CONTAINER_LOG_START_END_MARKERS.0) {
-            let end = rest.find(CONTAINER_LOG_START_END_MARKERS.1).map_or(rest.len(), |end| end_of_line(rest, end));
+        } else if rest.starts_with(CONTAINER_LOG_MARKERS.0) {
+            let end = rest.find(CONTAINER_LOG_MARKERS.1).map_or(rest.len(), |end| end_of_line(rest, end));
             self.skip_bytes(end);
         } else if rest.starts_with(['{', '[']) {
             self.take_segment(end_of_json(rest));
@@ -128,7 +128,7 @@ fn end_of_yaml(text: &str) -> usize {
     let (mut at, mut seen) = (0, [false; 2]);
     while at < text.len() {
         let rest = &text[at..];
-        let starts_logs = rest.starts_with(CONTAINER_LOG_START_END_MARKERS.0);
+        let starts_logs = rest.starts_with(CONTAINER_LOG_MARKERS.0);
         if at > 0 && (rest.starts_with('{') || starts_logs || is_helm_notes(rest)) {
             return at;
         }
@@ -176,24 +176,21 @@ mod tests {
     #[test]
     fn concatenated_json_values_are_split_and_container_logs_are_skipped() {
         let text = "{\n \"a\": \"}{\\\"\"\n}\n{}\n==== START logs for x ====\n{\"level\":\"info\"}\n==== END logs for x ====\n[1]\n";
-        let found: Vec<(&str, u32)> =
-            split_yaml_and_json_segments(text).iter().map(|piece| (piece.text, piece.first_line)).collect();
+        let found: Vec<(&str, u32)> = split_segments(text).iter().map(|piece| (piece.text, piece.first_line)).collect();
         assert_eq!(found, [("{\n \"a\": \"}{\\\"\"\n}", 1), ("{}", 4), ("[1]", 8)]);
     }
 
     #[test]
     fn yaml_segment_ends_at_a_line_that_starts_json() {
-        let found: Vec<&str> = split_yaml_and_json_segments("Warning: old\n{\"a\": 1}\na: {b: 1}\n---\nc: 2\n")
-            .iter()
-            .map(|piece| piece.text)
-            .collect();
+        let found: Vec<&str> =
+            split_segments("Warning: old\n{\"a\": 1}\na: {b: 1}\n---\nc: 2\n").iter().map(|piece| piece.text).collect();
         assert_eq!(found, ["Warning: old\n", "{\"a\": 1}", "a: {b: 1}\n---\nc: 2\n"]);
     }
 
     #[test]
     fn yaml_files_concatenated_without_a_separator_are_split() {
         let text = "apiVersion: v1\nkind: A\nkind: B\napiVersion: v1\n---\napiVersion: v1\nkind: C\n";
-        let found: Vec<&str> = split_yaml_and_json_segments(text).iter().map(|piece| piece.text).collect();
+        let found: Vec<&str> = split_segments(text).iter().map(|piece| piece.text).collect();
         assert_eq!(found, ["apiVersion: v1\nkind: A\n", "kind: B\napiVersion: v1\n---\napiVersion: v1\nkind: C\n"]);
     }
 

@@ -31,26 +31,24 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
 /// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field, or look like Terraform's
 /// JSON output. A stream that fails this test in its first megabytes is unlikely to be usable input.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
-    const API_VERSION_OR_KIND_BYTE_PATTERNS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
+    const MANIFEST_MARKERS: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
     const METADATA_FIELD_BYTE_PATTERNS: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
     let names = |words: &[&[u8]]| (0..bytes.len()).any(|at| words.iter().any(|word| bytes[at..].starts_with(word)));
-    names(&API_VERSION_OR_KIND_BYTE_PATTERNS) && names(&METADATA_FIELD_BYTE_PATTERNS)
-        || names(&[b"\"terraform_version\""])
+    names(&MANIFEST_MARKERS) && names(&METADATA_FIELD_BYTE_PATTERNS) || names(&[b"\"terraform_version\""])
 }
 
 /// Whether text that does not parse was meant to be a manifest, as opposed to another tool's YAML or JSON.
 pub(crate) fn looks_like_manifest(text: &str) -> bool {
     // Azure templates and Grafana have an `apiVersion` too, but their values start with a digit.
-    let has_api = texts_following_yaml_or_json_key(text, "apiVersion")
-        .any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
-    let has = |key: &str| texts_following_yaml_or_json_key(text, key).next().is_some();
+    let has_api = texts_after_key(text, "apiVersion").any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
+    let has = |key: &str| texts_after_key(text, key).next().is_some();
     let mut code = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let is_stub = code.clone().next().is_some() && code.all(is_truncated_manifest_header);
+    let is_stub = code.clone().next().is_some() && code.all(is_truncated_header);
     has_api || has("kind") && (has("metadata") || has("spec")) || is_stub
 }
 
 /// The text after each occurrence of `key` as a YAML or JSON key.
-fn texts_following_yaml_or_json_key<'t>(text: &'t str, key: &'t str) -> impl Iterator<Item = &'t str> {
+fn texts_after_key<'t>(text: &'t str, key: &'t str) -> impl Iterator<Item = &'t str> {
     const QUOTE_AND_SPACE_CHARS: [char; 4] = ['"', '\'', ' ', '\t'];
     text.match_indices(key).filter_map(move |(at, _)| {
         let value = text[at + key.len()..].trim_start_matches(QUOTE_AND_SPACE_CHARS).strip_prefix(':')?;
@@ -59,7 +57,7 @@ fn texts_following_yaml_or_json_key<'t>(text: &'t str, key: &'t str) -> impl Ite
 }
 
 /// Whether the text, apart from punctuation, is the beginning of `apiVersion` or `kind`.
-pub(crate) fn is_truncated_manifest_header(text: &str) -> bool {
+pub(crate) fn is_truncated_header(text: &str) -> bool {
     let word = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '{' | '[' | '"' | '-' | ':'));
     ["apiVersion", "kind"].iter().any(|key| key.starts_with(word))
 }

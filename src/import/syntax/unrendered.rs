@@ -4,17 +4,17 @@ use super::tree::YamlNode;
 use crate::config::escape::shell_quote;
 use crate::import::message::{Message, code};
 
-fn unrendered_template_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
+fn unrendered_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
     Message::warning(code::NOT_RENDERED, place, text).with_help(help)
 }
 
 pub(crate) fn go_template_warning(place: &str) -> Message {
     let help = "pass the chart's directory with --render, or run `helm template CHART | rollproof import -`";
-    unrendered_template_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
+    unrendered_warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
 }
 
 /// Whether a file name is that of a Jsonnet program or of a manifest's template, such as `pdb.yaml.j2`.
-pub(crate) fn has_template_file_extension(name: &str) -> bool {
+pub(crate) fn has_template_extension(name: &str) -> bool {
     const TEMPLATE_EXTENSIONS: [&str; 8] = ["envsubst", "erb", "gotmpl", "j2", "jinja", "template", "tmpl", "tpl"];
     name.rsplit_once('.').is_some_and(|(stem, ending)| {
         ending == "jsonnet"
@@ -24,21 +24,21 @@ pub(crate) fn has_template_file_extension(name: &str) -> bool {
 
 pub(crate) fn template_file_warning(place: &str) -> Message {
     let help = "pass the rendered manifests instead of this file, or read the live cluster with --context";
-    unrendered_template_warning(place, "the file is an unrendered template of Kubernetes objects", help)
+    unrendered_warning(place, "the file is an unrendered template of Kubernetes objects", help)
 }
 
 /// The warning for a replica count that is a shell-style variable.
-pub(crate) fn unsubstituted_variable_warning(place: &str) -> Message {
+pub(crate) fn variable_warning(place: &str) -> Message {
     let help = "substitute the variables first, for example with `envsubst`";
-    unrendered_template_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
+    unrendered_warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
 }
 
-pub(crate) fn unrendered_helm_chart_warning(folder: &str) -> Message {
+pub(crate) fn helm_chart_warning(folder: &str) -> Message {
     let help = format!(
         "pass this directory with --render, or run `helm template {} | rollproof import -`",
         shell_quote(folder)
     );
-    unrendered_template_warning(folder, "the directory is an unrendered Helm chart", help)
+    unrendered_warning(folder, "the directory is an unrendered Helm chart", help)
 }
 
 /// The warning for a kustomization in `folder` that does more than list files.
@@ -46,20 +46,20 @@ pub(crate) fn kustomization_warning(place: &str, folder: &str) -> Message {
     let folder = shell_quote(folder);
     let help = format!("pass its directory with --render, or run `kubectl kustomize {folder} | rollproof import -`");
     let text = "rollproof does not apply the patches, bases or generators of this kustomization";
-    unrendered_template_warning(place, text, help)
+    unrendered_warning(place, text, help)
 }
 
 /// The warning for a partial object that no kustomization in the input lists as a patch.
-pub(crate) fn stray_kustomize_patch_warning(place: &str) -> Message {
+pub(crate) fn stray_patch_warning(place: &str) -> Message {
     let help = "build the kustomization that uses it first: `kubectl kustomize DIRECTORY | rollproof import -`";
     let text = "this partial object looks like a kustomize patch, which rollproof does not apply";
-    unrendered_template_warning(place, text, help)
+    unrendered_warning(place, text, help)
 }
 
 pub(crate) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<Message> {
     document.child("services")?;
     let help = "convert the file to Kubernetes manifests first: `kompose convert`";
-    Some(unrendered_template_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
+    Some(unrendered_warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
 }
 
 pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Option<Message> {
@@ -82,20 +82,18 @@ pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Optio
         ),
         // Warn only if the resource has no `uid`. With a `uid` it comes from a live cluster, where the chart or
         // template has either been deployed already or never will be.
-        (group, kind)
-            if deploys_chart_or_template(group, kind) && document.child("metadata")?.child("uid").is_none() =>
-        {
+        (group, kind) if deploys_objects(group, kind) && document.child("metadata")?.child("uid").is_none() => {
             (kind, "add the rendered objects in its place, or read the live cluster with --context")
         }
         _ => return None,
     };
     let text = format!("rollproof cannot read the objects that this {resource} deploys");
-    Some(unrendered_template_warning(place, &text, help))
+    Some(unrendered_warning(place, &text, help))
 }
 
 /// Whether the kind deploys other objects from a template, chart or repository, as an OpenShift Template does. Flux and
 /// Argo CD kinds are handled separately.
-pub(crate) fn deploys_chart_or_template(group: &str, kind: &str) -> bool {
+pub(crate) fn deploys_objects(group: &str, kind: &str) -> bool {
     matches!(
         (group, kind),
         ("template.openshift.io", "Template")
@@ -110,18 +108,18 @@ pub(crate) fn deploys_chart_or_template(group: &str, kind: &str) -> bool {
 /// Whether the YAML syntax error in the line at byte `line_start` is caused by an unrendered `{{ }}` template.
 ///
 /// Braces elsewhere in the file are not enough: rendered manifests contain them in alert rules and embedded files.
-pub(crate) fn is_syntax_error_caused_by_template(text: &str, line_start: usize) -> bool {
+pub(crate) fn is_template_error(text: &str, line_start: usize) -> bool {
     let line = text[line_start..].lines().next().unwrap_or_default();
     // Also look at the previous line: if a `{{ }}` action is on a line of its own, the YAML parser fails only at the
     // next key.
     let previous = text[..line_start].lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let is_indented_by_tab = line.trim_start_matches(' ').starts_with('\t');
     let is_near = line.contains("{{") || previous.trim_start().starts_with("{{");
-    is_near && !is_indented_by_tab || has_top_level_template_action(text)
+    is_near && !is_indented_by_tab || has_top_level_action(text)
 }
 
 /// Whether a line starts with a Go or Jinja template action, which is never valid in a manifest.
-pub(crate) fn has_top_level_template_action(text: &str) -> bool {
+pub(crate) fn has_top_level_action(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("{{") || line.starts_with("{%"))
 }
 
@@ -137,17 +135,15 @@ mod tests {
 
     #[test]
     fn file_is_a_template_only_if_braces_explain_the_syntax_error() {
-        assert!(is_syntax_error_caused_by_template("replicas: {{ .Values.replicas }}\n", 0));
-        assert!(is_syntax_error_caused_by_template("a: [\n{{- if .Values.enabled }}\n", 0));
-        assert!(!is_syntax_error_caused_by_template("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
+        assert!(is_template_error("replicas: {{ .Values.replicas }}\n", 0));
+        assert!(is_template_error("a: [\n{{- if .Values.enabled }}\n", 0));
+        assert!(!is_template_error("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
     }
 
     #[test]
     fn suggested_commands_quote_the_directory() {
         let help = |message: Message| message.help.unwrap_or_default();
-        assert!(
-            help(unrendered_helm_chart_warning("my chart; touch x")).contains("helm template 'my chart; touch x' |")
-        );
+        assert!(help(helm_chart_warning("my chart; touch x")).contains("helm template 'my chart; touch x' |"));
         assert!(help(kustomization_warning("k:1", "it's\n")).contains("kubectl kustomize 'it'\\''s\\n' |"));
     }
 

@@ -7,7 +7,7 @@ use crate::base::Version;
 pub(crate) const DEFAULT_START_VERSION: Version = Version::new(1, 35, 0);
 
 /// Parses a version, ignoring any suffix. Also returns whether the text has a patch number.
-pub(crate) fn parse_version_with_optional_patch(text: &str) -> Option<(Version, bool)> {
+pub(crate) fn parse_partial_version(text: &str) -> Option<(Version, bool)> {
     let plain = text.trim().trim_start_matches('v');
     let end = plain.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(plain.len());
     let numbers: Vec<u16> =
@@ -24,7 +24,7 @@ pub(crate) fn parse_version_with_optional_patch(text: &str) -> Option<(Version, 
 pub(crate) fn version_from_image_tag(image: &str) -> Option<Version> {
     let name = image.split('@').next().unwrap_or_default();
     let tag = name.rsplit_once(':').map(|(_, tag)| tag).filter(|tag| !tag.contains('/'))?;
-    parse_version_with_optional_patch(tag).filter(|(_, whole)| *whole).map(|(version, _)| version)
+    parse_partial_version(tag).filter(|(_, whole)| *whole).map(|(version, _)| version)
 }
 
 /// Returns the `.0` release of the next minor version.
@@ -47,7 +47,7 @@ mod tests {
             ("${KUBERNETES_VERSION}", None),
             ("", None),
         ] {
-            assert_eq!(parse_version_with_optional_patch(text), found, "{text}");
+            assert_eq!(parse_partial_version(text), found, "{text}");
         }
         assert_eq!(version_from_image_tag("registry.k8s.io/kube-apiserver:v1.31.2@sha256:ab"), Some(v(1, 31, 2)));
         assert_eq!(version_from_image_tag("localhost:5000/etcd"), None);

@@ -16,14 +16,14 @@ pub const MAX_DEPTH: usize = 100;
 pub const MAX_ALIAS_COPIES: usize = 1_000_000;
 /// Limits YAML alias expansion to this many copied bytes per byte of input (estimate). Unlike a fixed limit per file, a
 /// ratio also bounds the total over many small files.
-const ALIAS_COPY_BYTES_PER_INPUT_BYTE: usize = 200;
+const MAX_ALIAS_EXPANSION_RATIO: usize = 200;
 /// The number of bytes that YAML aliases may always copy, however short the text is (estimate).
-const MIN_YAML_ALIAS_EXPANSION_BUDGET_BYTES: usize = 256 << 10;
+const MIN_ALIAS_BUDGET_BYTES: usize = 256 << 10;
 /// The upper limit on bytes that YAML aliases may copy, however long the text is (estimate).
 const MAX_ALIAS_COPY_BYTES: usize = 128 << 20;
 /// The YAML parser rejects a comment without a space before its `#`, so the text is parsed again after each one is
 /// removed. This limits the total bytes parsed in those retries, to a few seconds' work (estimate).
-const MAX_TOTAL_BYTES_IN_YAML_PARSE_RETRIES: usize = 128 << 20;
+const MAX_REPARSED_BYTES: usize = 128 << 20;
 
 /// The maximum number of entries in one YAML mapping or list of scalars. Real manifests have a few hundred. A list of
 /// mappings, such as the `items` of a `List`, may be longer.
@@ -95,7 +95,7 @@ pub(crate) fn parse_documents(
     duplicate_keys: &mut Vec<DuplicateKey>,
 ) -> Result<Vec<YamlNode>, YamlParseError> {
     let (mut text, known) = (Cow::Borrowed(text), duplicate_keys.len());
-    let mut retries = MAX_TOTAL_BYTES_IN_YAML_PARSE_RETRIES / text.len().max(1);
+    let mut retries = MAX_REPARSED_BYTES / text.len().max(1);
     // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
     // such a comment from a `#` inside a string, so blank out each one that it rejects and parse again.
     loop {
@@ -129,10 +129,8 @@ fn parse_yaml_single_attempt(
     text: &str,
     mut builder: YamlTreeBuilder<'_>,
 ) -> Result<Result<Vec<YamlNode>, ScanError>, YamlParseError> {
-    builder.alias_budget.remaining_bytes = text
-        .len()
-        .saturating_mul(ALIAS_COPY_BYTES_PER_INPUT_BYTE)
-        .clamp(MIN_YAML_ALIAS_EXPANSION_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
+    builder.alias_budget.remaining_bytes =
+        text.len().saturating_mul(MAX_ALIAS_EXPANSION_RATIO).clamp(MIN_ALIAS_BUDGET_BYTES, MAX_ALIAS_COPY_BYTES);
     for event in Parser::new_from_str_with_options(text, yaml_parser_options()) {
         let (event, span) = match event {
             Ok(event) => event,
@@ -341,7 +339,7 @@ impl<'t> YamlTreeBuilder<'t> {
         let Some(open) = self.open_collections.pop() else { return Ok(()) };
         let value = match open.key {
             None => YamlValue::List(open.items),
-            Some(_) => YamlValue::Map(self.expand_merge_keys_and_dedup(open.entries)),
+            Some(_) => YamlValue::Map(self.merge_entries(open.entries)),
         };
         let node = YamlNode { line: open.line, value };
         self.store_anchor(open.anchor_id, &node, offset)?;
@@ -372,7 +370,7 @@ impl<'t> YamlTreeBuilder<'t> {
     }
 
     /// Expands merge keys (`<<`) and removes duplicate keys. The last value of a duplicate key is used.
-    fn expand_merge_keys_and_dedup(&mut self, entries: Vec<(Box<str>, YamlNode)>) -> Vec<(Box<str>, YamlNode)> {
+    fn merge_entries(&mut self, entries: Vec<(Box<str>, YamlNode)>) -> Vec<(Box<str>, YamlNode)> {
         let mut kept: Vec<(Box<str>, YamlNode)> = Vec::with_capacity(entries.len());
         let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
         let mut merged: Vec<(Box<str>, YamlNode)> = Vec::new();

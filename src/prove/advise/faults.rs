@@ -67,8 +67,7 @@ impl FixSearch<'_, '_> {
             }
             let mut flawed = MultiSeedResults { problems: state.problems.clone(), ..MultiSeedResults::default() };
             flawed.add_problems(problems.iter().cloned());
-            let improved = self
-                .apply_fixes_until_none_left(CandidateFixWithResults { problems: flawed.problems, ..state.clone() })?;
+            let improved = self.apply_fixes(CandidateFixWithResults { problems: flawed.problems, ..state.clone() })?;
             if improved.scenario.hash == state.scenario.hash || !improved.normal_start.failing_seeds.is_empty() {
                 break;
             }
@@ -92,9 +91,8 @@ impl FixSearch<'_, '_> {
         options: &ProveOptions,
     ) -> Result<(Proof, Vec<DiagnosedProblem>), SearchFailure> {
         self.runner.report_progress("proving with one fault", 0, 0);
-        let proof = flaws::search_faults_for_flaws_only(&state.scenario, options, self.runner.exec_options())?;
-        let problems =
-            flaws::diagnose_avoidable_fault_risks(&state.scenario, options, &proof, self.runner.stop_flag())?;
+        let proof = flaws::search_flaws(&state.scenario, options, self.runner.exec_options())?;
+        let problems = flaws::diagnose_flaws(&state.scenario, options, &proof, self.runner.stop_flag())?;
         Ok((proof, problems))
     }
 
@@ -105,12 +103,12 @@ impl FixSearch<'_, '_> {
             return Ok(Vec::new());
         }
         let options = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::search_faults_for_flaws_only(scenario, &options, self.runner.exec_options())?;
-        flaws::diagnose_avoidable_fault_risks(scenario, &options, &proof, self.runner.stop_flag())
+        let proof = flaws::search_flaws(scenario, &options, self.runner.exec_options())?;
+        flaws::diagnose_flaws(scenario, &options, &proof, self.runner.stop_flag())
     }
 
     /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.
-    pub(super) fn add_fault_injection_results(
+    pub(super) fn add_fault_results(
         &self,
         advice: &mut Advice,
         original_scenario: &Scenario,

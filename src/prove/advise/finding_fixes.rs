@@ -50,9 +50,8 @@ pub(in crate::prove) fn test_fixes(
     search.rounds = search.rounds.min((runs / RUNS_PER_ROUND) as usize / search.seeds.len().max(1)).max(MIN_ROUNDS);
     search.retries = search.retries.min(1 + (runs / RUNS_PER_SEED) as usize);
     let all = (1..=runs).chain(seeds).collect_set().into_iter().collect_vec();
-    let tested = search
-        .simulate_original_scenario()
-        .and_then(|mut unchanged| search.find_fixes_and_confirm_on_all_seeds(&mut unchanged, &all));
+    let tested =
+        search.simulate_original_scenario().and_then(|mut unchanged| search.find_confirmed_fixes(&mut unchanged, &all));
     let Some((state, confirmed)) = none_if_unhealthy(tested)? else { return Ok(()) };
 
     let mut left = confirmed.normal_start.problems;

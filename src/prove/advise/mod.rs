@@ -25,7 +25,7 @@ use super::findings::AffectedObject;
 use super::options::ENUMERATED_SEED;
 use super::review::{self, AssumptionReview, ProgressAndCancellation};
 use super::rules::RootCause;
-use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use super::runs::cases::{Cases, none_if_unhealthy};
 use crate::base::Collect;
 use crate::scenario::assumed::AssumedValueKind;
@@ -70,13 +70,13 @@ const MAX_INITIAL_FIX_SEARCH_SEEDS: u64 = 4;
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// While the advised changes are confirmed, one in every this many seeds is run a second time with pods that start
 /// slowly.
-const SLOW_POD_START_RERUN_EVERY_N_SEEDS: usize = 4;
+const SLOW_START_SEED_STRIDE: usize = 4;
 /// The advised changes are confirmed on batches of this many seeds. After each batch, the results are checked for new
 /// problems.
-const SEEDS_PER_FIX_CONFIRMATION_BATCH: usize = 16;
+const SEEDS_PER_BATCH: usize = 16;
 /// When the fixes fail on new seeds, at most this many of those seeds are added to the ones on which fixes are
 /// searched.
-const MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY: usize = 2;
+const MAX_SEEDS_PER_RETRY: usize = 2;
 
 /// Searches for changes that make the scenario's upgrade pass. If the time budget runs out ([`ExecOptions::over`]), it
 /// returns the best result that it has simulated so far, which does not hold.
@@ -91,7 +91,7 @@ pub fn advise(
     let runner = BatchRunner::new(exec)?;
     let stop = Some(runner.stop_flag());
     runner.report_progress("testing the unchanged scenario", 0, 0);
-    let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, stop))?;
+    let review = catch_enumerated_failure(|| AssumptionReview::new(scenario, stop))?;
     let effective = review.scenario_to_simulate(scenario);
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     search.covers_run = true;
@@ -106,7 +106,7 @@ pub fn advise(
     }
     let affordable = options.events.map_or(options.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
     let all = (1..=affordable.min(options.seeds).max(1)).collect_vec();
-    let (mut state, mut confirmed) = search.find_fixes_and_confirm_on_all_seeds(&mut unchanged, &all)?;
+    let (mut state, mut confirmed) = search.find_confirmed_fixes(&mut unchanged, &all)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
     let fault_fixes =
         (options.faults > 0 && holds).then(|| search.add_fault_tolerance_fixes(&mut state)).transpose()?;
@@ -117,19 +117,19 @@ pub fn advise(
     let mut advice = search.build_advice(scenario, &unchanged, &state, confirmed)?;
     advice.under_faults.incomplete = options.faults > 0;
     if let Some(fault_fixes) = fault_fixes {
-        search.add_fault_injection_results(&mut advice, scenario, &state, fault_fixes);
+        search.add_fault_results(&mut advice, scenario, &state, fault_fixes);
     }
     let evidence = Evidence::from(advice.verdict).and(advice.under_faults);
     // Show each change's benefit by simulating the scenario without it. Skip this if runs are slow, or if some changes
     // protect against faults: these simulations inject no faults, so such a change would look useless.
     if search.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN && !had_flaws {
-        search.simulate_omitting_each_advised_change(&state, &mut advice.changes)?;
+        search.measure_benefits(&state, &mut advice.changes)?;
     }
-    advice.application_changes = search.workloads_needing_code_changes(&state)?;
+    advice.application_changes = search.needing_code_changes(&state)?;
     let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
     let advised = review.scenario_to_simulate(changed.as_ref().unwrap_or(scenario));
     let monitor = ProgressAndCancellation::new(stop, runner.exec_options().progress);
-    advice.caveats = catch_fixed_seed_run_failure(|| review.caveats(&advised, evidence.simulated(), monitor))?;
+    advice.caveats = catch_enumerated_failure(|| review.caveats(&advised, evidence.simulated(), monitor))?;
     advice.verdict = evidence.verdict(&advice.caveats);
     advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
@@ -152,21 +152,21 @@ pub fn quick_advice(
     if unchanged.normal_start.failing_seeds.is_empty() {
         return Ok(None);
     }
-    let (state, confirmed) = search.find_fixes_and_confirm_on_all_seeds(&mut unchanged, &[seed])?;
+    let (state, confirmed) = search.find_confirmed_fixes(&mut unchanged, &[seed])?;
     search.build_advice(scenario, &unchanged, &state, confirmed).map(Some)
 }
 
 impl FixSearch<'_, '_> {
     /// Finds scenario changes that make the upgrade pass, and confirms them on `all_seeds`. A seed that shows a new
     /// problem joins the search, and the original scenario (`without_fixes`) is then simulated on it too.
-    fn find_fixes_and_confirm_on_all_seeds(
+    fn find_confirmed_fixes(
         &mut self,
         without_fixes: &mut CandidateFixWithResults,
         all_seeds: &[u64],
     ) -> Result<(CandidateFixWithResults, NormalAndSlowPodStartResults), SearchFailure> {
         let (mut state, mut resumptions) = (without_fixes.clone(), 0);
         loop {
-            state = self.apply_fixes_until_none_left(state)?;
+            state = self.apply_fixes(state)?;
             state = self.drop_regressing_changes(without_fixes, state)?;
             let (confirmed, new_seeds) = self.confirm_on_unused_seeds(&state, all_seeds, resumptions < self.retries)?;
             if new_seeds.is_empty() {
@@ -175,7 +175,7 @@ impl FixSearch<'_, '_> {
             resumptions += 1;
             // If runs are slow and there are few seeds, apply each fix to all workloads with the same configuration.
             // Finding each failing workload by simulation would use up the seeds that are needed to confirm the fixes.
-            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_FIX_CONFIRMATION_BATCH
+            self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_BATCH
                 && self.trial_runner.estimated_cpu_cost_per_run() > SHORT_RUN / MAX_INITIAL_FIX_SEARCH_SEEDS;
             self.seeds.extend(new_seeds);
             *without_fixes = self.simulate_original_scenario()?;
@@ -205,7 +205,7 @@ impl FixSearch<'_, '_> {
             return Ok(state);
         }
         let reason = "the usual fix would violate another objective";
-        self.add_acceptable_fixes_by_bisection(unchanged.clone(), &state.steps, &is_no_worse, reason)
+        self.add_acceptable(unchanged.clone(), &state.steps, &is_no_worse, reason)
     }
 
     /// Tests the fixes on seeds not used to find them. If `stop_at_new_problem`, stops at and returns the first seeds
@@ -221,12 +221,11 @@ impl FixSearch<'_, '_> {
             slow_start: state.slow_start.clone(),
         };
         let rest = all_seeds.iter().copied().filter(|seed| !self.seeds.contains(seed)).collect_vec();
-        let slow_runs =
-            if state.slow_start_scenario.is_some() { rest.len() / SLOW_POD_START_RERUN_EVERY_N_SEEDS } else { 0 };
+        let slow_runs = if state.slow_start_scenario.is_some() { rest.len() / SLOW_START_SEED_STRIDE } else { 0 };
         self.runner.report_progress("confirming on more seeds", 0, (rest.len() + slow_runs) as u64);
-        for seeds in rest.chunks(SEEDS_PER_FIX_CONFIRMATION_BATCH).take_while(|_| !self.is_out_of_time()) {
-            let slow_seeds = &seeds[..seeds.len() / SLOW_POD_START_RERUN_EVERY_N_SEEDS];
-            let results = self.trial_runner.run_with_normal_and_slow_pod_starts(
+        for seeds in rest.chunks(SEEDS_PER_BATCH).take_while(|_| !self.is_out_of_time()) {
+            let slow_seeds = &seeds[..seeds.len() / SLOW_START_SEED_STRIDE];
+            let results = self.trial_runner.run_both(
                 ScenarioWithSeeds { scenario: &state.scenario, seeds },
                 state.slow_start_scenario.as_ref().map(|scenario| ScenarioWithSeeds { scenario, seeds: slow_seeds }),
                 self.runner.is_out_of_time_callback(),
@@ -237,8 +236,7 @@ impl FixSearch<'_, '_> {
             let is_new_in_workload = |subject: &AffectedObject| subject.workload().is_some() && is_new(subject);
             let normal = results.normal_start.failing_seeds.iter().filter(|(_, subjects)| subjects.iter().any(is_new));
             let slow = results.slow_start.failing_seeds.iter().filter(|(_, it)| it.iter().any(is_new_in_workload));
-            let new =
-                normal.chain(slow).map(|(seed, _)| *seed).take(MAX_SEEDS_ADDED_PER_FIX_SEARCH_RETRY).collect_set();
+            let new = normal.chain(slow).map(|(seed, _)| *seed).take(MAX_SEEDS_PER_RETRY).collect_set();
             confirmed.add_seeds(results);
             if stop_at_new_problem && !new.is_empty() && !self.is_out_of_time() {
                 return Ok((confirmed, new.into_iter().collect_vec()));
@@ -258,7 +256,7 @@ impl FixSearch<'_, '_> {
     /// Measures the benefit of each advised change: simulates the scenario with all changes but that one, and stores
     /// the results in its `without` field. To save runs, a setting such as `replicas` is left out for all workloads at
     /// once.
-    fn simulate_omitting_each_advised_change(
+    fn measure_benefits(
         &self,
         state: &CandidateFixWithResults,
         needed: &mut [AdvisedChange],
@@ -271,7 +269,7 @@ impl FixSearch<'_, '_> {
             steps.iter_mut().for_each(|step| step.changes.retain(|change| change.setting.key != key));
             let Some(tried) = self.evaluate_candidate(steps, &state.unfixed_drain_blockers)? else { continue };
             for step in &state.steps {
-                let results = result::seed_results_for_problem_subject(&step.subject, &tried);
+                let results = result::results_for(&step.subject, &tried);
                 let of_key = step.changes.iter().filter(|change| change.setting.key == key);
                 without.extend(of_key.map(|change| (change.path(), results)));
             }
@@ -284,10 +282,7 @@ impl FixSearch<'_, '_> {
 
     /// Returns the workloads that would still drop requests with all fixes applied, if they exited at once on SIGTERM
     /// or their clients used keep-alive connections. Only a graceful shutdown in their own code can prevent that.
-    fn workloads_needing_code_changes(
-        &self,
-        state: &CandidateFixWithResults,
-    ) -> Result<Vec<ObjectName>, SearchFailure> {
+    fn needing_code_changes(&self, state: &CandidateFixWithResults) -> Result<Vec<ObjectName>, SearchFailure> {
         let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
         let topics = [AssumedValueKind::Sigterm, AssumedValueKind::KeepAlive];
         let Some(worse) = changed.and_then(|changed| review::with_worse_assumptions(&changed, &topics)) else {

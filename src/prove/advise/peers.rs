@@ -23,7 +23,7 @@ pub(super) struct ProblemInferredFromSimilarWorkload {
 
 /// For each workload without a problem in `observed`, presumes that it has the outage or request errors that were
 /// observed in a workload with the same configuration. Returns these presumed problems.
-pub(super) fn infer_problems_from_similar_workloads(
+pub(super) fn infer_problems(
     index: &ScenarioIndex<'_>,
     observed: &BTreeMap<AffectedObject, DiagnosedProblem>,
 ) -> Vec<ProblemInferredFromSimilarWorkload> {
@@ -44,8 +44,7 @@ pub(super) fn infer_problems_from_similar_workloads(
     let presume = |app: AppId| {
         let (subject, &(observed_in, example)) = (AffectedObject::Workload(app), examples.get(&class(app))?);
         let is_exposed = index.has_clients(app) && !scenario.accepts_finding(app, example.severity);
-        let has_same_role = scenario.configured_or_inferred_workload_role(app)
-            == scenario.configured_or_inferred_workload_role(observed_in);
+        let has_same_role = scenario.workload_role(app) == scenario.workload_role(observed_in);
         (is_exposed && has_same_role && !observed.contains_key(&subject)).then(|| ProblemInferredFromSimilarWorkload {
             problem: DiagnosedProblem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
             observed_in,
@@ -80,7 +79,7 @@ mod tests {
         let peers = |severity| {
             let problem = DiagnosedProblem::new(AffectedObject::Workload(harmed), severity, vec![RootCause::NoPdb]);
             let observed = [(problem.subject.clone(), problem)].into();
-            let all = infer_problems_from_similar_workloads(&ScenarioIndex::new(&scenario), &observed);
+            let all = infer_problems(&ScenarioIndex::new(&scenario), &observed);
             let name = |peer: &ProblemInferredFromSimilarWorkload| {
                 scenario.spec.apps[peer.problem.subject.workload().unwrap()].name.clone()
             };

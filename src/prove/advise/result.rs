@@ -176,10 +176,7 @@ impl Advice {
 
 /// Returns the failing seed count, lost requests and time at risk of one workload or invariant, with the fixes in
 /// `state` applied. Uses the runs with slowly starting pods if more of those fail than of the normal runs.
-pub(super) fn seed_results_for_problem_subject(
-    subject: &AffectedObject,
-    state: &CandidateFixWithResults,
-) -> SeedResults {
+pub(super) fn results_for(subject: &AffectedObject, state: &CandidateFixWithResults) -> SeedResults {
     let of = |tried: &MultiSeedResults| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
         SeedResults {
@@ -206,7 +203,7 @@ fn to_advised_change(change: &SettingChange) -> AdvisedChange {
 }
 
 /// A problem's finding without its time and causal chain, which differ from seed to seed.
-fn finding_without_time_or_causal_chain(
+fn seed_independent_finding(
     index: &ScenarioIndex<'_>,
     original_scenario: &Scenario,
     problem: &DiagnosedProblem,
@@ -234,7 +231,7 @@ impl FixSearch<'_, '_> {
         let hit_limit = confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty());
         let why = "a simulation limit is reached before the upgrade ends; raise it in [limits]";
         let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
-        let (fixes, changes) = self.advised_changes_by_problem_and_as_list(original_scenario, unchanged, state);
+        let (fixes, changes) = self.advised_changes(original_scenario, unchanged, state);
         let out_of_time = self.is_out_of_time();
         Ok(Advice {
             schema: 1,
@@ -266,7 +263,7 @@ impl FixSearch<'_, '_> {
     }
 
     /// Returns the advised changes twice: grouped by problem, and as a flat list. The worst problem is first in both.
-    fn advised_changes_by_problem_and_as_list(
+    fn advised_changes(
         &self,
         original_scenario: &Scenario,
         without_fixes: &CandidateFixWithResults,
@@ -283,7 +280,7 @@ impl FixSearch<'_, '_> {
         let fix = |(subject, paths): (&AffectedObject, Vec<String>)| {
             let at_normal_start = without_fixes.normal_start.problems.get(subject);
             let original = at_normal_start.or(self.original_problems.get(subject))?;
-            let finding = finding_without_time_or_causal_chain(&self.index, original_scenario, original);
+            let finding = seed_independent_finding(&self.index, original_scenario, original);
             let own = paths.iter().filter_map(|path| changes.get(path).copied());
             let (fix, fix_overrides) =
                 (remedies::summarize_changes(own.clone()), own.map(SettingChange::to_cli_override).collect_vec());
@@ -323,7 +320,7 @@ impl FixSearch<'_, '_> {
             let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
             let mut changes = remedy.best_practices.iter().chain(remedy.alternatives.iter().flatten());
             let is_kept = changes.any(|change| self.changes_protected_key(change));
-            let finding = finding_without_time_or_causal_chain(index, original_scenario, problem);
+            let finding = seed_independent_finding(index, original_scenario, problem);
             let fix = match self.withdrawal_reasons.get(&problem.subject) {
                 _ if finding.is_preflight() => return finding,
                 Some(why) => format!("no safe change, because {why}"),

@@ -26,7 +26,7 @@ const MAX_FIX_SEARCH_ROUNDS: usize = 12;
 const MAX_FIX_SEARCH_RETRIES: usize = 3;
 const MAX_FIX_ATTEMPTS_PER_SETTING: usize = 3;
 /// A tool's concurrency is doubled in each attempt, so this allows 64 nodes at a time.
-const MAX_FIX_ATTEMPTS_PER_TOOL_SETTING: usize = 6;
+const MAX_TOOL_ATTEMPTS: usize = 6;
 /// A fix counts as helpful only if removing it raises the time at risk of dropping requests by more than 50% plus this
 /// margin. The margin is an estimate of the random variation between two similar runs.
 const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
@@ -56,7 +56,7 @@ impl CandidateFixWithResults {
 }
 
 /// Whether the problem blocks the upgrade or is a lasting outage.
-fn is_upgrade_blocker_or_lasting_outage(problem: &DiagnosedProblem) -> bool {
+fn is_severe(problem: &DiagnosedProblem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.ready_pods_if_unavailable.is_some()
 }
 
@@ -66,7 +66,7 @@ fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProb
     let Some(other) = other else { return true };
     let (risk, other_risk) = (one.evidence.time_at_risk, other.evidence.time_at_risk);
     one.severity < other.severity
-        || is_upgrade_blocker_or_lasting_outage(one) && !is_upgrade_blocker_or_lasting_outage(other)
+        || is_severe(one) && !is_severe(other)
         || one.severity == other.severity && risk > other_risk + other_risk / 2 + TIME_AT_RISK_NOISE_MARGIN
 }
 
@@ -206,14 +206,14 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let seeds = &self.seeds[known.normal_start.totals.seeds as usize..];
         let slow_start = slow_start_scenario.map(|scenario| ScenarioWithSeeds { scenario, seeds });
         let normal_start = ScenarioWithSeeds { scenario, seeds };
-        known.add_seeds(self.trial_runner.run_with_normal_and_slow_pod_starts(normal_start, slow_start, &|| false)?);
+        known.add_seeds(self.trial_runner.run_both(normal_start, slow_start, &|| false)?);
         self.cached_results.borrow_mut().insert(candidate, known.clone());
         Ok(known)
     }
 
     /// Applies candidate fixes until none is left to try, then removes those that do not help. If time runs out,
     /// returns the last set of changes that caused no new blocked drain or lasting outage.
-    pub(super) fn apply_fixes_until_none_left(
+    pub(super) fn apply_fixes(
         &mut self,
         mut state: CandidateFixWithResults,
     ) -> Result<CandidateFixWithResults, SearchFailure> {
@@ -225,17 +225,17 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             self.runner.report_progress("testing fixes, round", round as u64, 0);
             let Some(next) = self.apply_next_untried_fixes(&state)? else { break };
             state = next;
-            if !state.problems.values().any(|problem| self.made_problem_blocking_or_permanent(problem)) {
+            if !state.problems.values().any(|problem| self.became_severe(problem)) {
                 harmless = state.clone();
             }
         }
-        self.remove_fix_steps_that_do_not_help(harmless)
+        self.prune_steps(harmless)
     }
 
     /// Whether the fixes turned a milder problem into a blocked upgrade or a lasting outage.
-    fn made_problem_blocking_or_permanent(&self, problem: &DiagnosedProblem) -> bool {
+    fn became_severe(&self, problem: &DiagnosedProblem) -> bool {
         let Some(original) = self.original_problems.get(&problem.subject) else { return false };
-        is_upgrade_blocker_or_lasting_outage(problem) && !is_upgrade_blocker_or_lasting_outage(original)
+        is_severe(problem) && !is_severe(original)
     }
 
     /// Applies the next untried scenario change for every problem, and simulates the result. `None` if none is left.
@@ -255,13 +255,11 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             }
         }
         if self.fixes_similar_workloads {
-            added.extend(self.steps_for_similar_workloads(&index, state));
+            added.extend(self.steps_for_peers(&index, state));
         }
         let mut is_changed = !added.is_empty();
         for problem in stuck {
-            if self.made_problem_blocking_or_permanent(problem)
-                && kept.iter().any(|step| step.subject == problem.subject)
-            {
+            if self.became_severe(problem) && kept.iter().any(|step| step.subject == problem.subject) {
                 kept.retain(|step| step.subject != problem.subject);
                 let why =
                     problem.evidence.pending_reason.as_deref().unwrap_or("a replacement pod does not become Ready");
@@ -297,19 +295,14 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         let Some(base) = self.evaluate_candidate(kept, &blockers)? else { return Ok(None) };
         let why = "the usual fix makes the scenario invalid, or its pods do not fit on the nodes";
-        self.add_acceptable_fixes_by_bisection(base, &added, &|_| true, why).map(Some)
+        self.add_acceptable(base, &added, &|_| true, why).map(Some)
     }
 
     /// Returns best-practice fixes for workloads that showed no problem, but have the same configuration as one that
     /// did.
-    fn steps_for_similar_workloads(
-        &mut self,
-        index: &ScenarioIndex<'_>,
-        state: &CandidateFixWithResults,
-    ) -> Vec<ScenarioFixStep> {
+    fn steps_for_peers(&mut self, index: &ScenarioIndex<'_>, state: &CandidateFixWithResults) -> Vec<ScenarioFixStep> {
         let mut steps = Vec::new();
-        for ProblemInferredFromSimilarWorkload { problem, observed_in } in
-            peers::infer_problems_from_similar_workloads(index, &state.problems)
+        for ProblemInferredFromSimilarWorkload { problem, observed_in } in peers::infer_problems(index, &state.problems)
         {
             let subject = problem.subject.clone();
             let step =
@@ -335,10 +328,10 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         let is_untried = |change: &SettingChange| {
             let values = self.tried_values.get(&change.path());
-            let most = change.tool_key().map_or(MAX_FIX_ATTEMPTS_PER_SETTING, |_| MAX_FIX_ATTEMPTS_PER_TOOL_SETTING);
+            let most = change.tool_key().map_or(MAX_FIX_ATTEMPTS_PER_SETTING, |_| MAX_TOOL_ATTEMPTS);
             values.is_none_or(|values| values.len() < most && !values.contains(&change.value))
         };
-        let allowed = |changes| self.drop_changes_blocked_by_protected_keys(changes);
+        let allowed = |changes| self.allowed_changes(changes);
         let standard = Some(allowed(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));
         let mut alternatives = remedy.alternatives.into_iter().map(allowed);
         let is_standard_practice = standard.is_some();
@@ -356,7 +349,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
-    fn drop_changes_blocked_by_protected_keys(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
+    fn allowed_changes(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
         use change::{
             GRACE_PERIOD_SETTING, HPA_MAX_SETTING, HPA_MIN_SETTING, PDB_SETTING, PRE_STOP_SETTING, REPLICAS_SETTING,
         };
@@ -372,7 +365,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     /// Adds as many of the candidate fixes in `steps` to `state` as pass `is_acceptable`, found by bisection.
-    pub(super) fn add_acceptable_fixes_by_bisection(
+    pub(super) fn add_acceptable(
         &mut self,
         mut state: CandidateFixWithResults,
         steps: &[ScenarioFixStep],
@@ -396,10 +389,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Removes the advised changes without which the results are no worse, one scenario key at a time, newest first.
     /// Changes that are standard practice are always kept.
-    fn remove_fix_steps_that_do_not_help(
-        &mut self,
-        mut state: CandidateFixWithResults,
-    ) -> Result<CandidateFixWithResults, SearchFailure> {
+    fn prune_steps(&mut self, mut state: CandidateFixWithResults) -> Result<CandidateFixWithResults, SearchFailure> {
         let key_of = |step: &ScenarioFixStep| {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };

@@ -136,13 +136,13 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
 
     pub(super) fn run_seeds(&self, scenario: &Scenario, seeds: &[u64]) -> Result<MultiSeedResults, SearchFailure> {
         let runs = ScenarioWithSeeds { scenario, seeds };
-        Ok(self.run_with_normal_and_slow_pod_starts(runs, None, &|| false)?.normal_start)
+        Ok(self.run_both(runs, None, &|| false)?.normal_start)
     }
 
     /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one
     /// parallel batch. With normal start-ups, a seed also covers its [case](Cases). Starts no further run once
     /// `is_out_of_time` returns true.
-    pub(super) fn run_with_normal_and_slow_pod_starts(
+    pub(super) fn run_both(
         &self,
         normal_start: ScenarioWithSeeds<'_>,
         slow_start: Option<ScenarioWithSeeds<'_>>,
@@ -186,7 +186,7 @@ pub(super) fn with_slow_pod_starts(scenario: &Scenario, apps: impl Iterator<Item
     let is_slower =
         |app: &AppId| index.app(*app).start_up.max().is_none_or(|most| most < index.app(*app).slow_start_up());
     let mut apps = apps.filter(is_slower).peekable();
-    let mut exiting = scenario.spec.apps.ids().filter(|app| index.is_assumed_to_ignore_sigterm(*app)).peekable();
+    let mut exiting = scenario.spec.apps.ids().filter(|app| index.assumes_sigterm_ignored(*app)).peekable();
     apps.peek().or(exiting.peek())?;
     let mut slow = scenario.clone();
     let spec = Arc::make_mut(&mut slow.spec);

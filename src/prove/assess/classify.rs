@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicBool;
 use super::control::{
     InjectedFault, NoUpgradeBaselineSimulator, NoUpgradeRunSample, NoUpgradeRunSpec, WorstHarmWithoutUpgrade,
 };
-use super::cost::{NoUpgradeHarm, add_tolerance_to_baseline_harm_ns, to_nanos};
+use super::cost::{NoUpgradeHarm, to_nanos, with_tolerance_ns};
 use super::provider::ProviderPlane;
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{HarmAvoidability, HarmMetric, ViolatingRun, Violation};
@@ -26,11 +26,11 @@ use crate::world::ids::AppId;
 
 /// The most runs without an upgrade that are repeated with the upgrade's leader failovers and API reconnections added,
 /// to see whether those explain the harm. The most harmful runs are chosen.
-const MAX_BASELINE_RUNS_WITH_FAILOVER_REPLAY: usize = 3;
+const MAX_FAILOVER_REPLAYS: usize = 3;
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
-pub(crate) fn has_explicit_request_loss_window_limit(scenario: &Scenario, fault_count: u32) -> bool {
-    invariants_with_user_set_limits(scenario, fault_count).contains(laws::NO_EXPOSURE)
+pub(crate) fn limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
+    limited_invariants(scenario, fault_count).contains(laws::NO_EXPOSURE)
 }
 
 /// Compares failing runs with runs that have the same faults but no upgrade, for one scenario and one number of faults.
@@ -68,7 +68,7 @@ struct HarmBeyondNoUpgradeRuns {
 
 impl HarmBeyondNoUpgradeRuns {
     /// The worst value of this metric (such as outage length) in the runs with the same faults but no upgrade.
-    fn worst_value_without_upgrade(&self, controls: &WorstHarmWithoutUpgrade) -> Span {
+    fn worst_in(&self, controls: &WorstHarmWithoutUpgrade) -> Span {
         match (self.measure, self.app) {
             (HarmMetric::TotalOutage, Some(app)) => controls.harm_to_workload(app).longest_outage,
             (HarmMetric::TimeAtRisk, Some(app)) => controls.harm_to_workload(app).time_at_risk,
@@ -100,9 +100,9 @@ impl HarmClassifier {
         HarmClassifier {
             no_upgrade_runs: NoUpgradeBaselineSimulator::new(scenario),
             objective: scenario.objective.clone(),
-            explicitly_limited_invariants: invariants_with_user_set_limits(scenario, faults),
-            accepted_findings: accepted_outage_and_error_findings(scenario),
-            at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
+            explicitly_limited_invariants: limited_invariants(scenario, faults),
+            accepted_findings: accepted_harm(scenario),
+            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             fails_on_residual_risk: scenario.strict,
             provider: ProviderPlane::of(scenario),
         }
@@ -114,8 +114,8 @@ impl HarmClassifier {
             no_upgrade_runs: NoUpgradeBaselineSimulator::new(scenario),
             objective: self.objective.clone(),
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
-            accepted_findings: accepted_outage_and_error_findings(scenario),
-            at_risk_time_limits: scenario.request_loss_risk_time_limits().clone(),
+            accepted_findings: accepted_harm(scenario),
+            at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             provider: self.provider.clone(),
             ..*self
         }
@@ -134,20 +134,20 @@ impl HarmClassifier {
             return Ok(ViolationsAndNoUpgradeHarm::default());
         }
         let run = RunToClassify { outcome, faults, stop };
-        if !outcome.reasons.iter().any(|reason| self.is_compared_with_no_upgrade_runs(&reason.law)) {
-            let flaws = self.harm_beyond_no_upgrade_runs(outcome, &WorstHarmWithoutUpgrade::default());
+        if !outcome.reasons.iter().any(|reason| self.uses_controls(&reason.law)) {
+            let flaws = self.excess_harm(outcome, &WorstHarmWithoutUpgrade::default());
             let violations = self.build_violations(run, HarmAvoidability::Flaw, &flaws, None);
             return Ok(ViolationsAndNoUpgradeHarm { harm_without_upgrade: None, violations });
         }
-        let sample = self.no_upgrade_runs.sample_baseline_runs_without_upgrade(faults, stop)?;
+        let sample = self.no_upgrade_runs.standard_runs(faults, stop)?;
         let (mut violations, mut refuting) = (Vec::new(), Vec::new());
-        if !self.harm_beyond_no_upgrade_runs(outcome, &sample.worst).is_empty() {
-            let compared = self.compare_with_no_upgrade_runs(run, &sample)?;
-            let beyond = self.harm_beyond_no_upgrade_runs(outcome, &compared.without_upgrade);
-            let mut flaws = self.harm_beyond_no_upgrade_runs(outcome, &compared.with_replayed_failovers);
+        if !self.excess_harm(outcome, &sample.worst).is_empty() {
+            let compared = self.compare_with_controls(run, &sample)?;
+            let beyond = self.excess_harm(outcome, &compared.without_upgrade);
+            let mut flaws = self.excess_harm(outcome, &compared.with_replayed_failovers);
             let is_providers = !flaws.is_empty() && self.are_providers(faults);
             if is_providers {
-                flaws.retain(|flaw| !self.is_compared_with_no_upgrade_runs(&flaw.invariant));
+                flaws.retain(|flaw| !self.uses_controls(&flaw.invariant));
             }
             let (class, excesses) = match (flaws.is_empty(), is_providers) {
                 (false, _) => (HarmAvoidability::Flaw, &flaws),
@@ -157,9 +157,7 @@ impl HarmClassifier {
             violations = self.build_violations(run, class, excesses, Some(&compared));
             refuting = if self.fails_on_residual_risk && flaws.is_empty() { beyond } else { flaws };
         }
-        let refutes = |law: &str| {
-            !self.is_compared_with_no_upgrade_runs(law) || refuting.iter().any(|excess| excess.invariant == law)
-        };
+        let refutes = |law: &str| !self.uses_controls(law) || refuting.iter().any(|excess| excess.invariant == law);
         outcome.reasons.retain(|reason| refutes(&reason.law));
         let harms = violations.iter().map(|violation| &violation.example);
         let timed_harms = harms.filter(|example| example.measure != HarmMetric::Invariant);
@@ -178,14 +176,14 @@ impl HarmClassifier {
     /// Builds the pass criteria for a counterexample file. Its replay is not compared with runs that have no upgrade,
     /// so the harm in those runs, `harm_without_upgrade`, becomes a fixed allowance. `time_at_risk` is the failing
     /// run's time at risk of dropping requests, which must still exceed the limit.
-    pub(crate) fn pass_criteria_for_counterexample_replay(
+    pub(crate) fn replay_objective(
         &self,
         harm_without_upgrade: &NoUpgradeHarm,
         time_at_risk: Option<Span>,
     ) -> Objective {
         let mut objective = self.objective.clone();
-        if self.is_compared_with_no_upgrade_runs(laws::NO_EXPOSURE) {
-            let tolerated = harm_without_upgrade.tolerated_request_loss_window_ns().map(Span::nanos);
+        if self.uses_controls(laws::NO_EXPOSURE) {
+            let tolerated = harm_without_upgrade.tolerated_ns().map(Span::nanos);
             let limit = objective.max_exposed.zip(tolerated).map(|(allowed, tolerated)| allowed + tolerated);
             // Raise the limit on time at risk of dropping requests only if the failing run still exceeds it, so that
             // the counterexample still fails. The limit is cluster-wide, and the run may have failed because of just
@@ -194,16 +192,13 @@ impl HarmClassifier {
                 objective.max_exposed = limit;
             }
         }
-        let is_ordinary = |law: &str| {
-            law != laws::NO_EXPOSURE
-                && harm_without_upgrade.laws.contains(law)
-                && self.is_compared_with_no_upgrade_runs(law)
-        };
+        let is_ordinary =
+            |law: &str| law != laws::NO_EXPOSURE && harm_without_upgrade.laws.contains(law) && self.uses_controls(law);
         objective.laws.retain(|law| !is_ordinary(law));
         objective
     }
 
-    fn is_compared_with_no_upgrade_runs(&self, invariant: &str) -> bool {
+    fn uses_controls(&self, invariant: &str) -> bool {
         laws::find(invariant).is_some() && !self.explicitly_limited_invariants.contains(invariant)
     }
 
@@ -213,18 +208,14 @@ impl HarmClassifier {
     }
 
     /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
-    fn harm_beyond_no_upgrade_runs(
-        &self,
-        outcome: &Outcome,
-        controls: &WorstHarmWithoutUpgrade,
-    ) -> Vec<HarmBeyondNoUpgradeRuns> {
+    fn excess_harm(&self, outcome: &Outcome, controls: &WorstHarmWithoutUpgrade) -> Vec<HarmBeyondNoUpgradeRuns> {
         let mut all: Vec<HarmBeyondNoUpgradeRuns> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
             let excess =
                 |app, measure, observed| HarmBeyondNoUpgradeRuns { invariant: law.clone(), app, measure, observed };
             let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
-            if law == laws::NO_EXPOSURE && self.is_compared_with_no_upgrade_runs(law) {
-                let exceeds = |excess: &HarmBeyondNoUpgradeRuns| self.exceeds_harm_without_upgrade(excess, controls);
+            if law == laws::NO_EXPOSURE && self.uses_controls(law) {
+                let exceeds = |excess: &HarmBeyondNoUpgradeRuns| self.exceeds_controls(excess, controls);
                 let before = all.len();
                 all.extend(outcome.impact.workloads.iter().filter_map(|(app, harm)| {
                     let measures =
@@ -235,7 +226,7 @@ impl HarmClassifier {
                 all.extend(overall.filter(|overall| all.len() == before && exceeds(overall)));
             } else if law == laws::NO_EXPOSURE {
                 all.push(excess(None, HarmMetric::TimeAtRisk, at_risk));
-            } else if !(self.is_compared_with_no_upgrade_runs(law) && controls.cluster_harm.laws.contains(law))
+            } else if !(self.uses_controls(law) && controls.cluster_harm.laws.contains(law))
                 && all.iter().all(|known| known.invariant != *law)
             {
                 let etcd = outcome.etcd.as_ref().filter(|_| law == laws::ETCD_QUORUM);
@@ -246,7 +237,7 @@ impl HarmClassifier {
         all
     }
 
-    fn exceeds_harm_without_upgrade(
+    fn exceeds_controls(
         &self,
         harm_with_upgrade: &HarmBeyondNoUpgradeRuns,
         worst_without_upgrade: &WorstHarmWithoutUpgrade,
@@ -263,38 +254,36 @@ impl HarmClassifier {
         if is_accepted && !self.accepted_findings.is_empty() || app.is_none() && !self.at_risk_time_limits.is_empty() {
             return false;
         }
-        let control = harm_with_upgrade.worst_value_without_upgrade(worst_without_upgrade);
+        let control = harm_with_upgrade.worst_in(worst_without_upgrade);
         let never_recovers = worst_without_upgrade.cluster_harm.lasts && !control.is_zero();
         let own = app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
-        let limit = own.or(self.objective.max_exposed).unwrap_or_default()
-            + Span::nanos(add_tolerance_to_baseline_harm_ns(control.as_nanos()));
+        let limit =
+            own.or(self.objective.max_exposed).unwrap_or_default() + Span::nanos(with_tolerance_ns(control.as_nanos()));
         !never_recovers && observed > limit
     }
 
     /// Simulates more runs with the same faults but no upgrade, to see whether any does as much harm as `run`. Called
     /// when `run` is worse than all of `standard_controls`, the initial set of such runs.
-    fn compare_with_no_upgrade_runs(
+    fn compare_with_controls(
         &self,
         run: RunToClassify<'_>,
         standard_controls: &NoUpgradeRunSample,
     ) -> Result<HarmInNoUpgradeRuns, RunError> {
         let harms = |controls: &WorstHarmWithoutUpgrade| {
-            let all = self.harm_beyond_no_upgrade_runs(run.outcome, controls);
+            let all = self.excess_harm(run.outcome, controls);
             // If etcd lost quorum only during the upgrade, all harm is blamed on the upgrade, so compare no further
             // runs.
             let lost_quorum = all.iter().any(|excess| excess.invariant == laws::ETCD_QUORUM);
-            all.into_iter()
-                .filter(move |excess| !lost_quorum && self.is_compared_with_no_upgrade_runs(&excess.invariant))
+            all.into_iter().filter(move |excess| !lost_quorum && self.uses_controls(&excess.invariant))
         };
         let RunToClassify { outcome, faults, stop } = run;
         let (controls, mut sample) = (&self.no_upgrade_runs, Cow::Borrowed(standard_controls));
-        let mut paired = Some(NoUpgradeBaselineSimulator::no_upgrade_run_spec_with_same_seed(faults, outcome.seed));
+        let mut paired = Some(NoUpgradeBaselineSimulator::same_seed_run(faults, outcome.seed));
         for excess in harms(&standard_controls.worst) {
-            let on_hosts =
-                excess.app.map(|app| controls.runs_with_faults_on_workload_nodes(app, faults)).unwrap_or_default();
+            let on_hosts = excess.app.map(|app| controls.runs_targeting(app, faults)).unwrap_or_default();
             for trial in paired.take().into_iter().chain(on_hosts) {
-                if self.exceeds_harm_without_upgrade(&excess, &sample.worst)
-                    && let Some(measured) = controls.simulate_extra_no_upgrade_run(trial, faults, stop)?
+                if self.exceeds_controls(&excess, &sample.worst)
+                    && let Some(measured) = controls.simulate_extra(trial, faults, stop)?
                 {
                     sample.to_mut().add(measured);
                 }
@@ -304,9 +293,9 @@ impl HarmClassifier {
         let overlapping = unavoidable::overlapping_failovers(&outcome.impact, injected);
         let mut replayed = sample.worst.clone();
         for excess in harms(&sample.worst).filter(|_| !overlapping.is_empty()) {
-            let trials = worst_baseline_runs_for_failover_replay(&sample, &excess).into_iter().cycle();
-            for (replay, trial) in FailoverReplay::replays_at_each_time_offset(&overlapping).zip(trials) {
-                if self.exceeds_harm_without_upgrade(&excess, &replayed)
+            let trials = worst_controls(&sample, &excess).into_iter().cycle();
+            for (replay, trial) in FailoverReplay::at_each_offset(&overlapping).zip(trials) {
+                if self.exceeds_controls(&excess, &replayed)
                     && let Some(measured) =
                         controls.simulate_without_upgrade(trial.clone(), faults, Some(replay), stop)?
                 {
@@ -317,10 +306,10 @@ impl HarmClassifier {
         // Among many injection points, some exceed a few control runs by chance. So harm that only lasts longer than
         // in those runs must also exceed control runs with fresh seeds.
         let mut without_upgrade = sample.worst.clone();
-        for excess in harms(&replayed).filter(|it| !it.worst_value_without_upgrade(&sample.worst).is_zero()) {
+        for excess in harms(&replayed).filter(|it| !it.worst_in(&sample.worst).is_zero()) {
             for trial in controls.fresh_runs(excess.app, faults) {
-                if self.exceeds_harm_without_upgrade(&excess, &replayed)
-                    && let Some(measured) = controls.simulate_extra_no_upgrade_run(trial, faults, stop)?
+                if self.exceeds_controls(&excess, &replayed)
+                    && let Some(measured) = controls.simulate_extra(trial, faults, stop)?
                 {
                     without_upgrade.lengthen(&measured.harm);
                     replayed.merge_max(&without_upgrade);
@@ -340,11 +329,10 @@ impl HarmClassifier {
         let spec = self.no_upgrade_runs.cluster_spec();
         let had = |kind| compared.is_some_and(|compared| compared.failovers.iter().any(|other| other.kind == kind));
         let violation = |excess: &HarmBeyondNoUpgradeRuns| {
-            let compared = compared.filter(|_| {
-                self.is_compared_with_no_upgrade_runs(&excess.invariant) && excess.measure != HarmMetric::Invariant
-            });
+            let compared =
+                compared.filter(|_| self.uses_controls(&excess.invariant) && excess.measure != HarmMetric::Invariant);
             let replayed = compared.filter(|compared| !compared.failovers.is_empty());
-            let worst_ns = |controls: &WorstHarmWithoutUpgrade| excess.worst_value_without_upgrade(controls).as_nanos();
+            let worst_ns = |controls: &WorstHarmWithoutUpgrade| excess.worst_in(controls).as_nanos();
             let example = ViolatingRun {
                 seed: run.outcome.seed,
                 faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect_vec(),
@@ -373,30 +361,25 @@ impl HarmClassifier {
 }
 
 /// The outages and request errors that the scenario accepts.
-fn accepted_outage_and_error_findings(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
+fn accepted_harm(scenario: &Scenario) -> BTreeSet<(AppId, Severity)> {
     let accepted = scenario.accepted_findings();
     accepted.filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors)).collect_set()
 }
 
 /// Selects, from the runs with the same faults but no upgrade, those that harmed the workload most. They are then
 /// repeated with the upgrade's unavoidable leader failovers and API reconnections.
-fn worst_baseline_runs_for_failover_replay<'s>(
-    sample: &'s NoUpgradeRunSample,
-    excess: &HarmBeyondNoUpgradeRuns,
-) -> Vec<&'s NoUpgradeRunSpec> {
+fn worst_controls<'s>(sample: &'s NoUpgradeRunSample, excess: &HarmBeyondNoUpgradeRuns) -> Vec<&'s NoUpgradeRunSpec> {
     let at_risk = HarmBeyondNoUpgradeRuns { measure: HarmMetric::TimeAtRisk, ..excess.clone() };
 
-    let was_harmed = |harm: &WorstHarmWithoutUpgrade| !at_risk.worst_value_without_upgrade(harm).is_zero();
+    let was_harmed = |harm: &WorstHarmWithoutUpgrade| !at_risk.worst_in(harm).is_zero();
     let mut runs = sample.runs.iter().filter(|run| !was_harmed(&sample.worst) || was_harmed(&run.harm)).collect_vec();
-    runs.dyn_sort_by_key(|run| {
-        Reverse((excess.worst_value_without_upgrade(&run.harm), at_risk.worst_value_without_upgrade(&run.harm)))
-    });
-    runs.into_iter().take(MAX_BASELINE_RUNS_WITH_FAILOVER_REPLAY).map(|run| &run.parameters).collect_vec()
+    runs.dyn_sort_by_key(|run| Reverse((excess.worst_in(&run.harm), at_risk.worst_in(&run.harm))));
+    runs.into_iter().take(MAX_FAILOVER_REPLAYS).map(|run| &run.parameters).collect_vec()
 }
 
 /// The invariants for which the scenario's `[objective.faults.N]` table sets a limit. Uses the table with the highest N
 /// that does not exceed `fault_count`.
-fn invariants_with_user_set_limits(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
+fn limited_invariants(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
     const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),
         ("max_exposed", laws::NO_EXPOSURE),

@@ -29,7 +29,7 @@ const MIN_NO_UPGRADE_RUNS: usize = 6;
 const MAX_NO_UPGRADE_RUNS: usize = 48;
 /// The most extra runs without an upgrade for one harmed workload. Each fails the node of one of the workload's pods,
 /// because in a large cluster the other runs without an upgrade may never hit those nodes.
-const MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD: u32 = 4;
+const MAX_RUNS_PER_WORKLOAD: u32 = 4;
 /// The number of control runs with fresh seeds that a flaw must also exceed. An estimate: it triples the fewest
 /// standard runs of one version.
 const CONFIRMATION_RUNS: u32 = 12;
@@ -39,7 +39,7 @@ const FIRST_FRESH_SEED: u64 = 1 << 32;
 const NO_UPGRADE_RUN_WARM_UP: Span = Span::mins(2);
 /// Each successive run without an upgrade injects its faults this much later. The value is not a multiple of any
 /// component's period, so the faults hit different points of heartbeat and sync cycles.
-const FAULT_DELAY_INCREMENT_PER_BASELINE_RUN: Span = Span::millis(7_300);
+const FAULT_DELAY_STEP: Span = Span::millis(7_300);
 
 /// A fault and the time at which the run under test injected it.
 pub(crate) type InjectedFault<'f> = (&'f FaultSpec, Time);
@@ -49,7 +49,7 @@ pub(crate) struct NoUpgradeRunSpec {
     /// 0 selects the cluster at its version before the upgrade, and 1 the cluster at its version after it.
     cluster_index: usize,
     seed: u64,
-    /// Delays this run's faults by this many times [`FAULT_DELAY_INCREMENT_PER_BASELINE_RUN`], to vary their timing
+    /// Delays this run's faults by this many times [`FAULT_DELAY_STEP`], to vary their timing
     /// between runs.
     injection_delay_steps: u64,
     targets: Vec<FaultTarget>,
@@ -84,7 +84,7 @@ impl WorstHarmWithoutUpgrade {
         }
         self.cluster_harm.exposed = self.cluster_harm.exposed.max(other.cluster_harm.exposed);
         for (app, harm) in &mut self.workload_harm {
-            harm.merge_keeping_longest_durations(other.harm_to_workload(*app));
+            harm.merge_max(other.harm_to_workload(*app));
         }
     }
 
@@ -93,7 +93,7 @@ impl WorstHarmWithoutUpgrade {
         self.cluster_harm.lasts |= other.cluster_harm.lasts;
         self.cluster_harm.laws.extend(other.cluster_harm.laws.iter().cloned());
         for (app, harm) in &other.workload_harm {
-            self.workload_harm.entry(*app).or_default().merge_keeping_longest_durations(*harm);
+            self.workload_harm.entry(*app).or_default().merge_max(*harm);
         }
     }
 }
@@ -144,14 +144,13 @@ impl NoUpgradeBaselineSimulator {
 
     /// The runs without an upgrade that every run with these faults is compared with. They vary the Kubernetes version,
     /// seed, fault targets and start time, but keep the intervals between the faults.
-    pub(crate) fn sample_baseline_runs_without_upgrade(
+    pub(crate) fn standard_runs(
         &self,
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<Arc<NoUpgradeRunSample>, RunError> {
-        let interchangeable = |fault: &FaultSpec| {
-            TargetedFault::interchangeable_fault_targets(fault.kind, fault.target, self.cluster_spec())
-        };
+        let interchangeable =
+            |fault: &FaultSpec| TargetedFault::interchangeable_targets(fault.kind, fault.target, self.cluster_spec());
         let alike = faults.iter().map(|(fault, _)| interchangeable(fault)).collect_vec();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
@@ -180,18 +179,14 @@ impl NoUpgradeBaselineSimulator {
 
     /// The parameters of a run without an upgrade that has the same seed, and therefore initial pod placement, and the
     /// same fault targets as the run under test.
-    pub(crate) fn no_upgrade_run_spec_with_same_seed(faults: &[InjectedFault<'_>], seed: u64) -> NoUpgradeRunSpec {
+    pub(crate) fn same_seed_run(faults: &[InjectedFault<'_>], seed: u64) -> NoUpgradeRunSpec {
         let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
         NoUpgradeRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
     }
 
     /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app` or
     /// its callers. Empty if no fault targets a node, or if there is one fault and the standard runs try every node.
-    pub(crate) fn runs_with_faults_on_workload_nodes(
-        &self,
-        app: AppId,
-        faults: &[InjectedFault<'_>],
-    ) -> Vec<NoUpgradeRunSpec> {
+    pub(crate) fn runs_targeting(&self, app: AppId, faults: &[InjectedFault<'_>]) -> Vec<NoUpgradeRunSpec> {
         let is_node = |target: FaultTarget| matches!(target, FaultTarget::Machine { .. });
         let nodes: u32 = self.cluster_spec().pools.iter().map(|pool| pool.count).sum();
         if !faults.iter().any(|(fault, _)| is_node(fault.target))
@@ -214,7 +209,7 @@ impl NoUpgradeBaselineSimulator {
 
     /// A few pods of `app` and of its callers, as workload and ordinal. A fault on any of their nodes can harm `app`.
     fn pods_around(&self, app: AppId) -> Vec<(AppId, u32)> {
-        let (spec, most) = (self.cluster_spec(), MAX_EXTRA_NO_UPGRADE_RUNS_PER_WORKLOAD);
+        let (spec, most) = (self.cluster_spec(), MAX_RUNS_PER_WORKLOAD);
         let caller = |group: &ClientGroupSpec| match group.place {
             ClientPlacement::App(caller) if group.app == app => Some((caller, 0)),
             ClientPlacement::App(_) | ClientPlacement::Pool(_) | ClientPlacement::Outside => None,
@@ -230,7 +225,7 @@ impl NoUpgradeBaselineSimulator {
             FaultTarget::Machine { .. } if !hosts.is_empty() => {
                 hosts.iter().map(|&(app, ordinal)| FaultTarget::HostOf { app, ordinal }).collect_vec()
             }
-            target => TargetedFault::interchangeable_fault_targets(fault.kind, target, self.cluster_spec()),
+            target => TargetedFault::interchangeable_targets(fault.kind, target, self.cluster_spec()),
         };
         let candidates = faults.iter().map(candidates).collect_vec();
         let trial = |run: usize| NoUpgradeRunSpec {
@@ -244,7 +239,7 @@ impl NoUpgradeBaselineSimulator {
 
     /// Simulates one more run with these faults and no upgrade, or returns it from the cache. `None` if the cluster
     /// cannot become healthy.
-    pub(crate) fn simulate_extra_no_upgrade_run(
+    pub(crate) fn simulate_extra(
         &self,
         parameters: NoUpgradeRunSpec,
         faults: &[InjectedFault<'_>],
@@ -271,13 +266,11 @@ impl NoUpgradeBaselineSimulator {
         stop: &AtomicBool,
     ) -> Result<Option<NoUpgradeRunResult>, RunError> {
         let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
-        let begin = Time::ZERO
-            + NO_UPGRADE_RUN_WARM_UP
-            + FAULT_DELAY_INCREMENT_PER_BASELINE_RUN * run_spec.injection_delay_steps;
+        let begin = Time::ZERO + NO_UPGRADE_RUN_WARM_UP + FAULT_DELAY_STEP * run_spec.injection_delay_steps;
         let moved = |at: Time| Time::from_nanos((begin.nanos() + at.nanos()).saturating_sub(first.nanos()));
         let over = faults.iter().map(|(fault, at)| moved(*at) + fault.lasting.unwrap_or_default()).max();
         let cluster = &self.clusters[run_spec.cluster_index];
-        let scenario = cluster.scenario_with_recovery_time(over.unwrap_or(begin));
+        let scenario = cluster.extended_scenario(over.unwrap_or(begin));
         let mut run = match cluster.start_simulation(&scenario, run_spec.seed) {
             Err(RunError::NeverHealthy(_)) => return Ok(None),
             run => run?,
@@ -290,7 +283,7 @@ impl NoUpgradeBaselineSimulator {
             let master = |it: &FaultTarget| if let FaultTarget::Master(master) = it { Some(*master) } else { None };
             let failing = run_spec.targets.iter().find_map(master);
             for (at, change) in replay.cluster_changes_to_replay(&scenario.spec, failing) {
-                run.schedule_replayed_failover_change(moved(at), change);
+                run.schedule_change(moved(at), change);
             }
         }
         if run.reach(&scenario, |_| stop.load(Ordering::Relaxed))? == Some(true) {
@@ -299,7 +292,7 @@ impl NoUpgradeBaselineSimulator {
         // If requests still fail when this run ends, the same faults may do unlimited harm during the upgrade. Exempt
         // runs with a replayed leader failover or API reconnection, because those are only temporary.
         let lasts = run.is_exposed() && failover_replay.is_none();
-        let outcome = run.with_summary_statistics_only().complete(&scenario, RunOptions::default())?.outcome;
+        let outcome = run.with_totals_only().complete(&scenario, RunOptions::default())?.outcome;
         let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
         let cost = NoUpgradeHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         let harm = WorstHarmWithoutUpgrade { cluster_harm: cost, workload_harm: outcome.impact.workloads };
@@ -321,10 +314,10 @@ impl ClusterWithoutUpgrade {
     }
 
     /// The scenario, with a time limit long enough for the cluster to recover from faults that end at `faults_end`.
-    fn scenario_with_recovery_time(&self, faults_end: Time) -> Scenario {
+    fn extended_scenario(&self, faults_end: Time) -> Scenario {
         let mut scenario = self.scenario.clone();
         let spec = Arc::make_mut(&mut scenario.spec);
-        let recovery = settles_within(spec) + outage::max_time_connected_to_failed_node(spec);
+        let recovery = settles_within(spec) + outage::dead_connection_timeout(spec);
         spec.horizon = faults_end.since(Time::ZERO) + recovery + spec.tail;
         scenario
     }
@@ -363,9 +356,7 @@ mod tests {
         let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
         let scenario = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
         let controls = NoUpgradeBaselineSimulator::new(&scenario);
-        let sample = |stop| {
-            controls.sample_baseline_runs_without_upgrade(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop))
-        };
+        let sample = |stop| controls.standard_runs(&[(&scenario.faults[0], Time::ZERO)], &AtomicBool::new(stop));
         assert!(matches!(sample(true), Err(RunError::Stopped { at }) if at == Time::ZERO));
         assert!(sample(false).unwrap().worst.cluster_harm.exposed > 0);
     }

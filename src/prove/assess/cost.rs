@@ -23,15 +23,15 @@ pub struct NoUpgradeHarm {
 impl NoUpgradeHarm {
     /// The longest time at risk of dropping requests that is attributed to the faults rather than the upgrade, in
     /// nanoseconds. `None` if a run without an upgrade never recovered.
-    pub(in crate::prove) fn tolerated_request_loss_window_ns(&self) -> Option<u64> {
-        (!self.lasts).then_some(add_tolerance_to_baseline_harm_ns(self.exposed))
+    pub(in crate::prove) fn tolerated_ns(&self) -> Option<u64> {
+        (!self.lasts).then_some(with_tolerance_ns(self.exposed))
     }
 }
 
 /// Returns `baseline_harm_ns`, the duration of the harm that faults do without an upgrade, plus a tolerance. Both are
 /// in nanoseconds. The tolerance allows for differences in the fault's timing: one node lease renewal period plus an
 /// eighth of the duration (an estimate). A duration of zero gets no tolerance.
-pub(in crate::prove) const fn add_tolerance_to_baseline_harm_ns(baseline_harm_ns: u64) -> u64 {
+pub(in crate::prove) const fn with_tolerance_ns(baseline_harm_ns: u64) -> u64 {
     if baseline_harm_ns == 0 { 0 } else { baseline_harm_ns + NODE_LEASE_RENEW_PERIOD.as_nanos() + baseline_harm_ns / 8 }
 }
 

@@ -30,7 +30,7 @@ pub struct OutageDelay {
 
 /// The longest wait between two attempts to acquire a lease, in tenths of the retry period: the period plus client-go's
 /// `JitterFactor` of 1.2. Source: client-go `tools/leaderelection/leaderelection.go` (acquire, `wait.JitterUntil`).
-const MAX_LEASE_RETRY_JITTER_MULTIPLIER_X10: u64 = 22;
+const MAX_LEASE_RETRY_TENTHS: u64 = 22;
 
 /// The maximum of a distribution, or its 99.9999th percentile if it is unbounded.
 fn distribution_max(dist: &Dist) -> Span {
@@ -53,7 +53,7 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
     vec![
         term(
             "lease fail-over",
-            controllers.lease_duration + controllers.retry_period * MAX_LEASE_RETRY_JITTER_MULTIPLIER_X10 / 10,
+            controllers.lease_duration + controllers.retry_period * MAX_LEASE_RETRY_TENTHS / 10,
             "client-go leaderelection: LeaseDuration, then RetryPeriod with jitter 1.2",
         ),
         term(
@@ -82,7 +82,7 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
         ),
         term(
             "kept connections",
-            max_time_connected_to_failed_node(spec),
+            dead_connection_timeout(spec),
             "time for clients' keep-alive connections to the failed node to time out (tcp_retries2 = 15)",
         ),
         term(
@@ -94,7 +94,7 @@ pub fn terms(scenario: &Scenario) -> Vec<OutageDelay> {
 }
 
 /// The longest time for which a client stays connected to a failed node.
-pub(in crate::prove) fn max_time_connected_to_failed_node(spec: &Spec) -> Span {
+pub(in crate::prove) fn dead_connection_timeout(spec: &Spec) -> Span {
     let kept = |group: &ClientGroupSpec| match group.connections {
         Connections::New => Span::ZERO,
         Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => TCP_RETRANSMIT_TIMEOUT,

@@ -89,7 +89,7 @@ pub struct FlawFix {
 #[non_exhaustive]
 pub struct Chance {
     /// The point estimate of the probability.
-    #[serde(serialize_with = "probability::serialize_probability_as_f32")]
+    #[serde(serialize_with = "probability::serialize_f32")]
     pub chance: f64,
     /// The confidence interval of the estimate.
     #[serde(serialize_with = "probability::serialize_interval_as_f32")]
@@ -285,7 +285,7 @@ impl Risks {
             let hits = sampled.violations.violation_group_for_key(key).map_or(0, |group| group.runs);
             let window = Window::new(hits, sampled, windows.injection_period, confidence);
             let searched = windows.searched_durations.get(key);
-            Some(searched.map_or(window, |length| window.with_fallback_duration_if_zero(*length)))
+            Some(searched.map_or(window, |length| window.with_fallback(*length)))
         };
         for (id, groups) in group_by_failure_mechanism(violations) {
             let trigger = |group: &&ViolationGroup| TriggeringFault {
@@ -311,7 +311,7 @@ impl Risks {
                 let searched =
                     windows.searched_durations.iter().filter(|(key, _)| belongs(key)).map(|(_, length)| *length).max();
                 let window = Window::new(hits, sampled, windows.injection_period, confidence)
-                    .with_fallback_duration_if_zero(searched.unwrap_or_default());
+                    .with_fallback(searched.unwrap_or_default());
                 let FaultKindAndNodeRole { kind, control_plane } = stratum.clone();
                 (runs > 0).then_some(TriggeringFault { kind, control_plane, runs, window: Some(window) })
             };
@@ -380,7 +380,7 @@ impl Window {
 
     /// Sets the estimate to `known_duration` if none of the randomly timed faults caused the harm. The estimate would
     /// otherwise be zero, although a fault is known to be harmful for at least that long.
-    fn with_fallback_duration_if_zero(self, known_duration: Span) -> Window {
+    fn with_fallback(self, known_duration: Span) -> Window {
         let window_s = if self.hits == 0 { known_duration.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
         Window { window_s, window_interval_s: [low, high.max(window_s)], ..self }
@@ -397,11 +397,11 @@ impl Risk {
                 (flaw_title(key.workload.as_slice(), key.faults, key.control_plane, example), String::new())
             }
             HarmAvoidability::Unavoidable => (
-                format!("{} during {}", key.kinds, failover_or_reconnection_label(example)),
+                format!("{} during {}", key.kinds, disruption_label(example)),
                 why_harm_is_unavoidable(example).to_owned(),
             ),
             HarmAvoidability::Provider => {
-                ("fault in the provider's control plane".to_owned(), MANAGED_CONTROL_PLANE_EXPLANATION.to_owned())
+                ("fault in the provider's control plane".to_owned(), MANAGED_EXPLANATION.to_owned())
             }
         };
         Risk {
@@ -498,7 +498,7 @@ pub(super) fn flaw_title(workloads: &[String], faults: u32, control_plane: bool,
     }
 }
 
-fn failover_or_reconnection_label(run: &ViolatingRun) -> &'static str {
+fn disruption_label(run: &ViolatingRun) -> &'static str {
     if run.failover { "a leader failover" } else { "an API reconnection" }
 }
 
@@ -512,5 +512,5 @@ const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {
     }
 }
 
-const MANAGED_CONTROL_PLANE_EXPLANATION: &str = "The fault delays endpoint updates and the replacement of pods. The \
+const MANAGED_EXPLANATION: &str = "The fault delays endpoint updates and the replacement of pods. The \
     provider runs this control plane, so its size and failover times are assumptions.";

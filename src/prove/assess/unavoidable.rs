@@ -22,7 +22,7 @@ use crate::world::spec::Spec;
 const FAILOVER_REPLAY_OFFSETS_S: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
 /// Extra time added to a leader failover when it is replayed in a run without an upgrade. In that run, the new leader
 /// may sync its caches faster than in the original run. An estimate.
-const EXTRA_FAILOVER_DURATION_IN_REPLAY: Span = Span::secs(2);
+const FAILOVER_MARGIN: Span = Span::secs(2);
 /// How long a kubelet waits to retry a failed pod status update, which prolongs an API reconnection. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
 const POD_STATUS_RETRY_PERIOD: Span = Span::secs(10);
@@ -49,7 +49,7 @@ pub(crate) struct FailoverReplay<'h> {
 impl<'h> FailoverReplay<'h> {
     /// Yields one replay of `failovers` for each time offset in `FAILOVER_REPLAY_OFFSETS_S`. The first is the likeliest
     /// to cause the same outage in a run without an upgrade.
-    pub(crate) fn replays_at_each_time_offset(failovers: &'h [ControlPlaneFailover]) -> impl Iterator<Item = Self> {
+    pub(crate) fn at_each_offset(failovers: &'h [ControlPlaneFailover]) -> impl Iterator<Item = Self> {
         FAILOVER_REPLAY_OFFSETS_S.into_iter().map(move |shift_s| FailoverReplay { failovers, shift_s })
     }
 
@@ -61,8 +61,7 @@ impl<'h> FailoverReplay<'h> {
         failing_control_plane_node: Option<MasterId>,
     ) -> Vec<(Time, ReplayedFailoverChange)> {
         let apply = ReplayedFailoverChange::ApplyDisturbance;
-        let mut all =
-            self.controller_restarts_and_api_delays(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
+        let mut all = self.failover_disturbances(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
         // The worst case is a node that fails while its API server is shutting down, because the clients have then
         // already missed heartbeats. Reproduce it: move all clients to that node's API server, and restart the server.
@@ -83,7 +82,7 @@ impl<'h> FailoverReplay<'h> {
     }
 
     /// The controller restarts and API delays that reproduce the failovers.
-    fn controller_restarts_and_api_delays(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
+    fn failover_disturbances(self, spec: &Spec) -> Vec<(Time, Disturbance)> {
         let periods = |kind| self.failovers.iter().filter(move |failover| failover.kind == kind);
         let mut all = Vec::new();
         let mut on_every_replica = |at: Time, disturbance: &dyn Fn(MasterId) -> Disturbance| {
@@ -92,7 +91,7 @@ impl<'h> FailoverReplay<'h> {
         };
         let process = ControllerManager;
         for failover in periods(LeaderFailover) {
-            let (stop, restart) = controller_stop_and_restart_times(failover, spec);
+            let (stop, restart) = controller_downtime(failover, spec);
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
@@ -113,11 +112,11 @@ impl<'h> FailoverReplay<'h> {
 ///
 /// A restarted replica takes the lease after one lease duration. A running replica needs up to 3.2 retry periods more:
 /// 2.2 between attempts, and one since the last renewal. Source: client-go `tools/leaderelection/leaderelection.go`.
-fn controller_stop_and_restart_times(failover: &ControlPlaneFailover, spec: &Spec) -> (Time, Time) {
+fn controller_downtime(failover: &ControlPlaneFailover, spec: &Spec) -> (Time, Time) {
     let controllers = &spec.control_plane.controllers;
     let lease_began = Time::ZERO + failover.to.since(Time::ZERO + controllers.lease_duration);
     let stop = failover.from.min(lease_began);
-    (stop, stop + lease_began.since(stop).min(controllers.retry_period * 32 / 10) + EXTRA_FAILOVER_DURATION_IN_REPLAY)
+    (stop, stop + lease_began.since(stop).min(controllers.retry_period * 32 / 10) + FAILOVER_MARGIN)
 }
 
 /// The period in which an API server's clients may be unable to write, or may see no updates.
@@ -140,8 +139,8 @@ mod tests {
         let failover = |kind, to| ControlPlaneFailover { kind, from: at(100), to: at(to) };
         let controllers = &spec.control_plane.controllers;
         assert_eq!((controllers.lease_duration, controllers.retry_period), (Span::secs(15), Span::secs(2)));
-        assert_eq!(controller_stop_and_restart_times(&failover(LeaderFailover, 118), &spec), (at(100), at(105)));
-        let (stop, restart) = controller_stop_and_restart_times(&failover(LeaderFailover, 400), &spec);
+        assert_eq!(controller_downtime(&failover(LeaderFailover, 118), &spec), (at(100), at(105)));
+        let (stop, restart) = controller_downtime(&failover(LeaderFailover, 400), &spec);
         assert_eq!(restart.since(stop), Span::millis(8_400));
         assert_eq!(api_stall_period(&failover(ApiReconnection, 400), &spec), (at(100), at(145)));
     }

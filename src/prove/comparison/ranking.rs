@@ -3,7 +3,7 @@
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
 //! significantly better in one criterion and no worse in any more important one.
 //!
-//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_METRICS_MOST_IMPORTANT_FIRST`, and give it a
+//! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_METRICS`, and give it a
 //! `PerRunMetricAccessor`.
 
 use std::cmp::Ordering;
@@ -43,7 +43,7 @@ pub enum ComparedMetric {
 }
 
 /// The most important metric comes first.
-const RANKING_METRICS_MOST_IMPORTANT_FIRST: [ComparedMetric; 6] = [
+const RANKING_METRICS: [ComparedMetric; 6] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
     ComparedMetric::Exposure,
@@ -52,7 +52,7 @@ const RANKING_METRICS_MOST_IMPORTANT_FIRST: [ComparedMetric; 6] = [
     ComparedMetric::Length,
 ];
 /// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
-const METRICS_REPORTED_FOR_TIED_VARIANTS: [ComparedMetric; 3] =
+const REPORTED_ON_TIE: [ComparedMetric; 3] =
     [ComparedMetric::Exposure, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
 
 /// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
@@ -66,10 +66,7 @@ pub struct Difference {
     pub interval: Option<(f64, f64)>,
     /// The range of the difference between two variants' probabilities of harm, from both confidence intervals. `None`
     /// for other metrics, or if a variant's risk was not measured.
-    #[serde(
-        skip_serializing_if = "Option::is_none",
-        serialize_with = "probability::serialize_optional_interval_as_f32"
-    )]
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "probability::serialize_optional_interval")]
     pub chance_interval: Option<[f64; 2]>,
 }
 
@@ -147,7 +144,7 @@ impl ComparedMetric {
         let by = |figure: fn(&VariantResult) -> f64| figure(one).total_cmp(&figure(other));
         match self {
             ComparedMetric::Refuted => other.holds.cmp(&one.holds),
-            ComparedMetric::Completed => other.seeds_with_completed_upgrade().cmp(&one.seeds_with_completed_upgrade()),
+            ComparedMetric::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             ComparedMetric::Length => by(|row| row.seconds.median),
             ComparedMetric::ExtraNodeHours => by(|row| row.extra_node_hours),
@@ -162,7 +159,7 @@ impl ComparedMetric {
             PerRunMetricAccessor::Success(_) => return unknown,
             PerRunMetricAccessor::HarmProbability(of) => {
                 let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
-                let chance_interval = chances.map(|(one, other)| probability_difference_interval(one, other));
+                let chance_interval = chances.map(|(one, other)| difference_interval(one, other));
                 return Difference { chance_interval, ..unknown };
             }
             PerRunMetricAccessor::Amount(amount) => amount,
@@ -183,7 +180,7 @@ fn harm_probability_sort_key(row: &VariantResult, select_chance: fn(&VariantRisk
 
 /// The range of the difference `second - first` between two estimated probabilities. An argument of `None` counts as a
 /// probability of zero.
-fn probability_difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
+fn difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
     // A confidence interval starts at zero if no sampled fault caused the harm. The point estimate is then a lower
     // bound on the probability, so use it as the start of the range.
     let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
@@ -196,7 +193,7 @@ fn probability_difference_interval(first: Option<Chance>, second: Option<Chance>
 }
 
 fn deciding_rank_criterion(one: &VariantResult, other: &VariantResult) -> Option<ComparedMetric> {
-    RANKING_METRICS_MOST_IMPORTANT_FIRST.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
+    RANKING_METRICS.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
 }
 
 /// Sorts the variants' results, best first, and compares the best variant with each other variant.
@@ -216,7 +213,7 @@ pub(in crate::prove) fn rank_variants(
         PerRunMetricAccessor::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
         PerRunMetricAccessor::Amount(_) | PerRunMetricAccessor::HarmProbability(_) => Vec::new(),
     };
-    let p_by_criterion = RANKING_METRICS_MOST_IMPORTANT_FIRST.map(|figure| (figure, p_values_of(figure)));
+    let p_by_criterion = RANKING_METRICS.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
     let mut ranking = TopVariantComparison::default();
     for ((index, other), p) in others.iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted)) {
@@ -227,7 +224,7 @@ pub(in crate::prove) fn rank_variants(
         };
         let ranked_by = deciding_rank_criterion(first, other).map(difference);
         let order = |figure: &ComparedMetric| figure.compare_rows(first, other);
-        let no_worse = RANKING_METRICS_MOST_IMPORTANT_FIRST.into_iter().take_while(|figure| order(figure).is_le());
+        let no_worse = RANKING_METRICS.into_iter().take_while(|figure| order(figure).is_le());
         let beaten_by = no_worse.filter(|figure| order(figure).is_lt()).map(difference).find(is_significant);
         if index == 0 {
             let counts_seeds =
@@ -236,14 +233,13 @@ pub(in crate::prove) fn rank_variants(
         }
         if beaten_by.is_none() {
             let excludes_zero = |it: &Difference| it.interval.is_some_and(|(low, high)| low > 0.0 || high < 0.0);
-            let differs =
-                METRICS_REPORTED_FOR_TIED_VARIANTS.into_iter().map(difference).filter(excludes_zero).collect_vec();
+            let differs = REPORTED_ON_TIE.into_iter().map(difference).filter(excludes_zero).collect_vec();
             ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
         }
         ranking.pairs.push(PairedComparison {
             first: first.name.clone(),
             second: other.name.clone(),
-            only: count_seeds_where_only_one_succeeds(first, other, is_refuted),
+            only: discordant_seeds(first, other, is_refuted),
             p,
             exposed_s: difference(ComparedMetric::Exposure).interval,
             seconds: difference(ComparedMetric::Length).interval,
@@ -252,7 +248,7 @@ pub(in crate::prove) fn rank_variants(
     let lacks_risk = |row: &VariantResult| row.passes_on_every_seed() && row.risk.is_none();
     let obstacles = [
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
-        (NoWinner::NotCompleted, first.seeds_with_completed_upgrade() == 0),
+        (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
         (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
         (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
         (NoWinner::Tie, !ranking.ties.is_empty()),
@@ -262,9 +258,7 @@ pub(in crate::prove) fn rank_variants(
 }
 
 fn mark_pareto_front(rows: &mut [VariantResult]) {
-    let point = |row: &VariantResult| {
-        (row.seeds_with_completed_upgrade() > 0).then_some((row.exposed_s.median, row.seconds.median))
-    };
+    let point = |row: &VariantResult| (row.upgraded_seeds() > 0).then_some((row.exposed_s.median, row.seconds.median));
     let points = rows.iter().filter_map(point).collect_vec();
     for row in rows {
         let is_beaten = |own: (f64, f64)| points.iter().any(|it| it.0 <= own.0 && it.1 <= own.1 && *it != own);
@@ -273,7 +267,7 @@ fn mark_pareto_front(rows: &mut [VariantResult]) {
 }
 
 /// The number of seeds on which `is_success` is true for the first variant only, and for the second variant only.
-fn count_seeds_where_only_one_succeeds(
+fn discordant_seeds(
     first: &VariantResult,
     second: &VariantResult,
     is_success: fn(&VariantResult, &RunMetrics) -> bool,
@@ -287,6 +281,6 @@ fn count_seeds_where_only_one_succeeds(
 /// McNemar p-values of all pairs of variants, Holm-corrected. Those of the top-ranked variant come first.
 fn pairwise_mcnemar_p_values(rows: &[VariantResult], is_success: fn(&VariantResult, &RunMetrics) -> bool) -> Vec<f64> {
     let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
-    let splits = pairs.map(|(one, other)| count_seeds_where_only_one_succeeds(&rows[one], &rows[other], is_success));
+    let splits = pairs.map(|(one, other)| discordant_seeds(&rows[one], &rows[other], is_success));
     holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect_vec())
 }

@@ -26,9 +26,9 @@ pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Par
 
 /// About how many randomly chosen fault injections are simulated to the end of the upgrade. They check that no failure
 /// is missed by skipping similar injections, or by stopping a run once the cluster has recovered.
-const RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP: u64 = 64;
+const CROSS_CHECK_RUNS: u64 = 64;
 /// With at most this many possible fault injections, none is skipped, because simulating all takes only seconds.
-const MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH: u64 = 40_000;
+const EXHAUSTIVE_SEARCH_LIMIT: u64 = 40_000;
 /// A search with more injection points than this is large. An estimate.
 const LARGE_SEARCH_INJECTIONS: u64 = 400_000;
 /// A search is also large if a run has this many events, as in a cluster of 10 to 20 workloads. An estimate.
@@ -52,7 +52,7 @@ impl SearchSize {
     pub(super) const fn of(injections: u64, events_per_run: u64) -> SearchSize {
         if injections > LARGE_SEARCH_INJECTIONS || events_per_run >= LARGE_SEARCH_EVENTS_PER_RUN {
             SearchSize::Large
-        } else if injections > MAX_INJECTIONS_FOR_EXHAUSTIVE_SEARCH {
+        } else if injections > EXHAUSTIVE_SEARCH_LIMIT {
             SearchSize::Medium
         } else {
             SearchSize::Small
@@ -143,7 +143,7 @@ impl FaultInjectionDeduplicator {
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
         let mut draw = Draws::new(ENUMERATED_SEED, 1).at(0, Name::new("a check of alike faults"), 0);
-        let drawn = (0..RANDOM_FAULT_RUNS_WITHOUT_EARLY_STOP).map(|_| draw.below(expected_injections)).collect_set();
+        let drawn = (0..CROSS_CHECK_RUNS).map(|_| draw.below(expected_injections)).collect_set();
         FaultInjectionDeduplicator {
             injection_coverage,
             size,
@@ -191,8 +191,7 @@ impl FaultInjectionDeduplicator {
             let changing =
                 moment.adjacent_change.iter().flat_map(|beside| snapshot.apps_of(&beside.pods)).collect_vec();
             let class = |(target, situation): (&FaultTarget, &u32)| {
-                (*situation as usize * 2 + usize::from(fault_targets_any_of_workloads(*target, &changing)))
-                    * self.kind_count
+                (*situation as usize * 2 + usize::from(targets_any(*target, &changing))) * self.kind_count
             };
             let classes = self.targets.iter().zip(&target_states).map(class).collect_vec();
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
@@ -207,7 +206,7 @@ impl FaultInjectionDeduplicator {
                 let runs_all = self.size == SearchSize::Small;
                 selections.push(match is_drawn {
                     true => CrossCheck,
-                    false if runs_all || should_simulate_nth_equivalent_fault(*counts) => Representative,
+                    false if runs_all || should_simulate(*counts) => Representative,
                     false => Skipped,
                 });
             }
@@ -257,13 +256,13 @@ fn classify_injection_point(
     }
 }
 
-fn fault_targets_any_of_workloads(target: FaultTarget, apps: &[AppId]) -> bool {
+fn targets_any(target: FaultTarget, apps: &[AppId]) -> bool {
     matches!(target, FaultTarget::Pod { app, .. } | FaultTarget::App(app) if apps.contains(&app))
 }
 
 /// Whether to simulate the n-th of a series of equivalent fault injections. The 1st, 4th, 16th and so on are simulated,
 /// rather than only the first, because their random timings still differ.
-fn should_simulate_nth_equivalent_fault(ordinal: u32) -> bool {
+fn should_simulate(ordinal: u32) -> bool {
     ordinal.is_power_of_two() && ordinal.trailing_zeros().is_multiple_of(2)
 }
 

@@ -16,7 +16,7 @@ pub(crate) enum FaultKindSeverityFilter {
 
 impl FaultKindSeverityFilter {
     /// The groups of fault kinds to inject, in order. With `fail_fast`, the most damaging kinds come first.
-    pub(crate) const fn fault_kind_passes_most_damaging_first(fail_fast: bool) -> &'static [FaultKindSeverityFilter] {
+    pub(crate) const fn passes(fail_fast: bool) -> &'static [FaultKindSeverityFilter] {
         if fail_fast { &[Self::MostDamaging, Self::Remaining] } else { &[Self::All] }
     }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::alike::{FaultInjectionDeduplicator, InjectionPoint, SearchSize, SimulateOrSkipDecision};
 use super::fault_order::FaultKindSeverityFilter;
-use super::instants::{FAULT_OFFSET_FROM_CLUSTER_CHANGE, InjectionTimes};
+use super::instants::{CHANGE_OFFSET, InjectionTimes};
 use super::shared::Sharing;
 use super::simulator::FaultedRunSimulator;
 use crate::base::{Collect, Span, Time};
@@ -15,7 +15,7 @@ use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::placement::TargetedFault;
-use crate::prove::runs::batch::{SearchFailure, catch_fixed_seed_run_failure, run_seed};
+use crate::prove::runs::batch::{SearchFailure, catch_enumerated_failure, run_seed};
 use crate::scenario::Scenario;
 use crate::sim::{
     FaultFreeReference, FinishedRun, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation,
@@ -45,7 +45,7 @@ pub(crate) struct FaultSearchInputs<'a> {
 
 impl FaultSearchInputs<'_> {
     pub(super) fn start_fault_free_run(&self) -> Result<Simulation, SearchFailure> {
-        catch_fixed_seed_run_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
+        catch_enumerated_failure(|| Simulation::new(self.scenario, ENUMERATED_SEED, false))
     }
 
     pub(super) fn new_equivalence_classes(&self, injections: u64, size: SearchSize) -> FaultInjectionDeduplicator {
@@ -97,13 +97,13 @@ impl<'a> SingleFaultSearchContext<'a> {
         let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
         let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (MAX_CANDIDATE_FAULT_INJECTIONS, catch_fixed_seed_run_failure(record)?),
+            InjectionCoverage::Classes => (MAX_CANDIDATE_FAULT_INJECTIONS, catch_enumerated_failure(record)?),
         };
         Ok(SingleFaultSearchContext {
             inputs,
             faults: targeted_faults.iter().map(|fault| fault.when(Trigger::At(Time::ZERO))).collect_vec(),
             injection_points,
-            notable_periods: failover_and_drain_periods(&outcome),
+            notable_periods: critical_periods(&outcome),
             stride: injections.div_ceil(max_injections).max(1),
             fault_free_health,
             size,
@@ -131,7 +131,7 @@ impl<'a> SingleFaultSearchContext<'a> {
 }
 
 /// The periods of API server restarts, leader failovers and drains, each with its label.
-fn failover_and_drain_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
+fn critical_periods(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
     let handovers = |kind| {
         let all = outcome.impact.failovers.iter().filter(|handover| handover.kind == kind);
         all.map(|handover| (handover.from, handover.to)).collect_vec()
@@ -177,7 +177,7 @@ impl PausedRunWithFaultsToInject {
     }
 
     /// The injections that are simulated to the end of the upgrade.
-    pub(crate) fn injections_to_run_to_end_of_upgrade(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
+    pub(crate) fn cross_check_injections(&self) -> impl Iterator<Item = PausedRunAndFaultToInject<'_>> {
         self.cross_check_sample.iter().map(move |placed| (self, placed))
     }
 
@@ -190,7 +190,7 @@ impl PausedRunWithFaultsToInject {
     pub(crate) fn with_faults(&self, faults: &[FaultSpec]) -> Simulation {
         let mut run = self.paused_run.clone();
         for fault in faults {
-            run.add_fault_with_backdated_queue_order(self.scheduled_event_count, fault.clone(), self.at);
+            run.add_backdated_fault(self.scheduled_event_count, fault.clone(), self.at);
         }
         run
     }
@@ -273,7 +273,7 @@ impl<'a> PausedRunCopyGenerator<'a> {
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < MAX_RUN_FORKS_PER_BATCH && standing < size && !stop.load(Ordering::Relaxed) {
             let until = self.pending_points.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
-            let fork = match catch_fixed_seed_run_failure(|| self.fault_free_run.advance(scenario, until))? {
+            let fork = match catch_enumerated_failure(|| self.fault_free_run.advance(scenario, until))? {
                 PauseReason::Ended => return Ok((!batch.is_empty()).then_some(batch)),
                 PauseReason::Moment => self
                     .pending_points
@@ -297,7 +297,7 @@ impl<'a> PausedRunCopyGenerator<'a> {
             let (armed_at, min_offset) = if started.unit.is_some() {
                 (scheduled, Span::ZERO)
             } else {
-                (self.initial_event_count, FAULT_OFFSET_FROM_CLUSTER_CHANGE)
+                (self.initial_event_count, CHANGE_OFFSET)
             };
             let offsets = self.context.injection_points.offsets.get(started.index);
             for (part, offset) in offsets.into_iter().flatten().enumerate() {
@@ -321,9 +321,8 @@ impl<'a> PausedRunCopyGenerator<'a> {
         let (context, first) = (self.context, self.next_point_index);
         self.next_point_index += due_points.len() as u64;
         let taken = (first..).zip(due_points).filter(|(number, _)| number.is_multiple_of(context.stride));
-        let (triggers, moments): (Vec<_>, Vec<_>) = taken
-            .map(|(_, due_points)| due_points.fault_trigger_and_injection_point(at, &context.injection_points))
-            .unzip();
+        let (triggers, moments): (Vec<_>, Vec<_>) =
+            taken.map(|(_, due_points)| due_points.resolve(at, &context.injection_points)).unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
         let decisions = self.classes.select_injections(&self.fault_free_run, &moments);
         for (trigger, selections) in triggers.into_iter().zip(decisions) {
@@ -358,11 +357,7 @@ impl<'a> PausedRunCopyGenerator<'a> {
 impl PendingInjectionPoint {
     /// Returns the trigger that fires a fault at `at` (a fixed time, or an offset into an upgrade phase), and what the
     /// upgrade is doing at that time.
-    fn fault_trigger_and_injection_point<'m>(
-        &'m self,
-        at: Time,
-        instants: &'m InjectionTimes,
-    ) -> (Trigger, InjectionPoint<'m>) {
+    fn resolve<'m>(&'m self, at: Time, instants: &'m InjectionTimes) -> (Trigger, InjectionPoint<'m>) {
         match self {
             Self::LeaderOrEndpointChange(place) => {
                 let adjacent_change = instants.beside.get(*place);

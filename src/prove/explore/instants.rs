@@ -14,9 +14,9 @@ use crate::world::messages::Fact;
 pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
 
 /// How long before and after a leader or endpoint change a fault is injected.
-pub(in crate::prove) const FAULT_OFFSET_FROM_CLUSTER_CHANGE: Span = Span::millis(1);
+pub(in crate::prove) const CHANGE_OFFSET: Span = Span::millis(1);
 /// An upgrade phase shorter than this gets faults injected only at its start.
-const MIN_PHASE_DURATION_FOR_MID_PHASE_FAULTS: Span = Span::millis(100);
+const SHORT_PHASE: Span = Span::millis(100);
 
 /// The leader elections and endpoint changes that occur just before or after a fault injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,7 +56,7 @@ impl InjectionTimes {
         let ends = steps.iter().map(|step| to_nanos(step.end_s.unwrap_or(step.start_s)));
         let to = ends.max().unwrap_or(from).max(from);
         let during = (Time::from_nanos(from), Time::from_nanos(to));
-        let (changes, beside) = fault_times_near_cluster_changes(trace, during).into_iter().unzip();
+        let (changes, beside) = times_near_changes(trace, during).into_iter().unzip();
         InjectionTimes { offsets: offsets.collect_vec(), changes, beside, during }
     }
 
@@ -68,17 +68,17 @@ impl InjectionTimes {
 
 /// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
 fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
-    if phase_length < MIN_PHASE_DURATION_FOR_MID_PHASE_FAULTS {
+    if phase_length < SHORT_PHASE {
         return vec![Span::ZERO];
     }
     let millis = phase_length.as_nanos() / 1_000_000;
     vec![Span::ZERO, Span::millis(millis / 2), Span::millis(millis.saturating_sub(1))]
 }
 
-fn fault_times_near_cluster_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, NearbyEvents> {
+fn times_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, NearbyEvents> {
     let before_and_after = |at: Time| {
         let since_start = Span::millis(at.nanos() / 1_000_000);
-        let offset = FAULT_OFFSET_FROM_CLUSTER_CHANGE;
+        let offset = CHANGE_OFFSET;
         [Time::ZERO + since_start.saturating_sub(offset), Time::ZERO + since_start + offset]
     };
     let mut all: BTreeMap<Time, NearbyEvents> = BTreeMap::new();

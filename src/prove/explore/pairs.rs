@@ -13,7 +13,7 @@ use crate::fault::{FaultSpec, Trigger};
 use crate::prove::options::{ENUMERATED_SEED, InjectionCoverage};
 use crate::prove::progress;
 use crate::prove::runs::batch::{
-    BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs, catch_fixed_seed_run_failure, catch_run_failure,
+    BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs, catch_enumerated_failure, catch_run_failure,
     none_if_timed_out,
 };
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
@@ -23,10 +23,10 @@ use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 pub use self::FaultPairResults as Pairs;
 
 /// How many choices for the first fault of a pair form one batch of runs. Each is combined with many second faults.
-const FAULT_PAIR_FIRST_FAULT_BATCH_SIZE: usize = 16;
+const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many runs with two faults, chosen at random, continues to the end of the upgrade. The others stop once
 /// the cluster has recovered, and the full runs check that this hides no failure.
-const RUN_ONE_IN_N_FAULT_PAIRS_TO_COMPLETION: u64 = 64;
+const PAIRS_PER_CROSS_CHECK: u64 = 64;
 
 /// The result of a search that injects two faults per run, systematically by fault kind, target and time.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ pub(in crate::prove) fn search_fault_pairs(
     let scenario = inputs.scenario;
     let record = || FaultFreeReference::of(scenario, ENUMERATED_SEED);
     let reference = match inputs.coverage {
-        InjectionCoverage::Classes => catch_fixed_seed_run_failure(record)?,
+        InjectionCoverage::Classes => catch_enumerated_failure(record)?,
         InjectionCoverage::Every => None,
     };
     let search = FaultPairSearch { inputs, reference };
@@ -76,7 +76,7 @@ pub(in crate::prove) fn search_fault_pairs(
     let (mut instants, mut firsts) = (0, 0);
     let (mut paused_runs, mut waiting) = (Vec::new(), Vec::new());
     loop {
-        let pause = catch_fixed_seed_run_failure(|| run.advance(scenario, Time::NEVER))?;
+        let pause = catch_enumerated_failure(|| run.advance(scenario, Time::NEVER))?;
         let ended = !matches!(pause, PauseReason::Phases(_));
         if let PauseReason::Phases(phases) = pause {
             for phase in phases.into_iter().filter(|phase| phase.unit.is_some()) {
@@ -87,12 +87,12 @@ pub(in crate::prove) fn search_fault_pairs(
                 waiting.extend(faults.into_iter().map(first_fault));
             }
         }
-        while waiting.len() >= FAULT_PAIR_FIRST_FAULT_BATCH_SIZE || ended && !waiting.is_empty() {
+        while waiting.len() >= FIRST_FAULTS_PER_BATCH || ended && !waiting.is_empty() {
             if runner.poll_is_out_of_time() || totals.so_far().refuted > 0 {
                 complete = false;
                 break;
             }
-            let batch = waiting.drain(..FAULT_PAIR_FIRST_FAULT_BATCH_SIZE.min(waiting.len())).collect_vec();
+            let batch = waiting.drain(..FIRST_FAULTS_PER_BATCH.min(waiting.len())).collect_vec();
             firsts += batch.len() as u64;
             runner.report_progress(progress::FAULT_PAIR_PROGRESS_LABEL, totals.so_far().runs, 0);
             let run_pairs = |first: &FirstFaultOfPair| {
@@ -189,5 +189,5 @@ impl FaultPairSearch<'_> {
 /// Whether this fault pair is one of the random few that run to the end of the upgrade, not only until recovery.
 fn is_sampled_for_full_run(first_at: Time, second_index: usize, second_at: Time) -> bool {
     let pair = Name::new("a check of pairs").part(first_at.nanos()).part(second_at.nanos());
-    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(RUN_ONE_IN_N_FAULT_PAIRS_TO_COMPLETION) == 0
+    Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(PAIRS_PER_CROSS_CHECK) == 0
 }

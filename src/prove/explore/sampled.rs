@@ -106,7 +106,7 @@ impl SeedSampler {
             let tally = runner.run_or_load_batch(&format!("sampled-{faults}/{from}"), to + 1 - from, |runner| {
                 let batch = (from..=to).collect_vec();
                 let runs = runner.map_parallel(&batch, |&seed| options.run(seed));
-                aggregate_until_sequential_test_decides(runs, before, least, options.failure_rate_test)
+                sum_until_decided(runs, before, least, options.failure_rate_test)
             });
             let Some(BatchResult { tally, .. }) = none_if_timed_out(tally)? else {
                 self.ran_out_of_time = true;
@@ -143,7 +143,7 @@ impl SeedSampler {
 }
 
 /// Sums runs in seed order until the sequential failure-rate test decides and `min_runs` runs are counted.
-fn aggregate_until_sequential_test_decides(
+fn sum_until_decided(
     runs: Vec<RunSummaryResult>,
     mut trial_counts: TrialCounts,
     min_runs: u64,

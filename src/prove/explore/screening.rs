@@ -14,19 +14,19 @@ use crate::prove::runs::batch::{BatchRunner, SearchFailure, none_if_timed_out};
 use crate::prove::runs::tally::{RunAggregator, RunTotals};
 
 /// The name prefix of the batches of runs that try a sample of single faults before the full search.
-pub(in crate::prove) const FAULT_SCREENING_BATCH_NAME_PREFIX: &str = "screening/";
+pub(in crate::prove) const SCREENING_PREFIX: &str = "screening/";
 
 /// The search algorithm version stored in a certificate if the search began with a sample of single faults. It is one
 /// above the newest `SearchVersion`.
-pub(in crate::prove) const SEARCH_ALGORITHM_VERSION_WITH_SCREENING: u32 = 4;
+pub(in crate::prove) const SCREENING_VERSION: u32 = 4;
 
 /// If fault-free runs average at least this many simulation events, a sample of faults is tried before the slow full
 /// search. At this size, the default number of seeds takes over a minute of CPU time. An estimate.
-const LARGE_CLUSTER_MIN_EVENTS_PER_RUN: u64 = 12_000;
+const LARGE_RUN_EVENTS: u64 = 12_000;
 
 /// About how many single-fault runs are sampled on a large cluster, to find a failure before the slow full search. They
 /// take under two CPU minutes on 30 nodes. An estimate.
-const SAMPLED_FAULT_RUNS_BEFORE_FULL_SEARCH: u64 = 4_000;
+const SCREENING_RUNS: u64 = 4_000;
 
 /// Whether the search of a large cluster first runs a sample of single faults, and stops if the plan fails on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,13 +36,13 @@ pub(crate) enum SampleFaultsBeforeFullSearch {
 }
 
 /// Whether runs are so long that an exhaustive fault search is expensive.
-pub(in crate::prove) fn is_exhaustive_fault_search_expensive(fault_free_totals: &RunTotals) -> bool {
-    fault_free_totals.events / fault_free_totals.runs.max(1) >= LARGE_CLUSTER_MIN_EVENTS_PER_RUN
+pub(in crate::prove) fn is_large_cluster(fault_free_totals: &RunTotals) -> bool {
+    fault_free_totals.events / fault_free_totals.runs.max(1) >= LARGE_RUN_EVENTS
 }
 
 /// Simulates an evenly spaced sample of all single faults, and returns the result only if a sampled run fails.
 /// Simulates nothing if the full search is so small that a sample would save little time.
-pub(in crate::prove) fn find_failure_in_sampled_faults(
+pub(in crate::prove) fn screen(
     context: &SingleFaultSearchContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Option<SingleFaultSearch>, SearchFailure> {
@@ -50,7 +50,7 @@ pub(in crate::prove) fn find_failure_in_sampled_faults(
         return Ok(None);
     }
     let mut sum = RunAggregator::default();
-    none_if_timed_out(run_single_fault_sample(context, SAMPLED_FAULT_RUNS_BEFORE_FULL_SEARCH, &mut sum, runner))?;
+    none_if_timed_out(run_single_fault_sample(context, SCREENING_RUNS, &mut sum, runner))?;
     let tally = sum.finish();
     Ok((tally.refuted > 0).then(|| SingleFaultSearch::new(context, tally, SkippedInjections::default(), false)))
 }
@@ -70,8 +70,7 @@ fn run_single_fault_sample(
     let (mut forks, mut number) = (generator()?.keeping_every_nth_fault(stride), 0);
     while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH)? {
         let sample = batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
-        let (name, reference) =
-            (format!("{FAULT_SCREENING_BATCH_NAME_PREFIX}{number}"), context.fault_free_health.as_ref());
+        let (name, reference) = (format!("{SCREENING_PREFIX}{number}"), context.fault_free_health.as_ref());
         totals.add_tally(&singles::run_injection_batch(&name, context, reference, &sample, runner)?);
         number += 1;
         let sample_size = counter.representative_count / stride;

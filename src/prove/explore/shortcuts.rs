@@ -13,11 +13,11 @@ pub use self::ShortcutChecks as Shortcuts;
 
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
 /// injections.
-pub(in crate::prove) const DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX: &str = "singles/";
+pub(in crate::prove) const DEDUPLICATED_PREFIX: &str = "singles/";
 /// The name prefix of batches whose runs continue to the end of the upgrade.
-pub(in crate::prove) const UNTRUNCATED_RUNS_BATCH_NAME_PREFIX: &str = "singles-alike/";
+pub(in crate::prove) const UNTRUNCATED_PREFIX: &str = "singles-alike/";
 /// The name prefix of batches whose runs stop early.
-pub(in crate::prove) const TRUNCATED_RUNS_BATCH_NAME_PREFIX: &str = "singles-followed/";
+pub(in crate::prove) const TRUNCATED_PREFIX: &str = "singles-followed/";
 
 /// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -44,12 +44,12 @@ impl ShortcutChecks {
                 batches.iter().filter(|(name, _)| name.starts_with(prefix)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()
         };
-        let deduplicated = refuting(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX);
-        let untruncated = refuting(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX);
+        let deduplicated = refuting(DEDUPLICATED_PREFIX);
+        let untruncated = refuting(UNTRUNCATED_PREFIX);
         let missed_kinds = untruncated.difference(&deduplicated).copied().cloned().collect_vec();
         let mut found = ShortcutChecks { missed_kinds, ..ShortcutChecks::default() };
         for ((_, whole), (name, followed)) in batches.iter().zip(batches.iter().skip(1)) {
-            if name.starts_with(TRUNCATED_RUNS_BATCH_NAME_PREFIX) {
+            if name.starts_with(TRUNCATED_PREFIX) {
                 found.both_ways += followed.runs;
                 found.refuted_to_the_end += whole.refuted;
                 found.refuted_until_over += followed.refuted;
@@ -60,7 +60,7 @@ impl ShortcutChecks {
 }
 
 /// Serializes only a summary of the batches of runs, [`ShortcutChecks`]. The full list is in `certificate.json`.
-pub(in crate::prove) fn serialize_pruning_cross_check_summary<S: Serializer>(
+pub(in crate::prove) fn serialize_checks<S: Serializer>(
     batches: &[(String, RunTotals)],
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

@@ -43,7 +43,7 @@ impl FaultedRunSimulator<'_> {
     /// Simulates `seed` without faults, up to `until` or the end of the upgrade.
     pub(super) fn prefix(self, seed: u64, until: Time) -> Result<Prefix, SearchFailure> {
         self.catch(seed, &[], || {
-            let mut run = Simulation::new(self.scenario, seed, false)?.with_summary_statistics_only();
+            let mut run = Simulation::new(self.scenario, seed, false)?.with_totals_only();
             let initial_events = run.scheduled_event_count();
             loop {
                 match run.advance(self.scenario, until)? {
@@ -60,7 +60,7 @@ impl FaultedRunSimulator<'_> {
         let fork = || {
             let mut run = prefix.run.clone();
             match prefix.initial_events {
-                Some(queued) => run.add_fault_with_backdated_queue_order(queued, fault.clone(), *at),
+                Some(queued) => run.add_backdated_fault(queued, fault.clone(), *at),
                 None => run.add_fault(fault.clone(), Some(*at)),
             }
             run
@@ -90,8 +90,8 @@ impl FaultedRunSimulator<'_> {
 
     /// The outcome of the run that `fork` returns, and whether it stopped early.
     pub(super) fn outcome(self, fork: &dyn Fn() -> Simulation) -> Result<(Outcome, bool), RunError> {
-        let (fork, options) = (|| fork().with_summary_statistics_only(), RunOptions::cancellable(self.stop));
-        let recover = |reference| fork().run_until_cluster_recovers_from_fault(self.scenario, reference, options);
+        let (fork, options) = (|| fork().with_totals_only(), RunOptions::cancellable(self.stop));
+        let recover = |reference| fork().run_until_recovered(self.scenario, reference, options);
         Ok(match self.reference.map(recover).transpose()?.flatten() {
             Some((run, stopped_early)) => (run.outcome, stopped_early),
             None => (fork().complete(self.scenario, options)?.outcome, false),

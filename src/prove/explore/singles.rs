@@ -10,9 +10,7 @@ use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{
     PausedRunAndFaultToInject, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
 };
-use super::shortcuts::{
-    DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
-};
+use super::shortcuts::{DEDUPLICATED_PREFIX, TRUNCATED_PREFIX, UNTRUNCATED_PREFIX};
 use super::{low_points, shared};
 use crate::base::Collect;
 use crate::prove::options::InjectionCoverage;
@@ -103,7 +101,7 @@ fn run_single_fault_batches(
     let (reference, total) = (context.fault_free_health.as_ref(), context.injection_count());
     let has_faults =
         |pass: &&FaultKindSeverityFilter| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
-    for pass in FaultKindSeverityFilter::fault_kind_passes_most_damaging_first(fail_fast).iter().filter(has_faults) {
+    for pass in FaultKindSeverityFilter::passes(fail_fast).iter().filter(has_faults) {
         let (mut forks, skipped_before) = (PausedRunCopyGenerator::new(context, *pass)?, skipped.left_out);
         runner.report_progress(SINGLE_FAULT_PROGRESS_LABEL, injections_done, total);
         while let Some(batch) = forks.next_batch(batch_size(batch_number))? {
@@ -112,17 +110,16 @@ fn run_single_fault_batches(
             };
             let representatives =
                 batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
-            totals.add_tally(&run(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, reference, &representatives)?);
+            totals.add_tally(&run(DEDUPLICATED_PREFIX, reference, &representatives)?);
             skipped.left_out = skipped_before + forks.skipped_injections;
-            let sample =
-                batch.iter().flat_map(PausedRunWithFaultsToInject::injections_to_run_to_end_of_upgrade).collect_vec();
+            let sample = batch.iter().flat_map(PausedRunWithFaultsToInject::cross_check_injections).collect_vec();
             if !sample.is_empty() {
-                let full_runs = run(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX, None, &sample)?;
+                let full_runs = run(UNTRUNCATED_PREFIX, None, &sample)?;
                 skipped.checked += full_runs.runs;
                 skipped.refuted += full_runs.refuted;
                 totals.add_tally(&full_runs);
                 if reference.is_some() {
-                    run(TRUNCATED_RUNS_BATCH_NAME_PREFIX, reference, &sample)?;
+                    run(TRUNCATED_PREFIX, reference, &sample)?;
                 }
             }
             if fail_fast && totals.so_far().refuted > 0 {

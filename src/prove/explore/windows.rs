@@ -28,13 +28,13 @@ const FAULT_RUNS_PER_BATCH: u64 = 256;
 const MIN_RUNS_PER_FAULT_CATEGORY: u64 = 24;
 /// The most violations for which a known harmful fault is moved earlier and later, to find the period in which it does
 /// harm. This is needed only for violations that none of the randomly timed faults reproduced.
-const MAX_VULNERABLE_PERIOD_EDGE_SEARCHES: usize = 12;
+const MAX_EDGE_SEARCHES: usize = 12;
 /// To find the period in which a fault is harmful, a harmful injection is moved earlier and later by these offsets, in
 /// milliseconds.
-const VULNERABLE_PERIOD_SEARCH_OFFSETS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
+const EDGE_OFFSETS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
 /// How many bisection steps locate the start and the end of the period in which a fault is harmful. Three steps narrow
 /// the gap between a harmful and a harmless injection time to an eighth.
-const VULNERABLE_PERIOD_EDGE_BISECTIONS: u32 = 3;
+const EDGE_BISECTIONS: u32 = 3;
 
 pub(crate) struct VulnerableWindowOptions<'a> {
     pub(crate) simulator: FaultedRunSimulator<'a>,
@@ -61,11 +61,11 @@ pub(crate) fn measure_vulnerable_windows(
     let injection_period = options.upgrade_end.since(Time::ZERO) * 11 / 10;
     let mut windows = FaultVulnerabilityMeasurements { injection_period, ..Default::default() };
     let mut sum = RunAggregator::default();
-    none_if_timed_out(sample_and_bisect_vulnerable_periods(&mut windows, &mut sum, options, runner))?;
+    none_if_timed_out(measure_periods(&mut windows, &mut sum, options, runner))?;
     Ok((windows, sum.finish()))
 }
 
-fn sample_and_bisect_vulnerable_periods(
+fn measure_periods(
     windows: &mut FaultVulnerabilityMeasurements,
     totals: &mut RunAggregator,
     options: &VulnerableWindowOptions<'_>,
@@ -89,9 +89,9 @@ fn sample_and_bisect_vulnerable_periods(
     let mechanisms = group_by_failure_mechanism(options.known_violations);
     let missed = mechanisms.into_iter().filter(|(_, groups)| !groups.iter().any(was_hit));
     let missed = missed.filter_map(|(_, groups)| groups.first().copied()).collect_vec();
-    for (number, group) in missed.into_iter().take(MAX_VULNERABLE_PERIOD_EDGE_SEARCHES).enumerate() {
+    for (number, group) in missed.into_iter().take(MAX_EDGE_SEARCHES).enumerate() {
         let batch_name = format!("{FAULT_TIMING_BATCH_PREFIX}search/{number}");
-        let batch = runner.run_batch_if_time_left(&batch_name, |_| find_harmful_fault_time_bounds(options, group))?;
+        let batch = runner.run_batch_if_time_left(&batch_name, |_| find_edges(options, group))?;
         totals.add_tally(&batch.tally);
         let found = batch.violations.violation_group_for_key(&group.key);
         let [first, last] = found.map_or([group.worst.at_ns; 2], |found| found.between_ns);
@@ -140,7 +140,7 @@ fn sample(
     totals: &mut RunAggregator,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<FaultCategoryRuns, SearchFailure> {
-    let (targets, runs) = (faults_matching_kind_and_node_role(options.targeted_faults, stratum), round.runs);
+    let (targets, runs) = (matching_faults(options.targeted_faults, stratum), round.runs);
     let mut sampled = FaultCategoryRuns { targets: targets.len() as u64, runs, ..FaultCategoryRuns::default() };
     let role = if stratum.control_plane { "control-plane" } else { "other" };
     let (name, period_ms) = (format!("{}/{role}{}", stratum.kind, round.name), period.as_nanos() / 1_000_000);
@@ -162,10 +162,7 @@ fn sample(
     Ok(sampled)
 }
 
-fn faults_matching_kind_and_node_role(
-    targeted_faults: &[TargetedFault],
-    kind_and_role: &FaultKindAndNodeRole,
-) -> Vec<TargetedFault> {
+fn matching_faults(targeted_faults: &[TargetedFault], kind_and_role: &FaultKindAndNodeRole) -> Vec<TargetedFault> {
     let belongs = |targeted_faults: &&TargetedFault| {
         targeted_faults.kind.entry.name == kind_and_role.kind
             && matches!(targeted_faults.target, FaultTarget::Master(_)) == kind_and_role.control_plane
@@ -175,15 +172,12 @@ fn faults_matching_kind_and_node_role(
 
 /// Finds the period in which a fault causes this violation, by injecting it ever earlier and later until it is
 /// harmless.
-fn find_harmful_fault_time_bounds(
-    options: &VulnerableWindowOptions<'_>,
-    group: &ViolationGroup,
-) -> Result<BatchResult, SearchFailure> {
+fn find_edges(options: &VulnerableWindowOptions<'_>, group: &ViolationGroup) -> Result<BatchResult, SearchFailure> {
     let (example, spec, mut sum) = (&group.worst, &options.simulator.scenario.spec, RunAggregator::default());
     let label = example.faults.iter().flatten().find(|(key, _)| key == "target").map(|(_, it)| it.trim_matches('"'));
     let is_target = |targeted: &TargetedFault| targeted.target.label(spec) == label.unwrap_or_default();
     let stratum = FaultKindAndNodeRole::of_violation(&group.key);
-    let candidates = faults_matching_kind_and_node_role(options.targeted_faults, &stratum);
+    let candidates = matching_faults(options.targeted_faults, &stratum);
     let Some(targeted) = candidates.into_iter().find(is_target) else {
         return Ok(sum.into_batch_result());
     };
@@ -197,7 +191,7 @@ fn find_harmful_fault_time_bounds(
             Ok::<bool, SearchFailure>(violates)
         };
         let (mut inside, mut outside) = (0, None);
-        for step in VULNERABLE_PERIOD_SEARCH_OFFSETS_MS {
+        for step in EDGE_OFFSETS_MS {
             if !violates(step)? {
                 outside = Some(step);
                 break;
@@ -205,7 +199,7 @@ fn find_harmful_fault_time_bounds(
             inside = step;
         }
         let Some(mut outside) = outside else { continue };
-        for _ in 0..VULNERABLE_PERIOD_EDGE_BISECTIONS {
+        for _ in 0..EDGE_BISECTIONS {
             let middle = u64::midpoint(inside, outside);
             *(if violates(middle)? { &mut inside } else { &mut outside }) = middle;
         }

@@ -235,7 +235,7 @@ fn traffic_problem(
     let severity = if is_outage { Severity::Outage } else { evidence.request_failure_severity()? };
     let breaks_quorum = evidence.quorum_loss.is_some() && violates(laws::APP_QUORUM);
     let accepted = index.scenario.accepts_finding(app, severity)
-        || !breaks_quorum && evidence.scenario_accepts_failed_requests(index.scenario, app, severity);
+        || !breaks_quorum && evidence.is_loss_accepted(index.scenario, app, severity);
     let counts = breaks_quorum
         || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
         || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)

@@ -27,7 +27,7 @@ use crate::world::ids::AppId;
 
 /// The most additional runs of a blocked upgrade. Each run removes all drain blockers found so far. The first run finds
 /// every blocker that the manifests show, so further runs are for blockers that depend on where pods land.
-const MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS: usize = 4;
+const MAX_UNBLOCKED_RERUNS: usize = 4;
 
 /// Stores in `finished`, a run of the scenario `simulated`, the problems found and the workloads that were unharmed.
 /// `original_scenario` is the unmodified input, which supplies the file and line of each workload. Returns the number
@@ -42,13 +42,13 @@ pub(super) fn add_findings(
     let mut report =
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), reported: BTreeSet::new() };
     let mut problems = diagnose_problems(&index, &finished.outcome);
-    problems.extend(user_accepted_drain_block_problems(simulated));
+    problems.extend(accepted_blockers(simulated));
     let mut blockers = Blockers::default();
     let mut is_blocked = blockers.extend(&problems);
     report.add_problems(&problems, finished, false);
     report.report_delayed_dns_queries(finished);
-    let (mut safe, mut events) = (report.unharmed_workloads_if_upgrade_completed(finished), finished.outcome.events);
-    for _ in 0..MAX_RERUNS_WITHOUT_DRAIN_BLOCKERS {
+    let (mut safe, mut events) = (report.unharmed_workloads(finished), finished.outcome.events);
+    for _ in 0..MAX_UNBLOCKED_RERUNS {
         if !is_blocked {
             break;
         }
@@ -72,7 +72,7 @@ pub(super) fn add_findings(
         is_blocked = blockers.extend(&problems);
         problems.retain(|problem| !report.reported.contains(&topic(problem)));
         report.add_problems(&problems, &again, true);
-        safe = report.unharmed_workloads_if_upgrade_completed(&again).or(safe);
+        safe = report.unharmed_workloads(&again).or(safe);
     }
     let met = finished.outcome.preflight.iter().map(|index| &simulated.preflight[*index]);
     let failing = met.filter(|problem| problem.certain).filter_map(|problem| problem.app).collect_set();
@@ -138,7 +138,7 @@ pub(super) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
 
 /// Returns a problem, marked as accepted, for each workload that the user allows to block drains. No run shows these
 /// problems, because the pods of these workloads are made evictable when the scenario is loaded.
-fn user_accepted_drain_block_problems(scenario: &Scenario) -> impl Iterator<Item = DiagnosedProblem> {
+fn accepted_blockers(scenario: &Scenario) -> impl Iterator<Item = DiagnosedProblem> {
     scenario.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| {
         let problem = DiagnosedProblem::new(AffectedObject::Workload(app), severity, vec![RootCause::ManualEviction]);
         DiagnosedProblem { accepted: true, ..problem }
@@ -189,7 +189,7 @@ impl FindingCollector<'_> {
     }
 
     /// Returns the workloads that receive requests and had no problem in `run`. `None` if the upgrade did not complete.
-    fn unharmed_workloads_if_upgrade_completed(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
+    fn unharmed_workloads(&self, run: &FinishedRun) -> Option<Vec<AppId>> {
         let is_harmed = |app: &AppId| {
             self.has_finding(*app)
                 || run.outcome.workloads.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())

@@ -11,7 +11,7 @@ use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
-use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService, max_or_high_quantile_duration};
+use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService, worst_case};
 
 /// How the operator of a workload blocks an upgrade that has stopped, or would block it at a later node.
 pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<RootCause> {
@@ -90,7 +90,7 @@ pub(super) fn quorum_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Di
     let (cause, application) = (*problem.causes.first()?, index.replicated_application(app)?);
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
     let lagging = (cause == RootCause::ReadyBeforeInSync).then(|| {
-        let time = format_duration(max_or_high_quantile_duration(&application.catch_up_time).as_secs_f64());
+        let time = format_duration(worst_case(&application.catch_up_time).as_secs_f64());
         let pods_were = match state.members_lagging {
             1 => "1 pod was".to_owned(),
             count => format!("{} were", counted(count.into(), "pod")),

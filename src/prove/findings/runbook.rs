@@ -28,7 +28,7 @@ impl ResponsibleRunbookLine {
     ) -> Option<ResponsibleRunbookLine> {
         let cause = *problem.causes.first()?;
         let lacks_room = matches!(cause, RootCause::PdbAwaitsPending | RootCause::Unschedulable);
-        if let Some((line, node)) = upgrade.first_drain_without_uncordon().filter(|_| lacks_room) {
+        if let Some((line, node)) = upgrade.drain_left_cordoned().filter(|_| lacks_room) {
             let fix = format!("run `kubectl uncordon {node}` before the next drain, or add a node");
             return Some(ResponsibleRunbookLine { line, is_cause: true, fix: Some(fix) });
         }

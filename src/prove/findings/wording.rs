@@ -43,10 +43,7 @@ pub(crate) fn describe_problem(
     let rule = problem.causes.first().unwrap_or(&RootCause::OtherInvariant).rule();
     let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
     let is_about_traffic = matches!(problem.severity, Severity::Outage | Severity::Errors);
-    let seconds = evidence
-        .quorum_loss
-        .map(|(_, lost)| lost)
-        .or(downtime_if_no_pod_was_serving(problem).map(|down| down.duration));
+    let seconds = evidence.quorum_loss.map(|(_, lost)| lost).or(unserved_period(problem).map(|down| down.duration));
     let seconds = seconds.unwrap_or(evidence.time_at_risk);
     let runbook_line = problem.runbook.as_ref();
     let runbook_location = runbook_line
@@ -80,7 +77,7 @@ pub(crate) fn describe_problem(
         lost: evidence.lost_requests,
         at_s: began.map(|began| began.at.secs_f64()).or(reason.map(|reason| reason.at_s)),
         chain: match (trace.zip(began), reason) {
-            (Some((trace, began)), _) => describe_events_leading_to_problem(trace, began, problem),
+            (Some((trace, began)), _) => describe_chain(trace, began, problem),
             (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
         },
         after_unblocking: false,
@@ -109,7 +106,7 @@ fn violated_invariant(problem: &DiagnosedProblem) -> &str {
 
 /// Returns the period in which the workload had no Ready pod, if the problem is an outage for lack of Ready pods or
 /// healthy load balancer targets.
-fn downtime_if_no_pod_was_serving(problem: &DiagnosedProblem) -> Option<&WorkloadDowntime> {
+fn unserved_period(problem: &DiagnosedProblem) -> Option<&WorkloadDowntime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
         || evidence
@@ -126,7 +123,7 @@ pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<Observed
         Severity::Outage | Severity::Errors => {
             let quorum_loss = evidence.quorum_loss.map(|(state, _)| state.trace_event);
             quorum_loss
-                .or(downtime_if_no_pod_was_serving(problem).map(|down| down.start_event))
+                .or(unserved_period(problem).map(|down| down.start_event))
                 .or(evidence.symptoms.first().map(|(_, first)| *first))
         }
         Severity::Violation => evidence.pdb_violation,
@@ -134,12 +131,8 @@ pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<Observed
     }
 }
 
-fn describe_events_leading_to_problem(
-    trace: &Trace,
-    first_trace_event: ObservedEvent,
-    problem: &DiagnosedProblem,
-) -> Vec<String> {
-    let recovery = downtime_if_no_pod_was_serving(problem).into_iter().flat_map(|down| &down.recovery_stages);
+fn describe_chain(trace: &Trace, first_trace_event: ObservedEvent, problem: &DiagnosedProblem) -> Vec<String> {
+    let recovery = unserved_period(problem).into_iter().flat_map(|down| &down.recovery_stages);
     let mut lines = tell::causal_chain_to(trace, &first_trace_event);
     lines.extend(recovery.map(|(_, step)| tell::describe_trace_record(step, &trace.names)));
     lines
@@ -148,7 +141,7 @@ fn describe_events_leading_to_problem(
 fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> String {
     let evidence = &problem.evidence;
     let at_risk = format_duration(evidence.time_at_risk.as_secs_f64());
-    match (problem.severity, evidence.ready_pods_if_unavailable, downtime_if_no_pod_was_serving(problem)) {
+    match (problem.severity, evidence.ready_pods_if_unavailable, unserved_period(problem)) {
         (Severity::Blocks, ..) if problem.causes == [RootCause::WebhookDown] => "blocks writes to the API".to_owned(),
         (Severity::Blocks, ..) if evidence.pdb_violation.is_some() => {
             "blocks the drain until its pods are deleted by force".to_owned()
@@ -177,8 +170,7 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPr
 
 /// How the addresses of the subnet that stopped the upgrade are used.
 fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Option<String> {
-    let subnet =
-        index.scenario.ext.layout.exhausted_subnet_named_in_error(&problem.cluster_violation.as_ref()?.message)?;
+    let subnet = index.scenario.ext.layout.exhausted_subnet_in(&problem.cluster_violation.as_ref()?.message)?;
     let (used, each) = (subnet.addresses_used_at_start(&index.scenario.spec), subnet.max_addresses_per_node());
     Some(format!(
         "The existing nodes take {used} of the {} addresses of subnet {}, and another node takes up to {each}.",
@@ -196,12 +188,10 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
     let details = match (own.or_else(|| super::operators::quorum_details(index, app, problem)), pending) {
         (Some(details), Some(pending)) => Some(format!("{details} {pending}")),
         (Some(details), None) | (None, Some(details)) => Some(details),
-        (None, None) => {
-            downtime_if_no_pod_was_serving(problem).and_then(|down| describe_longest_startup_wait(index, app, down))
-        }
+        (None, None) => unserved_period(problem).and_then(|down| describe_longest_wait(index, app, down)),
     };
     let spec = index.app(app);
-    let is_store = index.scenario.configured_or_inferred_workload_role(app) == WorkloadRole::DataStore;
+    let is_store = index.scenario.workload_role(app) == WorkloadRole::DataStore;
     let is_reported = index.scenario.preflight.iter().any(|it| it.rule == DataLoss && it.app == Some(app));
     let erased = (is_store && !is_reported && spec.local_data && spec.volume.is_none())
         .then(|| "A pod's data is lost when it is evicted, because it is only in an emptyDir volume.".to_owned());
@@ -214,7 +204,7 @@ fn sentences<const N: usize>(parts: [Option<String>; N]) -> Option<String> {
 
 /// Names the role that rules out another replica, if no volume shows that the import has guessed it right.
 fn assumed_role(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Option<String> {
-    let (spec, role) = (index.app(app), index.scenario.configured_or_inferred_workload_role(app));
+    let (spec, role) = (index.app(app), index.scenario.workload_role(app));
     let needs_replica = matches!(*problem.causes.first()?, RootCause::SingleReplica | RootCause::PdbAllowsNoEviction);
     let is_guess = matches!(role, WorkloadRole::Singleton | WorkloadRole::DataStore)
         && spec.volume.is_none()
@@ -225,7 +215,7 @@ fn assumed_role(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProble
 }
 
 /// What the pod that ended an outage was waiting for during most of that outage.
-fn describe_longest_startup_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
+fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
     let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.was_readiness_failure_only())?;
     let (spec, time) = (index.app(app), format_duration(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);

@@ -103,7 +103,7 @@ pub(in crate::prove) fn build_counterexample(
     let (stop, is_out_of_time) = (runner.stop_flag(), runner.is_out_of_time_callback());
     if let (Some(classifier), Some(cost)) = (classifier, &failing_run.ordinary) {
         let at_risk = (failing_run.law == laws::NO_EXPOSURE).then_some(Span::nanos(failing_run.exposed_ns));
-        adjusted.objective = classifier.pass_criteria_for_counterexample_replay(cost, at_risk);
+        adjusted.objective = classifier.replay_objective(cost, at_risk);
     }
     let scenario = &adjusted;
     let table = with_faults(scenario, &failing_run.faults);
@@ -117,7 +117,7 @@ pub(in crate::prove) fn build_counterexample(
     };
     let mut minimizer = Minimizer::new(run, table, classifier, pass_criteria_table(original), stop);
     let mut finished = replay_with_trace(&minimizer, failing_run, stop, is_out_of_time)?;
-    let chain = minimizer.record_original_and_explain_failure(&finished);
+    let chain = minimizer.record_original(&finished);
     // `chain` is `None` if the replayed run no longer violates the invariant. That should never happen, and would leave
     // nothing to minimize.
     if chain.is_some() && minimize {

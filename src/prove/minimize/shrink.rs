@@ -26,7 +26,7 @@ const MAX_MINIMIZATION_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
 const MAX_MINIMIZATION_EVENTS: u64 = 8_000_000;
 /// Above this number of workloads, minimization removes them in chunks rather than one by one.
-const MAX_WORKLOADS_TO_REMOVE_ONE_BY_ONE: usize = 8;
+const CHUNKING_THRESHOLD: usize = 8;
 
 /// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
 const FAULT_KINDS_BY_BLAST_RADIUS: [&str; 12] = [
@@ -85,7 +85,7 @@ fn main_loss_cause(outcome: &Outcome) -> Option<String> {
 
 /// The first and last line of a causal chain, normalized for comparison. Drops words with digits (names and times) and
 /// the fault kind after a colon, because a simpler fault may have the same effect.
-fn normalized_causal_chain_ends(chain: &[String]) -> Option<[String; 2]> {
+fn chain_ends(chain: &[String]) -> Option<[String; 2]> {
     let plain = |line: &String| {
         let told = line.split(':').next().unwrap_or_default();
         let words = told.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
@@ -134,10 +134,10 @@ impl<'s> Minimizer<'s> {
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
     /// violate the invariant.
-    pub(crate) fn record_original_and_explain_failure(&mut self, failing_run: &FinishedRun) -> Option<Vec<String>> {
+    pub(crate) fn record_original(&mut self, failing_run: &FinishedRun) -> Option<Vec<String>> {
         (self.run_count, self.event_count) = (1, failing_run.outcome.events);
         (self.main_loss_cause, self.causal_chain_ends) =
-            (main_loss_cause(&failing_run.outcome), normalized_causal_chain_ends(&self.causal_chain(failing_run)));
+            (main_loss_cause(&failing_run.outcome), chain_ends(&self.causal_chain(failing_run)));
         self.runbook_lines = self.blamed_runbook_lines(&failing_run.outcome);
         self.target_invariant_violation(&failing_run.outcome).map(|reason| explain::reason(failing_run, reason))
     }
@@ -170,12 +170,12 @@ impl<'s> Minimizer<'s> {
         let Ok(scenario) = self.parse_scenario(table) else { return Ok(false) };
         let finished = run_seed(&scenario, self.original.seed, true, self.stop)?;
         self.event_count += finished.outcome.events;
-        Ok(normalized_causal_chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
+        Ok(chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
     }
 
     /// Whether the scenario in `scenario_toml` passes the fault-free criteria once the injected faults are removed from
     /// it.
-    fn scenario_passes_without_injected_faults(&mut self, scenario_toml: &Table) -> Result<bool, SearchFailure> {
+    fn passes_without_faults(&mut self, scenario_toml: &Table) -> Result<bool, SearchFailure> {
         let mut fault_free = scenario_toml.clone();
         for fault in
             edit::child_paths(scenario_toml, &key_path(&["fault"])).iter().skip(self.original.scenario_faults).rev()
@@ -188,11 +188,7 @@ impl<'s> Minimizer<'s> {
 
     /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
     /// do without an upgrade.
-    fn fails_beyond_no_upgrade_baseline(
-        &self,
-        scenario_toml: &Table,
-        outcome: &Outcome,
-    ) -> Result<bool, SearchFailure> {
+    fn fails_beyond_controls(&self, scenario_toml: &Table, outcome: &Outcome) -> Result<bool, SearchFailure> {
         let (Some(classifier), Ok(scenario)) = (self.classifier, self.parse_scenario(scenario_toml)) else {
             return Ok(true);
         };
@@ -269,8 +265,8 @@ impl<'s> Minimizer<'s> {
         let is_same = self.needs_every_fault(&table)?
             && (!self.original_holds_without_faults
                 || self.injected_fault_count() == 0
-                || self.scenario_passes_without_injected_faults(&table)?)
-            && self.fails_beyond_no_upgrade_baseline(&table, &outcome)?
+                || self.passes_without_faults(&table)?)
+            && self.fails_beyond_controls(&table, &outcome)?
             && self.has_same_causal_chain(&table)?;
         if !is_same {
             return Ok(false);
@@ -282,7 +278,7 @@ impl<'s> Minimizer<'s> {
 
     /// Merges the latest change of setting `key` with an earlier one, so that the report says `1 instead of 8` rather
     /// than listing every step.
-    fn merge_repeated_reductions_of_setting(&mut self, key: &str) {
+    fn merge_reductions(&mut self, key: &str) {
         let Some((last, before)) = self.applied_steps.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
         let first = before[place].split(NEW_VS_OLD_VALUE_SEPARATOR).last().unwrap_or_default();
@@ -298,7 +294,7 @@ impl<'s> Minimizer<'s> {
             return Ok(());
         }
         self.original_holds_without_faults =
-            self.injected_fault_count() > 0 && self.scenario_passes_without_injected_faults(&self.table.clone())?;
+            self.injected_fault_count() > 0 && self.passes_without_faults(&self.table.clone())?;
         self.remove_faults()?;
         self.bulk_remove_workloads()?;
         self.simplify_faults()?;
@@ -322,7 +318,7 @@ impl<'s> Minimizer<'s> {
             // With several unnecessary faults, none could ever be removed.
             if let Some(outcome) = self.failing_outcome(&table)?
                 && (self.injected_fault_count() > 1 || !self.original_holds_without_faults)
-                && self.fails_beyond_no_upgrade_baseline(&table, &outcome)?
+                && self.fails_beyond_controls(&table, &outcome)?
             {
                 self.table = table;
                 self.applied_steps.push("removed an unnecessary fault".to_owned());
@@ -360,7 +356,7 @@ impl<'s> Minimizer<'s> {
         let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
         let (all, told) = (apps(&self.table).len(), self.applied_steps.len());
         let mut size = all.div_ceil(2);
-        while size > 1 && apps(&self.table).len() > MAX_WORKLOADS_TO_REMOVE_ONE_BY_ONE {
+        while size > 1 && apps(&self.table).len() > CHUNKING_THRESHOLD {
             for some in apps(&self.table).rchunks(size) {
                 let mut table = self.table.clone();
                 some.iter().for_each(|app| _ = edit::remove_value_at_path(&mut table, app));
@@ -441,7 +437,7 @@ impl<'s> Minimizer<'s> {
             }
             let key = format!("{} = ", edit::format_path(toml_path));
             if self.adopt_if_still_failing(table, format!("{key}{size}{NEW_VS_OLD_VALUE_SEPARATOR}{now}"))? {
-                self.merge_repeated_reductions_of_setting(&key);
+                self.merge_reductions(&key);
                 break;
             }
         }
@@ -530,7 +526,7 @@ at = "workers-1:gate"
         let found =
             sim::run(&minimizer.parse_scenario(&table).expect("the scenario is valid"), 1, RunOptions::default())
                 .expect("the scenario runs");
-        assert!(minimizer.record_original_and_explain_failure(&found).is_some());
+        assert!(minimizer.record_original(&found).is_some());
         let mut fault_free = table.clone();
         edit::remove_value_at_path(&mut fault_free, &key_path(&["fault"]));
         let with = minimizer

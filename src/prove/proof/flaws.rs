@@ -17,7 +17,7 @@ use crate::prove::progress;
 use crate::prove::remedies::{self, Remedy, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
 use crate::prove::rules::RootCause;
-use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_fixed_seed_run_failure};
+use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
 use crate::scenario::{self, Scenario};
 use crate::sim::scene::equivalence_classes;
 use crate::sim::{self, RunOptions};
@@ -31,13 +31,13 @@ const MAX_CANDIDATE_FIXES: usize = 12;
 /// its seeds over about 20 fault kinds, so the test still injects the one kind four times as often.
 const FIX_TEST_BOUND_FACTOR: f64 = 5.0;
 /// The most suggested remedies that are combined into one fix. Another is added as long as the fault still does harm.
-const MAX_REMEDIES_COMBINED_IN_ONE_FIX: usize = 3;
+const MAX_REMEDIES_PER_FIX: usize = 3;
 /// The number of random seeds that a quick fault search samples besides its systematic fault injections.
 const QUICK_SEARCH_SEED_COUNT: u64 = 8;
 
 /// Diagnoses the flaws. The result has one entry per flaw, which is `None` if the flaw's run was not replayed or shows
 /// no matching problem.
-pub(crate) fn replay_and_diagnose_each_risk(
+pub(crate) fn diagnose_each(
     scenario: &Scenario,
     options: &ProveOptions,
     flaws: &[Risk],
@@ -202,7 +202,7 @@ impl FixTester<'_, '_> {
         // were already found to keep the quorum.
         let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
-        for _ in 0..MAX_REMEDIES_COMBINED_IN_ONE_FIX {
+        for _ in 0..MAX_REMEDIES_PER_FIX {
             let index = ScenarioIndex::new(&changed);
             let remedies = subjects.iter().map(|app| index.remedy_for_causes(*app, &problem.causes)).collect_vec();
             let step = remedies.iter().flat_map(Remedy::first_changes).collect_vec();
@@ -256,10 +256,10 @@ impl FixTester<'_, '_> {
             let (kinds, asked) = (vec![kind], self.proof_options);
             let bound = (asked.bound * FIX_TEST_BOUND_FACTOR).min(f64::midpoint(asked.bound, 1.0));
             let options = match key.needs_sampling {
-                true => ProveOptions { kinds, bound, ..asked.with_single_fault_and_no_static_checks() },
+                true => ProveOptions { kinds, bound, ..asked.for_helper_search() },
                 false => ProveOptions { laws: asked.laws.clone(), ..quick_proof_options(kinds) },
             };
-            let found = match search_faults_for_flaws_only(changed, &options, self.execution_options) {
+            let found = match search_flaws(changed, &options, self.execution_options) {
                 Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                 proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
             };
@@ -296,24 +296,24 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
 
 /// Searches seeds and faults only to find avoidable harm, as part of a larger search. Reports no progress, stores no
 /// results, builds no counterexample and does not measure when faults do harm.
-pub(crate) fn search_faults_for_flaws_only(
+pub(crate) fn search_flaws(
     scenario: &Scenario,
     options: &ProveOptions,
     outer: &ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
     let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::ClassifyHarm);
+    let mode = FaultSearchConfig::full(FaultAnalysisDepth::ClassifyHarm);
     search_for_violation(scenario, options, mode, &mut exec)
 }
 
 /// Replays the runs that show the proof's flaws, and returns the problem that was diagnosed for each.
-pub(crate) fn diagnose_avoidable_fault_risks(
+pub(crate) fn diagnose_flaws(
     scenario: &Scenario,
     options: &ProveOptions,
     proof: &Proof,
     stop: &AtomicBool,
 ) -> Result<Vec<DiagnosedProblem>, SearchFailure> {
-    let diagnose = || replay_and_diagnose_each_risk(scenario, options, &proof.risks.flaws, Some(stop));
-    Ok(catch_fixed_seed_run_failure(diagnose)?.into_iter().flatten().collect_vec())
+    let diagnose = || diagnose_each(scenario, options, &proof.risks.flaws, Some(stop));
+    Ok(catch_enumerated_failure(diagnose)?.into_iter().flatten().collect_vec())
 }

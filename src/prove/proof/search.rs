@@ -13,7 +13,7 @@ use crate::prove::options::SearchOptions;
 use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::runs::batch::{ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
+use crate::prove::runs::batch::{ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::scenario::Scenario;
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, Evidence, RunError, RunOptions};
@@ -61,12 +61,12 @@ pub fn prove_within(
     search_options: SearchOptions,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
-    prove_with_optional_fault_sample(scenario, options, search_options, SampleFaultsBeforeFullSearch::Disabled, exec)
+    prove_screened(scenario, options, search_options, SampleFaultsBeforeFullSearch::Disabled, exec)
 }
 
 /// Searches seeds and faults like [`prove_within`]. If `screening` allows it, a large cluster is first tested with a
 /// sample of single faults, and the search ends if one of them makes the upgrade fail.
-pub(crate) fn prove_with_optional_fault_sample(
+pub(crate) fn prove_screened(
     scenario: &Scenario,
     options: &ProveOptions,
     search_options: SearchOptions,
@@ -75,7 +75,7 @@ pub(crate) fn prove_with_optional_fault_sample(
 ) -> Result<Proof, SearchFailure> {
     let mode =
         FaultSearchConfig { options: search_options, screening, depth: FaultAnalysisDepth::Fixes, covers_run: true };
-    search_faults_and_review_assumptions(scenario, options, mode, exec)
+    prove_in_mode(scenario, options, mode, exec)
 }
 
 /// Grades a lab. Like [`prove`], but with only the sampled seeds, so that a lab is judged by what its author tested.
@@ -87,12 +87,12 @@ pub(crate) fn grade(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let depth = if explain { FaultAnalysisDepth::Fixes } else { FaultAnalysisDepth::ClassifyHarm };
-    let mode = FaultSearchConfig::full_search_with_analysis_depth(depth);
-    search_faults_and_review_assumptions(scenario, options, mode, exec)
+    let mode = FaultSearchConfig::full(depth);
+    prove_in_mode(scenario, options, mode, exec)
 }
 
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.
-pub(in crate::prove) fn search_faults_and_review_assumptions(
+pub(in crate::prove) fn prove_in_mode(
     scenario: &Scenario,
     options: &ProveOptions,
     mode: FaultSearchConfig,
@@ -100,9 +100,7 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
 ) -> Result<Proof, SearchFailure> {
     let (stop, over) = (exec.stop, exec.over);
     let without_faults = |scenario: &Scenario| with_objective_for(scenario, options, 0, &[]);
-    let review = run_to_completion_even_if_out_of_time(stop, over, |stop| {
-        AssumptionReview::new(&without_faults(scenario), stop)
-    })?;
+    let review = run_past_deadline(stop, over, |stop| AssumptionReview::new(&without_faults(scenario), stop))?;
     let effective = review.scenario_to_simulate(scenario);
     let mut proof = search_for_violation(&effective, options, mode, exec)?;
     // A shard has no verdict of its own, so do not check whether the verdict depends on guessed settings.
@@ -110,7 +108,7 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
         return Ok(proof);
     }
     let simulated = proof.verdict;
-    proof.caveats = run_to_completion_even_if_out_of_time(stop, over, |stop| {
+    proof.caveats = run_past_deadline(stop, over, |stop| {
         review.caveats(&without_faults(&effective), simulated, ProgressAndCancellation::new(stop, exec.progress))
     })?;
     proof.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
@@ -122,23 +120,21 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
     let mut fault_free = proof.stages.iter().filter(|stage| stage.faults == 0);
     if let Some((stage, witness)) = fault_free.find_map(|stage| Some((stage, stage.tally.first.as_ref()?))) {
         let held = without_faults(&effective).stressed(stage.stress(&effective));
-        proof.findings = run_to_completion_even_if_out_of_time(stop, over, |stop| {
+        proof.findings = run_past_deadline(stop, over, |stop| {
             let run_options = RunOptions { stop, ..RunOptions::default() };
             let mut finished = sim::run(&held, witness.seed, run_options)?;
             findings::add_findings(&mut finished, &held, scenario, run_options)?;
             Ok(finished.outcome.findings)
         })?;
     } else if effective.preflight_at_target().next().is_some() {
-        proof.findings = run_to_completion_even_if_out_of_time(stop, over, |stop| {
+        proof.findings = run_past_deadline(stop, over, |stop| {
             findings::preflight_findings(&effective, scenario, RunOptions { stop, ..RunOptions::default() })
         })?;
     }
     proof.risks.add_workload_locations(scenario);
     let is_reduced = proof.levels.iter().any(|level| level.reduced);
     let found = &mut proof.risks.flaws;
-    let problems = run_to_completion_even_if_out_of_time(stop, over, |stop| {
-        flaws::replay_and_diagnose_each_risk(&effective, options, found, stop)
-    })?;
+    let problems = run_past_deadline(stop, over, |stop| flaws::diagnose_each(&effective, options, found, stop))?;
     let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = mode.depth == FaultAnalysisDepth::Fixes && !is_cut_short;
     match flaws::add_causes_and_fixes(&effective, options, found, &problems, is_reduced, tests_fixes.then_some(&*exec))
@@ -155,13 +151,13 @@ pub(in crate::prove) fn search_faults_and_review_assumptions(
 
 /// Calls `run` so that the user can cancel it but the time limit cannot: after a timeout, it is called again without
 /// the stop flag. These few runs must finish, so that `rollproof verify` reaches the same verdict.
-fn run_to_completion_even_if_out_of_time<T>(
+fn run_past_deadline<T>(
     stop: &AtomicBool,
     is_out_of_time: &dyn Fn() -> bool,
     run: impl Fn(Option<&AtomicBool>) -> Result<T, RunError>,
 ) -> Result<T, SearchFailure> {
-    match catch_fixed_seed_run_failure(|| run(Some(stop))) {
-        Err(SearchFailure::Stopped) if is_out_of_time() => catch_fixed_seed_run_failure(|| run(None)),
+    match catch_enumerated_failure(|| run(Some(stop))) {
+        Err(SearchFailure::Stopped) if is_out_of_time() => catch_enumerated_failure(|| run(None)),
         result => result,
     }
 }

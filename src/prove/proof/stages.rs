@@ -8,7 +8,7 @@ use crate::base::{Collect, Ratio, Time};
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
-use crate::prove::assess::classify::{HarmClassifier, has_explicit_request_loss_window_limit};
+use crate::prove::assess::classify::{HarmClassifier, limits_time_at_risk};
 use crate::prove::assess::objective::{describe_pass_criteria, ignores_requests, with_objective_for};
 use crate::prove::assess::outage;
 use crate::prove::assess::risk::{Budget, FailureRate, FaultVulnerabilityMeasurements, RiskPlotData, Risks};
@@ -17,10 +17,8 @@ use crate::prove::assess::weighing::{self, FailureProbability};
 use crate::prove::checks::{self, Note};
 use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultSearchContext};
 use crate::prove::explore::sampled::{Branches, RandomFaultSamplingOptions, SeedSampler};
-use crate::prove::explore::screening::{self, FAULT_SCREENING_BATCH_NAME_PREFIX, SampleFaultsBeforeFullSearch};
-use crate::prove::explore::shortcuts::{
-    DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX, TRUNCATED_RUNS_BATCH_NAME_PREFIX, UNTRUNCATED_RUNS_BATCH_NAME_PREFIX,
-};
+use crate::prove::explore::screening::{self, SCREENING_PREFIX, SampleFaultsBeforeFullSearch};
+use crate::prove::explore::shortcuts::{DEDUPLICATED_PREFIX, TRUNCATED_PREFIX, UNTRUNCATED_PREFIX};
 use crate::prove::explore::simulator::FaultedRunSimulator;
 use crate::prove::explore::{pairs, singles, windows};
 use crate::prove::minimize::counterexample::{self, Counterexample};
@@ -40,13 +38,13 @@ use crate::statistics::sequential::{RateTest, TrialCounts};
 
 /// About how many seeds run without faults before the search starts to inject faults. Applies only with `--fail-fast`
 /// or an initial sample of faults; otherwise all fault-free seeds run first.
-const SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS: u64 = 32;
+const SEEDS_BEFORE_FAULTS: u64 = 32;
 
 const WORST_CASE_BATCH: &str = "worst-case";
 
 /// Limits the cost of measuring for how long a fault is harmful. Those runs get a budget of the simulation events that
 /// the search has used so far, divided by this number.
-const SEARCH_TO_FAULT_TIMING_BUDGET_RATIO: u64 = 12;
+const WINDOW_BUDGET_DIVISOR: u64 = 12;
 
 /// How far a search analyzes the failures that it finds. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +72,7 @@ pub(in crate::prove) struct FaultSearchConfig {
 
 impl FaultSearchConfig {
     /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
-    pub(in crate::prove) fn full_search_with_analysis_depth(depth: FaultAnalysisDepth) -> FaultSearchConfig {
+    pub(in crate::prove) fn full(depth: FaultAnalysisDepth) -> FaultSearchConfig {
         let screening = SampleFaultsBeforeFullSearch::Disabled;
         Self { options: SearchOptions::default(), screening, depth, covers_run: false }
     }
@@ -133,7 +131,7 @@ pub(in crate::prove) fn search_for_violation(
         ScenarioAndClassifierForFaultCount { classifier: HarmClassifier::new(&scenario, faults), scenario }
     };
     let setups = (1..=options.faults).map(setup).collect_vec();
-    let targeted_faults = TargetedFault::all_combinations_sparing_load_generators(&options.kinds, &scenario.spec);
+    let targeted_faults = TargetedFault::sparing_clients(&options.kinds, &scenario.spec);
     let (stop, is_out_of_time) = (exec.stop, exec.over);
     let mut search = ProofSearch {
         scenario,
@@ -175,7 +173,7 @@ impl<'a> ProofSearch<'a, '_> {
         let is_fail_fast = self.mode.options.fail_fast && self.options.faults > 0 && !has_fault_rate;
         let mut fault_free = SeedSampler::default();
         if is_fail_fast {
-            self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
+            self.sample_seeds(&mut fault_free, 0, SEEDS_BEFORE_FAULTS)?;
             if !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.inject_single_faults()?;
             }
@@ -184,14 +182,14 @@ impl<'a> ProofSearch<'a, '_> {
             && self.max_chance().is_none()
             && !has_fault_rate
         {
-            self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
+            self.sample_seeds(&mut fault_free, 0, SEEDS_BEFORE_FAULTS)?;
             let is_open = self.options.faults > 0 && !fault_free.has_failing_seed() && !self.runner.has_timed_out();
-            if is_open && screening::is_exhaustive_fault_search_expensive(fault_free.totals()) {
-                self.try_sample_of_single_faults()?;
+            if is_open && screening::is_large_cluster(fault_free.totals()) {
+                self.screen_faults()?;
             }
         }
         if !self.is_refuted() {
-            self.sample_seeds(&mut fault_free, 0, SEEDS_TO_RUN_BEFORE_INJECTING_FAULTS)?;
+            self.sample_seeds(&mut fault_free, 0, SEEDS_BEFORE_FAULTS)?;
             if self.options.faults > 0 && !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time() {
                 self.find_injection_points()?;
             }
@@ -258,7 +256,7 @@ impl<'a> ProofSearch<'a, '_> {
         self.context.as_ref().map(|context| context.injection_points.during)
     }
 
-    fn scenario_and_classifier_for(&self, fault_count: u32) -> Option<&'a ScenarioAndClassifierForFaultCount> {
+    fn setup_for(&self, fault_count: u32) -> Option<&'a ScenarioAndClassifierForFaultCount> {
         self.setups.get(fault_count.checked_sub(1)? as usize)
     }
 
@@ -282,11 +280,11 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
-    fn try_sample_of_single_faults(&mut self) -> Result<(), SearchFailure> {
+    fn screen_faults(&mut self) -> Result<(), SearchFailure> {
         self.was_screened = true;
         self.find_injection_points()?;
         let Some(context) = &self.context else { return Ok(()) };
-        if let Some(found) = screening::find_failure_in_sampled_faults(context, &mut self.runner)? {
+        if let Some(found) = screening::screen(context, &mut self.runner)? {
             self.stopped_after_screening = true;
             self.stages.push(ProofStage::singles(found));
         }
@@ -322,7 +320,7 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     fn targets_of(&self, kind: &'static FaultEntry) -> Vec<TargetedFault> {
-        TargetedFault::all_combinations_sparing_load_generators(&[kind], &self.scenario.spec)
+        TargetedFault::sparing_clients(&[kind], &self.scenario.spec)
     }
 
     fn fault_targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {
@@ -347,7 +345,7 @@ impl<'a> ProofSearch<'a, '_> {
         let stop = self.runner.stop_flag();
         let one_fault = self.setups.first().map(|setup| setup.simulator(self.context.as_ref(), stop));
         let scenario = &with_objective_for(self.scenario, self.options, fault_count, &[]);
-        let classifier = self.scenario_and_classifier_for(fault_count).map(|setup| &setup.classifier);
+        let classifier = self.setup_for(fault_count).map(|setup| &setup.classifier);
         // A shard does not run the same seeds in both stages, so it would waste the branches.
         let branches = fault_count == 0 && self.mode.options.part.is_none() && last_seed == u64::MAX;
         let stage_options = RandomFaultSamplingOptions {
@@ -384,14 +382,14 @@ impl<'a> ProofSearch<'a, '_> {
             targeted_faults: self.targeted_faults,
             known_violations: &self.violations_so_far(),
             upgrade_end: end,
-            total_runs: events / SEARCH_TO_FAULT_TIMING_BUDGET_RATIO / per_run.max(1),
+            total_runs: events / WINDOW_BUDGET_DIVISOR / per_run.max(1),
             max_runs_per_stratum: self.options.seeds,
         };
         let (windows, tally) = windows::measure_vulnerable_windows(&stage_options, &mut self.runner)?;
         if tally.refuted > 0 && self.stages.iter().all(|stage| stage.faults != 1 || stage.tally.refuted == 0) {
             let position = self.stages.partition_point(|stage| stage.faults <= 1);
             let aimed = self.targeted_faults.len() as u64;
-            self.stages.insert(position, ProofStage::from_runs_with_one_randomly_timed_fault(tally, aimed));
+            self.stages.insert(position, ProofStage::randomly_timed(tally, aimed));
         }
         self.windows = Some(windows);
         let risks = self.fault_risks();
@@ -412,7 +410,7 @@ impl<'a> ProofSearch<'a, '_> {
             self.runner.report_progress("minimizing the counterexample", 0, 0);
         }
         let adjusted = with_objective_for(self.scenario, self.options, faults, &[]).stressed(stress);
-        let classifier = self.scenario_and_classifier_for(faults).map(|setup| &setup.classifier);
+        let classifier = self.setup_for(faults).map(|setup| &setup.classifier);
         let mut found =
             counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner)?;
         found.plans_own.message = stress.qualify(&found.plans_own.message);
@@ -423,10 +421,8 @@ impl<'a> ProofSearch<'a, '_> {
     /// The invariant violations found so far. To count each only once, omits the runs that repeat a fault injection:
     /// the re-runs that test early stopping, and the initial sample of faults if the full search followed it.
     fn violations_so_far(&self) -> Violations {
-        let is_repeated =
-            |batch: &str| batch.starts_with(FAULT_SCREENING_BATCH_NAME_PREFIX) && !self.stopped_after_screening;
-        self.runner
-            .violations_of_batches(|batch| !batch.starts_with(TRUNCATED_RUNS_BATCH_NAME_PREFIX) && !is_repeated(batch))
+        let is_repeated = |batch: &str| batch.starts_with(SCREENING_PREFIX) && !self.stopped_after_screening;
+        self.runner.violations_of_batches(|batch| !batch.starts_with(TRUNCATED_PREFIX) && !is_repeated(batch))
     }
 
     fn fault_risks(&self) -> Risks {
@@ -434,11 +430,8 @@ impl<'a> ProofSearch<'a, '_> {
         // The chart of harm over time should show one seed: the one on which faults were injected systematically. Add
         // points from other seeds only for fault kinds that did no harm on that seed.
         let enumerated = self.runner.violations_of_batches(|batch| match self.stopped_after_screening {
-            true => batch.starts_with(FAULT_SCREENING_BATCH_NAME_PREFIX),
-            false => {
-                batch.starts_with(DEDUPLICATED_FAULTS_BATCH_NAME_PREFIX)
-                    || batch.starts_with(UNTRUNCATED_RUNS_BATCH_NAME_PREFIX)
-            }
+            true => batch.starts_with(SCREENING_PREFIX),
+            false => batch.starts_with(DEDUPLICATED_PREFIX) || batch.starts_with(UNTRUNCATED_PREFIX),
         });
         let plotted = enumerated.marks.iter().map(|mark| &mark.kind).collect_set();
         let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
@@ -486,7 +479,7 @@ impl<'a> ProofSearch<'a, '_> {
             own: faults == 0 || scenario.objective_with_faults.iter().any(|(number, _)| *number <= faults),
             says: describe_pass_criteria(
                 &with_objective_for(scenario, options, faults, &[]),
-                faults > 0 && !has_explicit_request_loss_window_limit(scenario, faults),
+                faults > 0 && !limits_time_at_risk(scenario, faults),
             ),
         });
         let weighed = self.failure_probability();
@@ -513,7 +506,7 @@ impl<'a> ProofSearch<'a, '_> {
             levels: Vec::new(),
             findings: Vec::new(),
             risks,
-            quiet_day: NoUpgradeComparison::per_fault_combination_worst_first(&self.stages),
+            quiet_day: NoUpgradeComparison::per_combination(&self.stages),
             next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),

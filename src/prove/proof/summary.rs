@@ -15,7 +15,7 @@ use crate::sim::Evidence;
 use crate::sim::outcome::Verdict;
 
 /// Reports always list the verdicts for up to this number of faults, even if they were not requested.
-const ALWAYS_REPORT_VERDICTS_UP_TO_FAULT_COUNT: u32 = 2;
+const MIN_REPORTED_FAULTS: u32 = 2;
 
 /// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
 pub(super) fn unfired_fault_hints(scenario: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
@@ -67,7 +67,7 @@ pub(super) fn summary_sentence(
 /// The proof's verdict for runs with no fault, with one fault, and so on. Call it after the proof's overall verdict and
 /// caveats are set.
 pub(super) fn verdicts_by_fault_count(proof: &Proof) -> Vec<FaultCountVerdict> {
-    let most = proof.scope.faults.max(ALWAYS_REPORT_VERDICTS_UP_TO_FAULT_COUNT);
+    let most = proof.scope.faults.max(MIN_REPORTED_FAULTS);
     (0..=most).map(|faults| verdict_for_fault_count(proof, faults)).collect_vec()
 }
 
@@ -87,7 +87,7 @@ fn verdict_for_fault_count(proof: &Proof, faults: u32) -> FaultCountVerdict {
         None if proof.verdict == Verdict::Refuted => "not tested, because fewer faults refute the plan".to_owned(),
         None => "not tested".to_owned(),
         Some(verdict) if faults == 0 => fault_free_verdict_text(proof, verdict, &stages),
-        Some(verdict) => verdict_summary_for_fault_count(proof, verdict, faults),
+        Some(verdict) => level_summary(proof, verdict, faults),
     };
     let runs = stages.iter().fold(0_u64, |runs, stage| runs.saturating_add(stage.tally.runs));
     FaultCountVerdict { faults, verdict, summary, runs, reduced: stages.iter().any(is_reduced) }
@@ -105,7 +105,7 @@ fn fault_free_verdict_text(proof: &Proof, verdict: Verdict, stages: &[&ProofStag
     .to_owned()
 }
 
-fn verdict_summary_for_fault_count(proof: &Proof, verdict: Verdict, faults: u32) -> String {
+fn level_summary(proof: &Proof, verdict: Verdict, faults: u32) -> String {
     let count = |risks: &[Risk]| risks.iter().filter(|risk| risk.faults == faults).count() as u32;
     let (flaws, residual) = (count(&proof.risks.merged_flaws()), count(&proof.risks.residual_risks));
     let flaw = if proof.risks.are_accepted() && flaws > 0 { "accepted flaw" } else { "flaw" };

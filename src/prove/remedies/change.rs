@@ -53,7 +53,7 @@ impl TunableSetting {
 
 /// The text reported in place of a manifest field path when a fix must be made in an operator's custom resource. The
 /// fix's summary names the actual field.
-pub(crate) const CUSTOM_RESOURCE_FIELD_PLACEHOLDER: &str = "a field of the operator's custom resource";
+pub(crate) const CUSTOM_RESOURCE_FIELD: &str = "a field of the operator's custom resource";
 
 pub(crate) const REPLICAS_SETTING: TunableSetting = TunableSetting {
     key: "replicas",
@@ -80,8 +80,7 @@ pub(crate) const PDB_SETTING: TunableSetting = TunableSetting {
     manifest_field: "PodDisruptionBudget spec.maxUnavailable",
 };
 /// The `maxUnavailable` setting of a PodDisruptionBudget that selects several workloads (a `[[budget]]` table).
-pub(crate) const STANDALONE_PDB_MAX_UNAVAILABLE_SETTING: TunableSetting =
-    TunableSetting { key: "max_unavailable", ..PDB_SETTING };
+pub(crate) const STANDALONE_PDB_SETTING: TunableSetting = TunableSetting { key: "max_unavailable", ..PDB_SETTING };
 pub(crate) const PRE_STOP_SETTING: TunableSetting = TunableSetting {
     key: "pre_stop",
     effect: "keeps the pod serving until kube-proxy and load balancers stop routing to it",
@@ -120,7 +119,7 @@ pub(crate) const READINESS_PERIOD_SETTING: TunableSetting = TunableSetting {
     cost: "more probes",
     manifest_field: "spec.template.spec.containers[].readinessProbe.periodSeconds",
 };
-pub(crate) const READINESS_FAILURE_THRESHOLD_SETTING: TunableSetting = TunableSetting {
+pub(crate) const READINESS_THRESHOLD_SETTING: TunableSetting = TunableSetting {
     key: "readiness.failure_threshold",
     effect: "makes a terminating pod unready at its first failed probe",
     cost: "a single failed probe also removes a healthy pod from the Service until its next probe",
@@ -132,7 +131,7 @@ pub(crate) const COREDNS_LAMEDUCK_SETTING: TunableSetting = TunableSetting {
     cost: "each pod takes that much longer to terminate",
     manifest_field: "`lameduck` in the `health` block of the Corefile",
 };
-pub(crate) const VIP_AWAITS_NODE_NETWORK_SETTING: TunableSetting = TunableSetting {
+pub(crate) const VIP_WAIT_SETTING: TunableSetting = TunableSetting {
     key: "l2_announcement.waits_for_network",
     effect: "keeps the address away from a node with the condition NetworkUnavailable",
     cost: "an upgrade of MetalLB to 0.13.10 or later, and a CNI plugin that sets the condition after a reboot",
@@ -199,13 +198,13 @@ pub(crate) const READINESS_DELAY_SETTING: TunableSetting = TunableSetting {
     cost: "each restart takes that long, and a slower catch-up still breaks the quorum",
     manifest_field: "spec.template.spec.containers[].readinessProbe.initialDelaySeconds",
 };
-pub(crate) const DATA_REPLICATION_FACTOR_SETTING: TunableSetting = TunableSetting {
+pub(crate) const DATA_COPIES_SETTING: TunableSetting = TunableSetting {
     key: "replication.copies",
     effect: "keeps the data available while one copy is down",
     cost: "more storage, and existing data must be copied before the upgrade",
     manifest_field: "",
 };
-pub(crate) const CLIENT_RETRY_ON_LEADER_CHANGE_SETTING: TunableSetting = TunableSetting {
+pub(crate) const CLIENT_RETRY_SETTING: TunableSetting = TunableSetting {
     key: "replication.client_retry",
     effect: "lets clients wait for the new leader instead of failing",
     cost: "requests are slow during a leader change, and must be safe to repeat",
@@ -217,13 +216,13 @@ pub(crate) const OPERATOR_PDB_SETTING: TunableSetting = TunableSetting {
     cost: "the application is down until that pod runs again",
     manifest_field: "",
 };
-pub(crate) const LAST_VOLUME_COPY_POLICY_SETTING: TunableSetting = TunableSetting {
+pub(crate) const LAST_COPY_SETTING: TunableSetting = TunableSetting {
     key: "operator.last_copy",
     effect: "copies a volume to another node before its last copy is drained",
     cost: "drains wait for the copy, which needs a node with free space",
     manifest_field: "",
 };
-pub(crate) const OPERATOR_EVICTION_RESPONSE_SETTING: TunableSetting = TunableSetting {
+pub(crate) const EVICTION_RESPONSE_SETTING: TunableSetting = TunableSetting {
     key: "evictions.answer",
     effect: "lets the upgrade tool evict the pods itself, within their PodDisruptionBudget",
     cost: "the operator no longer checks that a pod can be spared",
@@ -241,13 +240,13 @@ pub(crate) const CONTROL_PLANE_NODES_SETTING: TunableSetting = TunableSetting {
     cost: "more control-plane nodes to run",
     manifest_field: "",
 };
-pub(crate) const API_SERVER_LB_HEALTH_CHECK_SETTING: TunableSetting = TunableSetting {
+pub(crate) const API_LB_CHECK_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.check",
     effect: "takes an API server out of rotation when it cannot reach etcd or is shutting down",
     cost: "the load balancer must be able to make HTTPS health checks",
     manifest_field: "",
 };
-pub(crate) const API_LB_SERVER_DOWN_ACTION_SETTING: TunableSetting = TunableSetting {
+pub(crate) const API_LB_ON_DOWN_SETTING: TunableSetting = TunableSetting {
     key: "control_plane.load_balancer.on_down",
     effect: "makes the clients of an unhealthy API server reconnect to another one",
     cost: "a health check that fails by mistake also interrupts their watches",
@@ -267,9 +266,9 @@ pub(crate) const TUNABLE_WORKLOAD_SETTINGS: &[TunableSetting] = &[
     PUBLISH_UNREADY_SETTING,
     INTERNAL_POLICY_SETTING,
     READINESS_PERIOD_SETTING,
-    READINESS_FAILURE_THRESHOLD_SETTING,
+    READINESS_THRESHOLD_SETTING,
     COREDNS_LAMEDUCK_SETTING,
-    VIP_AWAITS_NODE_NETWORK_SETTING,
+    VIP_WAIT_SETTING,
     STARTUP_PROBE_SETTING,
     TOPOLOGY_SPREAD_SETTING,
     NATIVE_SIDECAR_SETTING,

@@ -9,7 +9,7 @@ use crate::world::spec::{Container, ContainerKind, ContainerRole};
 
 /// The minimum and maximum seconds that a suggested termination grace period leaves for shutdown after the preStop
 /// hook. The maximum is what the default grace period of 30 s leaves after a 10 s sleep. An estimate.
-pub(super) const PRE_STOP_END_TO_SIGKILL_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
+pub(super) const SHUTDOWN_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// The seconds by which a helper, such as a database proxy, should outlast the application. An estimate.
 const HELPER_MARGIN_S: u64 = 5;
 /// The first Kubernetes minor version that enables native sidecars by default. Source: KEP-753.
@@ -73,8 +73,7 @@ impl<'p> ScenarioIndex<'p> {
         let regular = || pod.needed().filter(|container| container.kind == ContainerKind::Regular);
         let hook = |container: &Container| seconds_rounded_up(pod.process(container).pre_stop);
         let with_role = |role| regular().filter(move |container| container.role == role);
-        let set =
-            |setting: TunableSetting, seconds, name| self.workload_duration_setting_change(app, setting, seconds, name);
+        let set = |setting: TunableSetting, seconds, name| self.duration_change(app, setting, seconds, name);
         let sleep = |container, seconds| {
             self.in_container(app, set(change::PRE_STOP_SETTING, seconds, "preStop sleep"), container)
         };
@@ -106,7 +105,7 @@ impl<'p> ScenarioIndex<'p> {
                 false => set(change::SIDECAR_PRE_STOP_SETTING, mesh_sleep, "preStop sleep in the sidecar"),
             });
         }
-        let ((least, most), grace) = (PRE_STOP_END_TO_SIGKILL_RANGE_S.into_inner(), seconds_rounded_up(pod.app.grace));
+        let ((least, most), grace) = (SHUTDOWN_RANGE_S.into_inner(), seconds_rounded_up(pod.app.grace));
         let needed = (new + lameduck + grace.saturating_sub(old + lameduck).clamp(least, most)).max(longest + least);
         let sleeps_longer = changes.iter().any(|change| change.setting == change::PRE_STOP_SETTING);
         if grace < needed && (sleeps_longer || longest >= grace) {

@@ -194,8 +194,8 @@ impl ScenarioIndex<'_> {
 
     pub(super) fn keep_one_pod_ready_remedy(&self, app: AppId) -> Remedy {
         self.protections(app)
-            .with_best_practice_changes(self.replicas_and_pdb_changes(app))
-            .with_each_as_alternative(self.standalone_pdb_max_unavailable_changes(app))
+            .with_best_practice_changes(self.redundancy_changes(app))
+            .with_each_as_alternative(self.standalone_pdb_changes(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 }

@@ -14,10 +14,10 @@ use crate::world::spec::{ExternalPolicy, L2Announcement};
 const MIN_DNS_LAMEDUCK_S: u64 = 5;
 /// The readiness probe period to suggest for a DNS server such as CoreDNS. With a failure threshold of 1, a terminating
 /// pod then becomes unready at least 3 s before its 5 s shutdown delay (`lameduck`) ends. An estimate.
-const SUGGESTED_DNS_READINESS_PROBE_PERIOD: Span = Span::secs(2);
+const DNS_PROBE_PERIOD: Span = Span::secs(2);
 /// If clients cache pod IPs from DNS for at most this long, the suggested fix is a preStop sleep longer than the cache
 /// time. For longer cache times, no such sleep is suggested. An estimate.
-const MAX_DNS_CACHE_TTL_FOR_PRE_STOP_FIX: Span = Span::mins(2);
+const MAX_DNS_CACHE_TTL: Span = Span::mins(2);
 
 impl ScenarioIndex<'_> {
     pub(crate) fn is_cluster_dns(&self, app: AppId) -> bool {
@@ -69,7 +69,7 @@ impl ScenarioIndex<'_> {
         }
 
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + MIN_DNS_LAMEDUCK_S;
-        let set = |setting, seconds, name| self.workload_duration_setting_change(app, setting, seconds, name);
+        let set = |setting, seconds, name| self.duration_change(app, setting, seconds, name);
         let mut changes = vec![set(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
         if self.app(app).grace < Span::secs(grace) {
             changes.push(set(change::GRACE_PERIOD_SETTING, grace, "grace period"));
@@ -90,14 +90,14 @@ impl ScenarioIndex<'_> {
     pub(crate) fn stale_conntrack_remedy(&self, app: AppId) -> Remedy {
         let can_fail = self.scenario.ext.app(app).lameduck.is_none_or(|lameduck| lameduck.fails_readiness);
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return Remedy::default() };
-        let seconds = seconds_rounded_up(SUGGESTED_DNS_READINESS_PROBE_PERIOD);
+        let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
         let period =
             self.workload_setting_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
         let summary = "failureThreshold: 1 in the readiness probe";
-        let threshold = self.workload_setting_change(app, change::READINESS_FAILURE_THRESHOLD_SETTING, 1, summary);
+        let threshold = self.workload_setting_change(app, change::READINESS_THRESHOLD_SETTING, 1, summary);
         Remedy::default()
-            .with_best_practice_changes((probe.period > SUGGESTED_DNS_READINESS_PROBE_PERIOD).then_some(period))
+            .with_best_practice_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
             .with_best_practice_changes((probe.failures > 1).then_some(threshold))
             .with_best_practice_changes(self.lameduck_changes(app, MIN_DNS_LAMEDUCK_S))
     }
@@ -105,8 +105,7 @@ impl ScenarioIndex<'_> {
     /// The fix for clients that cache pod IPs from DNS and keep using them after all those pods have stopped. It adds a
     /// preStop sleep, so that a pod keeps serving until every cached copy of its IP has expired.
     pub(crate) fn stale_pod_ip_cache_remedy(&self, app: AppId) -> Remedy {
-        let interval =
-            self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_DNS_CACHE_TTL_FOR_PRE_STOP_FIX);
+        let interval = self.client_dns_cache_interval(app).filter(|interval| *interval <= MAX_DNS_CACHE_TTL);
         let sleep =
             interval.map(|interval| (seconds_rounded_up(interval) + PRE_STOP_SLEEP_MARGIN_S).next_multiple_of(5));
         Remedy::default()
@@ -116,17 +115,17 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a Service with `externalTrafficPolicy: Local` whose virtual IP is announced by a node without a
     /// serving pod.
-    pub(crate) fn vip_with_local_policy_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn local_vip_remedy(&self, app: AppId) -> Remedy {
         Remedy::default()
-            .with_best_practice_changes(self.cluster_traffic_policy_change(app))
+            .with_best_practice_changes(self.traffic_policy_change(app))
             .with_best_practice_changes(self.missing_best_practices(app))
     }
 
     /// The remedy for a Service's virtual IP that returns to a restarted node before that node has a pod network.
-    pub(crate) fn remedy_for_vip_announced_before_cni(&self, app: AppId) -> Remedy {
+    pub(crate) fn early_vip_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
-        let waiting_speaker = self.workload_setting_change(app, change::VIP_AWAITS_NODE_NETWORK_SETTING, true, summary);
+        let waiting_speaker = self.workload_setting_change(app, change::VIP_WAIT_SETTING, true, summary);
         Remedy::with_only_manual_steps("keep a speaker running on at least one other node that has a pod network")
             .with_best_practice_changes(is_early.then_some(waiting_speaker))
     }

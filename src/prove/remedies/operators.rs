@@ -9,7 +9,7 @@ use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
     CustomResource, EvictionHookResponse, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp,
-    VolumeReplicaDrainPolicy, max_or_high_quantile_duration,
+    VolumeReplicaDrainPolicy, worst_case,
 };
 
 /// A suggested delay, such as a readiness probe's initial delay, is this many times the simulated duration of a
@@ -22,7 +22,7 @@ const MIN_SUGGESTED_DELAY_S: u64 = 30;
 const MIN_REPLICATED_APP_MEMBERS: u32 = 3;
 
 /// A delay that safely outlasts `time`, in seconds and rounded up to a multiple of 10.
-fn delay_secs_safely_exceeding(time: Span) -> u64 {
+fn safe_delay_secs(time: Span) -> u64 {
     (seconds_rounded_up(time) * SUGGESTED_DELAY_SAFETY_FACTOR).max(MIN_SUGGESTED_DELAY_S).next_multiple_of(10)
 }
 
@@ -50,7 +50,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// Whether the way a pod stops makes no difference to clients, because they retry or use only the leader.
-    pub(crate) fn is_pod_shutdown_irrelevant_to_clients(&self, app: AppId) -> bool {
+    pub(crate) fn clients_tolerate_shutdown(&self, app: AppId) -> bool {
         self.replicated_application(app).is_some_and(|it| {
             !it.client_retry_period.is_zero() || it.roles_selected_by_service() == PodsSelectedByService::Leader
         })
@@ -84,10 +84,10 @@ impl<'p> ScenarioIndex<'p> {
     pub(crate) fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
         let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
-        let setting = change::DATA_REPLICATION_FACTOR_SETTING;
+        let setting = change::DATA_COPIES_SETTING;
         let more = self.workload_setting_change(app, setting, MIN_REPLICATED_APP_MEMBERS, summary);
         let summary = "moving only the last copy off a node";
-        let moves = self.workload_setting_change(app, change::LAST_VOLUME_COPY_POLICY_SETTING, "\"move\"", summary);
+        let moves = self.workload_setting_change(app, change::LAST_COPY_SETTING, "\"move\"", summary);
         let already_moves = application.pdb == OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move);
         Remedy::default()
             .with_best_practice_changes((copies < 2).then_some(more))
@@ -99,11 +99,10 @@ impl<'p> ScenarioIndex<'p> {
     pub(crate) fn small_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let spec = &self.scenario.spec;
         let copies = (application.min_in_sync + 1).max(MIN_REPLICATED_APP_MEMBERS);
-        let lacks_copies =
-            application.max_out_of_sync_data_copies(spec) == Some(0) || application.node_storage.is_some();
+        let lacks_copies = application.max_out_of_sync(spec) == Some(0) || application.node_storage.is_some();
         let more_copies = (lacks_copies && application.replication_factor.is_some_and(|old| old < copies)).then(|| {
             let summary = format!("{copies} copies of the data");
-            self.workload_setting_change(application.app, change::DATA_REPLICATION_FACTOR_SETTING, copies, summary)
+            self.workload_setting_change(application.app, change::DATA_COPIES_SETTING, copies, summary)
         });
         let grow = |workloads: &[AppId], members: u32| {
             let [app] = *workloads else { return None };
@@ -128,22 +127,20 @@ impl<'p> ScenarioIndex<'p> {
         let app = application.app;
         let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
-            [] if application.workloads().count() == 1 => Some(self.workload_pdb_max_unavailable_change(app, None)),
-            [own] if self.is_pdb_defined_in_workload_table(app, own) => {
-                Some(self.workload_pdb_max_unavailable_change(app, Some(own)))
-            }
+            [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
+            [own] if self.is_inline_pdb(app, own) => Some(self.inline_pdb_change(app, Some(own))),
             _ => None,
         };
         Remedy::default()
             .with_best_practice_changes(own.filter(|_| allows_several && !self.app(app).is_daemon()))
-            .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
+            .with_best_practice_changes(self.standalone_pdb_changes(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 
     fn readiness_delay_change(&self, app: AppId, application: &ReplicatedApp) -> SettingChange {
         let spec = self.app(app);
-        let catch_up = max_or_high_quantile_duration(&application.catch_up_time);
-        let seconds = delay_secs_safely_exceeding(catch_up + max_or_high_quantile_duration(&spec.start_up));
+        let catch_up = worst_case(&application.catch_up_time);
+        let seconds = safe_delay_secs(catch_up + worst_case(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
         let (setting, value) = match spec.readiness {
             Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
@@ -154,10 +151,10 @@ impl<'p> ScenarioIndex<'p> {
 
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
         let leader = application.leader.as_ref()?;
-        let switchover = max_or_high_quantile_duration(&leader.switchover_time);
-        let seconds = delay_secs_safely_exceeding(switchover.max(max_or_high_quantile_duration(&leader.failover_time)));
+        let switchover = worst_case(&leader.switchover_time);
+        let seconds = safe_delay_secs(switchover.max(worst_case(&leader.failover_time)));
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
-        let (setting, value) = (change::CLIENT_RETRY_ON_LEADER_CHANGE_SETTING, format!("\"{seconds}s\""));
+        let (setting, value) = (change::CLIENT_RETRY_SETTING, format!("\"{seconds}s\""));
         (application.client_retry_period < Span::secs(seconds))
             .then(|| self.workload_setting_change(application.app, setting, value, summary))
     }
@@ -172,7 +169,7 @@ impl<'p> ScenarioIndex<'p> {
                 if hook.admit_setting.is_empty() { String::new() } else { format!(" ({})", hook.admit_setting) };
             let summary = format!("a webhook that admits evictions{field}");
             let table = format!("webhook.{}", webhook.name);
-            Some(change::OPERATOR_EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
+            Some(change::EVICTION_RESPONSE_SETTING.change_to(&table, "\"allow\"", summary))
         });
         Remedy::default().with_alternative(changes)
     }
@@ -180,7 +177,7 @@ impl<'p> ScenarioIndex<'p> {
     /// If an operator manages the workload `app`, drops the suggested changes that the operator would undo or that
     /// would clash with its PodDisruptionBudgets. The remaining changes are reworded to name the custom resource field
     /// to edit.
-    pub(crate) fn adapt_remedy_to_operator_workload(&self, app: AppId, remedy: Remedy) -> Remedy {
+    pub(crate) fn adapt_to_operator(&self, app: AppId, remedy: Remedy) -> Remedy {
         if self.managing_custom_resource(app).is_none() && !self.has_operator_pdb(app) {
             return remedy;
         }
@@ -200,18 +197,17 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     fn to_custom_resource_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
-        let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_MAX_UNAVAILABLE_SETTING].contains(&change.setting);
+        let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
         }
         let mut peers = self.replicated_application(app).into_iter().flat_map(ReplicatedApp::workloads);
         let changed = peers.find(|peer| change.workload() == Some(&self.app(*peer).name)).unwrap_or(app);
-        let is_own =
-            is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY_ON_LEADER_CHANGE_SETTING;
+        let is_own = is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY_SETTING;
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
         let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));
-        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD_PLACEHOLDER, ..change.setting };
+        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD, ..change.setting };
         Some(SettingChange { setting, summary, ..change })
     }
 }

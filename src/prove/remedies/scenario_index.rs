@@ -63,7 +63,7 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// Whether the scenario only assumes that the workload ignores SIGTERM. The real process may exit on it.
-    pub(crate) fn is_assumed_to_ignore_sigterm(&self, app: AppId) -> bool {
+    pub(crate) fn assumes_sigterm_ignored(&self, app: AppId) -> bool {
         self.app(app).on_sigterm == OnSigterm::Ignore && self.unknown_sigterm.contains(self.app(app).name.as_str())
     }
 
@@ -90,7 +90,7 @@ impl<'p> ScenarioIndex<'p> {
     /// Whether the workload's replicas are interchangeable, so that adding one is safe to suggest.
     pub(crate) fn can_add_replica(&self, app: AppId) -> bool {
         let spec = self.app(app);
-        let is_interchangeable = match self.scenario.configured_or_inferred_workload_role(app) {
+        let is_interchangeable = match self.scenario.workload_role(app) {
             WorkloadRole::Stateless | WorkloadRole::Webhook | WorkloadRole::AddOn => true,
             WorkloadRole::DataStore | WorkloadRole::QuorumMember | WorkloadRole::Singleton => false,
         };

@@ -34,7 +34,7 @@ impl ScenarioIndex<'_> {
         };
         let fullest = self.scenario.ext.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
-        let smaller_surge = (one_node_fits && self.is_upgrade_tool_setting_above_one_node(MAX_SURGE_SETTING.key))
+        let smaller_surge = (one_node_fits && self.exceeds_one_node(MAX_SURGE_SETTING.key))
             .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
         Remedy::default()
             .with_alternative(smaller_surge)

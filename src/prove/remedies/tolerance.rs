@@ -65,9 +65,9 @@ impl ScenarioIndex<'_> {
             );
         }
         let summary = "/readyz as the API load balancer's health check";
-        let check = change::API_SERVER_LB_HEALTH_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
+        let check = change::API_LB_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
         let summary = "closing connections to unhealthy API servers";
-        let cut = change::API_LB_SERVER_DOWN_ACTION_SETTING.change_to("cluster", "\"cut\"", summary);
+        let cut = change::API_LB_ON_DOWN_SETTING.change_to("cluster", "\"cut\"", summary);
         Remedy::default()
             .with_best_practice_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
             .with_best_practice_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))

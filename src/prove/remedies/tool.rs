@@ -100,7 +100,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
-    pub(super) fn is_upgrade_tool_setting_above_one_node(&self, key: &str) -> bool {
+    pub(super) fn exceeds_one_node(&self, key: &str) -> bool {
         self.shared_value(ToolAdjustment::OneWorkerAtATime, Role::Workers, key).is_some()
     }
 

@@ -2,7 +2,7 @@
 
 use super::change::{self, SettingChange, TunableSetting};
 use super::cluster::ToolAdjustment;
-use super::containers::PRE_STOP_END_TO_SIGKILL_RANGE_S;
+use super::containers::SHUTDOWN_RANGE_S;
 use super::{BARE_POD_FIX, Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::scenario::WorkloadRole;
@@ -42,7 +42,7 @@ impl ScenarioIndex<'_> {
 
     /// Builds a fix that sets a duration of the workload to `seconds`. `display_name` is its name for users, such as
     /// `grace period`.
-    pub(super) fn workload_duration_setting_change(
+    pub(super) fn duration_change(
         &self,
         app: AppId,
         setting: TunableSetting,
@@ -61,7 +61,7 @@ impl ScenarioIndex<'_> {
 
     /// Whether the workload needs all of its pods and cannot be given more.
     pub(crate) fn cannot_spare_a_pod(&self, app: AppId) -> bool {
-        let votes = self.scenario.configured_or_inferred_workload_role(app) == WorkloadRole::QuorumMember;
+        let votes = self.scenario.workload_role(app) == WorkloadRole::QuorumMember;
         self.is_stuck_below(app, if votes { QUORUM_MEMBERS_MIN } else { 2 })
     }
 
@@ -74,7 +74,7 @@ impl ScenarioIndex<'_> {
     /// instead. `otherwise` is the last resort.
     pub(super) fn cannot_scale_remedy(&self, app: AppId, otherwise: &str) -> Remedy {
         let spec = self.app(app);
-        let obstacle = match self.scenario.configured_or_inferred_workload_role(app) {
+        let obstacle = match self.scenario.workload_role(app) {
             _ if spec.keeper == PodController::Nobody => {
                 return Remedy::with_only_manual_steps(BARE_POD_FIX);
             }
@@ -107,8 +107,8 @@ impl ScenarioIndex<'_> {
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
             return Vec::new();
         }
-        let mut changes = self.replicas_and_pdb_changes(app);
-        if self.shutdown_delay(app).is_zero() && !spec.is_daemon() && !self.is_pod_shutdown_irrelevant_to_clients(app) {
+        let mut changes = self.redundancy_changes(app);
+        if self.shutdown_delay(app).is_zero() && !spec.is_daemon() && !self.clients_tolerate_shutdown(app) {
             changes.extend(match self.is_cluster_dns(app) {
                 true => self.lameduck_changes(app, 0),
                 false => self.keep_serving_changes(app),
@@ -123,19 +123,18 @@ impl ScenarioIndex<'_> {
     }
 
     /// The changes to the workload's replica count and PDB.
-    pub(super) fn replicas_and_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
+    pub(super) fn redundancy_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let fewest = spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas));
         let mut changes = if fewest == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
         let takes_pdb = replicas > 1 && spec.keeper == PodController::Controller && !spec.is_daemon();
         let takes_pdb = takes_pdb && !self.shares_volume(app);
-        let allows_none_or_all =
-            |pdb: &PdbSpec| !(1..replicas).contains(&pdb.disruptions_allowed_when_all_ready(replicas));
+        let allows_none_or_all = |pdb: &PdbSpec| !(1..replicas).contains(&pdb.max_disruptions(replicas));
         match *self.pdbs(app) {
-            [] if takes_pdb => changes.push(self.workload_pdb_max_unavailable_change(app, None)),
-            [own] if takes_pdb && self.is_pdb_defined_in_workload_table(app, own) && allows_none_or_all(own) => {
-                changes.push(self.workload_pdb_max_unavailable_change(app, Some(own)));
+            [] if takes_pdb => changes.push(self.inline_pdb_change(app, None)),
+            [own] if takes_pdb && self.is_inline_pdb(app, own) && allows_none_or_all(own) => {
+                changes.push(self.inline_pdb_change(app, Some(own)));
             }
             _ => {}
         }
@@ -144,16 +143,12 @@ impl ScenarioIndex<'_> {
 
     /// Whether the scenario defines this PodDisruptionBudget in the workload's own table (`app.NAME.pdb`), rather than
     /// in a separate `[[budget]]` table.
-    pub(super) fn is_pdb_defined_in_workload_table(&self, app: AppId, budget: &PdbSpec) -> bool {
+    pub(super) fn is_inline_pdb(&self, app: AppId, budget: &PdbSpec) -> bool {
         budget.apps == [app] && budget.name == self.app(app).name
     }
 
     /// Sets `maxUnavailable: 1` in the PDB of the workload's own table.
-    pub(super) fn workload_pdb_max_unavailable_change(
-        &self,
-        app: AppId,
-        existing_pdb: Option<&PdbSpec>,
-    ) -> SettingChange {
+    pub(super) fn inline_pdb_change(&self, app: AppId, existing_pdb: Option<&PdbSpec>) -> SettingChange {
         let summary = match existing_pdb {
             Some(_) => "maxUnavailable: 1 in the PodDisruptionBudget",
             None => "a PodDisruptionBudget",
@@ -168,12 +163,12 @@ impl ScenarioIndex<'_> {
     /// Returns fixes that set `maxUnavailable: 1` on the workload's PodDisruptionBudgets that are defined in separate
     /// `[[budget]]` tables. Skips those that already allow exactly one eviction, and those whose expected pod count is
     /// unknown.
-    pub(super) fn standalone_pdb_max_unavailable_changes(&self, app: AppId) -> Vec<SettingChange> {
+    pub(super) fn standalone_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
         let spec = &self.scenario.spec;
-        let shared = self.pdbs(app).iter().filter(|budget| !self.is_pdb_defined_in_workload_table(app, budget));
+        let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_pdb(app, budget));
         let limit = |budget: &&PdbSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
-            change::STANDALONE_PDB_MAX_UNAVAILABLE_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
+            change::STANDALONE_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };
         let limitable = shared.filter(|pdb| spec.evictions_allowed(pdb) != 1 && spec.pdb_has_expected_pod_count(pdb));
         limitable.map(limit).collect_vec()
@@ -190,8 +185,8 @@ impl ScenarioIndex<'_> {
             );
         }
         Remedy::default()
-            .with_best_practice_changes(self.replicas_and_pdb_changes(app))
-            .with_best_practice_changes(self.standalone_pdb_max_unavailable_changes(app))
+            .with_best_practice_changes(self.redundancy_changes(app))
+            .with_best_practice_changes(self.standalone_pdb_changes(app))
             .with_best_practice_changes(self.missing_best_practices(app))
     }
 
@@ -246,19 +241,19 @@ impl ScenarioIndex<'_> {
     }
 
     /// The remedy for pods that exit while they still receive requests.
-    pub(crate) fn pod_exits_while_serving_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn early_exit_remedy(&self, app: AppId) -> Remedy {
         let doubled =
             (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(5).min(MAX_TRIED_PRE_STOP_SLEEP_S);
         let safeguards = self.missing_best_practices(app);
         Remedy::with_only_manual_steps(
             "keep terminating pods serving until kube-proxy and load balancers stop routing to them",
         )
-        .with_best_practice_changes(self.replicas_and_pdb_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
+        .with_best_practice_changes(self.redundancy_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
         .with_best_practice_changes(self.keep_serving_changes(app))
         .with_best_practice_changes(safeguards)
         .with_alternative(self.connection_draining_changes(app))
         .with_alternative(self.pre_stop_changes(app, doubled))
-        .with_alternative(self.cluster_traffic_policy_change(app))
+        .with_alternative(self.traffic_policy_change(app))
         .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
         .with_alternative(self.graceful_shutdown_change(app))
     }
@@ -266,8 +261,8 @@ impl ScenarioIndex<'_> {
     /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
     pub(crate) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
-        let grace = seconds_rounded_up(spec.pre_stop + slowest(&spec.latency)) + PRE_STOP_END_TO_SIGKILL_RANGE_S.end();
-        let longer = self.workload_duration_setting_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
+        let grace = seconds_rounded_up(spec.pre_stop + slowest(&spec.latency)) + SHUTDOWN_RANGE_S.end();
+        let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
         let outlast = (self.request_secs(app) > 0).then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
         Remedy::with_only_manual_steps(
             "make clients reconnect and retry, because a terminating pod must close its connections",
@@ -304,17 +299,17 @@ impl ScenarioIndex<'_> {
         Remedy::default()
             .with_alternative(self.connection_draining_changes(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
-            .with_alternative(self.cluster_traffic_policy_change(app))
+            .with_alternative(self.traffic_policy_change(app))
     }
 
     /// The remedy for a load balancer that has no healthy target.
-    pub(crate) fn no_healthy_lb_targets_remedy(&self, app: AppId) -> Remedy {
+    pub(crate) fn no_targets_remedy(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         let gate = self.workload_setting_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate");
         Remedy::default()
             .with_best_practice_changes(self.missing_best_practices(app))
             .with_best_practice_changes(lacks_gate.then_some(gate))
-            .with_alternative(self.cluster_traffic_policy_change(app))
+            .with_alternative(self.traffic_policy_change(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
     }
@@ -339,7 +334,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// Suggests `externalTrafficPolicy: Cluster` in place of `Local`.
-    pub(super) fn cluster_traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
+    pub(super) fn traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
         let summary = "externalTrafficPolicy: Cluster";
         Some(self.workload_setting_change(app, change::TRAFFIC_POLICY_SETTING, "\"Cluster\"", summary))

@@ -10,7 +10,7 @@ use crate::world::spec::ClientPlacement;
 
 /// The lines that the user can put in a `--facts` file to replace `assumption` for its first affected workload. `None`
 /// if a facts file cannot state this kind of value, or if the workload was not imported from manifests.
-pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
+pub(super) fn example_toml(scenario: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = AssumedValueKind::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {
         AssumedValueKind::PreStop | AssumedValueKind::ContainerHook => "how long the hook really takes",
@@ -46,7 +46,7 @@ pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumptio
     let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
     // A `--facts` file lists a request rate per caller (`callers.NAME`). All other values go in the workload's own
     // table.
-    let caller = workload_sending_requests_to(scenario, app, subject);
+    let caller = caller_of(scenario, app, subject);
     if let Some(caller) = caller.filter(|_| topic == AssumedValueKind::RequestRate) {
         header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
@@ -61,7 +61,7 @@ pub(super) fn example_toml_to_override_assumption(scenario: &Scenario, assumptio
 
 /// The workload that sends requests to `app` for the client group `client_group_path` (`WORKLOAD/GROUP`), if there is
 /// one.
-fn workload_sending_requests_to(scenario: &Scenario, app: AppId, client_group_path: &str) -> Option<AppId> {
+fn caller_of(scenario: &Scenario, app: AppId, client_group_path: &str) -> Option<AppId> {
     let (_, name) = client_group_path.split_once('/')?;
     let group = scenario.spec.groups.iter().find(|group| group.app == app && group.name == name)?;
     let ClientPlacement::App(caller) = group.place else { return None };

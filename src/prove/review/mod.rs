@@ -31,11 +31,11 @@ use crate::world::messages::Fact;
 
 /// The infrastructure settings that are guessed when imported manifests do not give them. If the upgrade fails, it is
 /// simulated again with more node capacity or connection draining, to see whether the guess is to blame.
-const GUESSED_INFRASTRUCTURE_SETTINGS: [AssumedValueKind; 3] =
+const INFRASTRUCTURE_GUESSES: [AssumedValueKind; 3] =
     [AssumedValueKind::LoadBalancer, AssumedValueKind::NodeSize, AssumedValueKind::NodeCount];
 /// A failure is blamed on the node capacity or load balancer that was guessed at import only if this many seeds pass
 /// with more capacity or connection draining. A single pass could be due to different timing.
-const PASSING_SEEDS_TO_BLAME_ASSUMPTION: u64 = 3;
+const CONFIRMATION_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this is taken to fit on no node. An estimate, chosen to exceed the time
 /// that a kube-scheduler leader failover takes.
 const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
@@ -43,7 +43,7 @@ const MAX_NORMAL_POD_PENDING_TIME: Span = Span::secs(30);
 const FAVORABLE_INFRA_PROGRESS_LABEL: &str = "testing the assumed infrastructure";
 /// The progress message while settings that were guessed at import are replaced by worse values, to see whether the
 /// upgrade still passes.
-const WORSE_ASSUMPTIONS_PROGRESS_LABEL: &str = "testing the assumptions";
+const WORSE_ASSUMPTIONS_LABEL: &str = "testing the assumptions";
 
 /// Runs one seed like [`sim::run`], and adjusts the verdict for manifest contents that could not be simulated and for
 /// settings that were guessed because the manifests do not give them.
@@ -145,7 +145,7 @@ impl AssumptionReview {
     /// that was guessed at import. Simulates nothing if none of these was guessed.
     pub(super) fn new(scenario: &Scenario, stop: Option<&AtomicBool>) -> Result<AssumptionReview, RunError> {
         let mut review = Self::with_no_assumption_blamed(ENUMERATED_SEED);
-        if !scenario.assumed.iter().any(|assumed| GUESSED_INFRASTRUCTURE_SETTINGS.contains(&assumed.topic)) {
+        if !scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_GUESSES.contains(&assumed.topic)) {
             return Ok(review);
         }
         let cases = Cases::new(scenario);
@@ -170,17 +170,17 @@ impl AssumptionReview {
         if run.outcome.verdict != Verdict::Refuted {
             return Ok(false);
         }
-        let mut suspects = assumptions_suspected_in_failure(scenario, run, monitor.run_options.stop)?;
+        let mut suspects = suspected_assumptions(scenario, run, monitor.run_options.stop)?;
         // The capacity is enlarged once, as in a replay, where the enlarged value is stated.
         let is_capacity = |topic: &AssumedValueKind| *topic != AssumedValueKind::LoadBalancer;
         suspects.retain(|topic| !self.topics().iter().any(|known| is_capacity(known) == is_capacity(topic)));
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
-            let Some(variant) = variants::with_favorable_assumed_values(scenario, topics) else { continue };
+            let Some(variant) = variants::with_favorable_values(scenario, topics) else { continue };
             let variants::ScenarioWithAlteredAssumptions { scenario: Ok(favorable), changed_objects } = variant else {
                 continue;
             };
-            if passes_on_all_confirmation_seeds(&favorable, run.outcome.seed, monitor)? {
+            if passes_confirmation(&favorable, run.outcome.seed, monitor)? {
                 let failing_run = RunWithAlteredAssumptions { changed_objects, outcome: Some(run.outcome.clone()) };
                 self.blamed.push(FailureCausedByGuessedSettings { guessed_settings: topics.to_vec(), failing_run });
                 return Ok(true);
@@ -195,14 +195,14 @@ impl AssumptionReview {
 
     /// Whether more node capacity or connection draining is simulated, because the upgrade fails only with the values
     /// that were guessed at import.
-    pub(super) const fn blames_failure_on_guessed_infrastructure(&self) -> bool {
+    pub(super) const fn blames_infrastructure(&self) -> bool {
         !self.blamed.is_empty()
     }
 
     /// Returns `scenario` unchanged, or a copy with more node capacity or connection draining if it fails only because
     /// of the values assumed for those.
     pub(super) fn scenario_to_simulate<'p>(&self, scenario: &'p Scenario) -> Cow<'p, Scenario> {
-        let favorable = variants::with_favorable_assumed_values(scenario, &self.topics());
+        let favorable = variants::with_favorable_values(scenario, &self.topics());
         favorable.and_then(|it| it.scenario.ok()).map_or(Cow::Borrowed(scenario), Cow::Owned)
     }
 
@@ -255,17 +255,16 @@ impl AssumptionReview {
             if let Some(FailureCausedByGuessedSettings { failing_run, .. }) = blamed {
                 assumptions.extend(entries.iter().map(|it| failing_run.describe_tested_assumption(scenario, it, true)));
             } else if simulated_verdict == Verdict::Holds {
-                (monitor.report_progress)(WORSE_ASSUMPTIONS_PROGRESS_LABEL, done, total);
+                (monitor.report_progress)(WORSE_ASSUMPTIONS_LABEL, done, total);
                 let (seed, options) = (self.seed, monitor.run_options);
-                let worse_run =
-                    RunWithAlteredAssumptions::simulate_with_pessimistic_assumption(scenario, topic, seed, options)?;
+                let worse_run = RunWithAlteredAssumptions::simulate_pessimistic(scenario, topic, seed, options)?;
                 assumptions.extend(entries.iter().map(|it| worse_run.describe_tested_assumption(scenario, it, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested_assumption));
             }
         }
         for assumption in &mut assumptions {
-            assumption.fact = facts::example_toml_to_override_assumption(scenario, assumption);
+            assumption.fact = facts::example_toml(scenario, assumption);
         }
         let served = scenario.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
         let coverage = Coverage { workloads: scenario.spec.apps.iter().count(), with_clients: served.len() };
@@ -275,7 +274,7 @@ impl AssumptionReview {
 }
 
 impl RunWithAlteredAssumptions {
-    fn simulate_with_pessimistic_assumption(
+    fn simulate_pessimistic(
         scenario: &Scenario,
         assumption_kind: AssumedValueKind,
         seed: u64,
@@ -306,7 +305,7 @@ impl RunWithAlteredAssumptions {
         if subjects.is_empty() {
             return harmless();
         }
-        let condition = wording::describe_what_if_condition(scenario, assumed, is_favorable);
+        let condition = wording::describe_condition(scenario, assumed, is_favorable);
         let Some(outcome) = &self.outcome else {
             let consequence = Some(format!("{condition}, the scenario cannot be simulated"));
             return Assumption { consequence, ..untested_assumption(assumed) };
@@ -328,7 +327,7 @@ impl RunWithAlteredAssumptions {
             message: wording::describe_assumption(assumed, &subjects, is_favorable),
             flips_verdict: Some(true),
             consequence: Some(format!("{condition}, {}", wording::describe_run_failure(outcome, &affected))),
-            option: wording::cli_option_to_set_real_value(assumed.topic, first),
+            option: wording::override_option(assumed.topic, first),
             affected,
             ..untested_assumption(assumed)
         }
@@ -346,7 +345,7 @@ fn untested_assumption(assumed: &GuessedSettingValues) -> Assumption {
         consequence: None,
         affected: Vec::new(),
         fact: None,
-        option: wording::cli_option_to_set_real_value(assumed.topic, subject),
+        option: wording::override_option(assumed.topic, subject),
     }
 }
 
@@ -364,13 +363,13 @@ fn run_if_simulable(
     }
 }
 
-fn passes_on_all_confirmation_seeds(
+fn passes_confirmation(
     scenario: &Scenario,
     first_seed: u64,
     monitor: ProgressAndCancellation<'_>,
 ) -> Result<bool, RunError> {
-    for done in 0..PASSING_SEEDS_TO_BLAME_ASSUMPTION {
-        (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, PASSING_SEEDS_TO_BLAME_ASSUMPTION);
+    for done in 0..CONFIRMATION_SEEDS {
+        (monitor.report_progress)(FAVORABLE_INFRA_PROGRESS_LABEL, done, CONFIRMATION_SEEDS);
         let finished = run_if_simulable(scenario, first_seed.wrapping_add(done), monitor.run_options)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
@@ -382,12 +381,12 @@ fn passes_on_all_confirmation_seeds(
 /// Returns the infrastructure settings guessed at import, such as the node count, that may have made `run` fail. Node
 /// count and size are included only if a pod stayed Pending. Otherwise more nodes would merely change the order of
 /// evictions, and could hide a problem of the workload.
-fn assumptions_suspected_in_failure(
+fn suspected_assumptions(
     scenario: &Scenario,
     run: &FinishedRun,
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<AssumedValueKind>, RunError> {
-    let mut suspects = GUESSED_INFRASTRUCTURE_SETTINGS.to_vec();
+    let mut suspects = INFRASTRUCTURE_GUESSES.to_vec();
     suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
     if suspects.iter().any(|topic| *topic != AssumedValueKind::LoadBalancer) {
         let lacked_nodes = match &run.trace {

@@ -11,7 +11,7 @@ use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind};
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::world::spec::SLOW_START_UP;
-use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, max_or_high_quantile_duration};
+use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case};
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time. A workload is also tested with a
 /// slower start-up only if its probes would tolerate more than this.
@@ -20,21 +20,21 @@ const DEFAULT_START_UP_TIME_MAX: Span = Span::secs(2);
 const WORST_CASE_REQUEST_RATE_FACTOR: i64 = 10;
 /// How many times longer than assumed a replicated application may plausibly take to catch up or change its leader. An
 /// estimate.
-const WORST_CASE_REPLICATION_TIME_FACTOR: u64 = 10;
+const SLOW_REPLICATION_FACTOR: u64 = 10;
 /// The minimum duration of a replica's catch-up or a leader change, when a replicated application such as a database is
 /// tested with pessimistic timings. An estimate.
-const MIN_PESSIMISTIC_CATCH_UP_OR_FAILOVER: Span = Span::secs(30);
+const MIN_SLOW_REPLICATION: Span = Span::secs(30);
 /// The factor by which a guessed node count or node size is multiplied, to test whether the upgrade fails only for lack
 /// of capacity. An estimate of how much larger the real cluster may be.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
 /// The connection draining timeout that AWS applies when draining is enabled.
 const AWS_LB_DRAINING_TIMEOUT: &str = "300s";
 /// The load balancer preset that drops requests most readily: a Classic ELB has no connection draining by default.
-const LB_PRESET_WITHOUT_CONNECTION_DRAINING: &str = "elb-classic";
+const NO_DRAINING_PRESET: &str = "elb-classic";
 /// The load balancer preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
-const LB_PRESET_WITH_SLOWEST_HEALTH_CHECK: &str = "nlb-local";
-/// A preStop hook of this length outlasts the health checks of [`LB_PRESET_WITH_SLOWEST_HEALTH_CHECK`]; an estimate.
-const PRE_STOP_TO_OUTLAST_HEALTH_CHECKS: Span = Span::secs(40);
+const SLOWEST_CHECK_PRESET: &str = "nlb-local";
+/// A preStop hook of this length outlasts the health checks of [`SLOWEST_CHECK_PRESET`]; an estimate.
+const SAFE_PRE_STOP: Span = Span::secs(40);
 /// The name of the load balancer preset that is used when the provider is unknown. It causes no request failures
 /// itself.
 const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
@@ -47,7 +47,7 @@ pub(super) struct ScenarioWithAlteredAssumptions {
 }
 
 /// Returns another upgrade strategy that the cluster may really use. It is also tested if `strategy` was only a guess.
-pub(super) fn alternative_to_assumed_strategy(strategy: &str) -> &'static str {
+pub(super) fn alternative_strategy(strategy: &str) -> &'static str {
     crate::strategy::catalog::related(strategy).entry.name
 }
 
@@ -62,35 +62,29 @@ pub(super) fn with_worse_assumed_values(
     let slow_down = |name: &str, table: &mut Table| {
         let slowest = apps.get(name).map(|app| index.app(*app).slow_start_up());
         let slower = slowest.filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
-        slower.is_some_and(|time| set_string_if_different(table, "start_up", &time.to_string()))
+        slower.is_some_and(|time| update_string(table, "start_up", &time.to_string()))
     };
-    scenario_with_guessed_settings_edited(scenario, &[topic], |topic, name, table| match topic {
+    edit_guesses(scenario, &[topic], |topic, name, table| match topic {
         AssumedValueKind::Strategy => {
             table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
-            set_string_if_different(table, "name", alternative_to_assumed_strategy(scenario.strategy.name()))
+            update_string(table, "name", alternative_strategy(scenario.strategy.name()))
         }
         AssumedValueKind::PoolOrder => set_flag(table, "parallel_pools", true),
-        AssumedValueKind::ExclusionLabel => {
-            set_string_if_different(table, "exclude_from_load_balancers", "with-cordon")
-        }
+        AssumedValueKind::ExclusionLabel => update_string(table, "exclude_from_load_balancers", "with-cordon"),
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => map_assumed_integer_values(table, topic, tighten),
         AssumedValueKind::LoadBalancer
             if apps.get(name).is_some_and(|app| can_stop_before_lb_notices(&scenario.spec.apps[*app])) =>
         {
-            set_string_if_different(table, "preset", LB_PRESET_WITH_SLOWEST_HEALTH_CHECK)
+            update_string(table, "preset", SLOWEST_CHECK_PRESET)
         }
-        AssumedValueKind::LoadBalancer => {
-            set_string_if_different(table, "preset", LB_PRESET_WITHOUT_CONNECTION_DRAINING)
-        }
-        AssumedValueKind::PreStop | AssumedValueKind::ContainerHook => set_string_if_different(table, "pre_stop", "0s"),
-        AssumedValueKind::Lameduck => set_string_if_different(table, "lameduck", "0s"),
-        AssumedValueKind::Sigterm | AssumedValueKind::ContainerSigterm => {
-            set_string_if_different(table, "on_sigterm", "exit")
-        }
+        AssumedValueKind::LoadBalancer => update_string(table, "preset", NO_DRAINING_PRESET),
+        AssumedValueKind::PreStop | AssumedValueKind::ContainerHook => update_string(table, "pre_stop", "0s"),
+        AssumedValueKind::Lameduck => update_string(table, "lameduck", "0s"),
+        AssumedValueKind::Sigterm | AssumedValueKind::ContainerSigterm => update_string(table, "on_sigterm", "exit"),
         AssumedValueKind::StartUp => slow_down(name, table),
         AssumedValueKind::ContainerStart => {
             let assumed = table.get("start_up").and_then(|time| span(time.as_str()?).ok()).unwrap_or_default();
-            set_string_if_different(table, "start_up", &(assumed + SLOW_START_UP).to_string())
+            update_string(table, "start_up", &(assumed + SLOW_START_UP).to_string())
         }
         // A probe that does not wait for the application matters most if that starts slowly.
         AssumedValueKind::Probed => {
@@ -103,7 +97,7 @@ pub(super) fn with_worse_assumed_values(
         AssumedValueKind::Needed => set_flag(table, "needed", true),
         AssumedValueKind::KeepAlive => {
             set_flag(table, "idempotent", false);
-            set_string_if_different(table, "connections", "kept-alive")
+            update_string(table, "connections", "kept-alive")
         }
         AssumedValueKind::RequestRate => {
             map_assumed_integer_values(table, topic, |rps| rps.saturating_mul(WORST_CASE_REQUEST_RATE_FACTOR))
@@ -135,10 +129,7 @@ fn worsen_replication_setting(
     application: &ReplicatedApp,
 ) -> bool {
     use AssumedReplicationValueKind::{CatchUpTime, ClientRetry, DataCopies, FailoverTime, SwitchoverTime};
-    let slower = |time: &Dist| {
-        (max_or_high_quantile_duration(time) * WORST_CASE_REPLICATION_TIME_FACTOR)
-            .max(MIN_PESSIMISTIC_CATCH_UP_OR_FAILOVER)
-    };
+    let slower = |time: &Dist| (worst_case(time) * SLOW_REPLICATION_FACTOR).max(MIN_SLOW_REPLICATION);
     let time = match (topic, &application.leader) {
         (DataCopies, _) => {
             let one_fewer = |copies| copies - i64::from(copies > 1);
@@ -150,12 +141,12 @@ fn worsen_replication_setting(
         (FailoverTime, Some(leader)) => slower(&leader.failover_time),
         (SwitchoverTime | FailoverTime, None) => return false,
     };
-    set_string_if_different(table, topic.setting_metadata().keys[0], &time.to_string())
+    update_string(table, topic.setting_metadata().keys[0], &time.to_string())
 }
 
 /// Returns a copy of the scenario with more node capacity or with connection draining. Only settings that were guessed
 /// at import and are listed in `topics` are changed. `None` if there is nothing to change.
-pub(super) fn with_favorable_assumed_values(
+pub(super) fn with_favorable_values(
     scenario: &Scenario,
     topics: &[AssumedValueKind],
 ) -> Option<ScenarioWithAlteredAssumptions> {
@@ -168,7 +159,7 @@ pub(super) fn with_favorable_assumed_values(
         topic.scenario_keys().iter().any(|key| table.get(key).is_some())
             && !scenario.assumed.iter().any(|it| it.topic == topic && it.applies_to.iter().any(|name| name == pool))
     };
-    scenario_with_guessed_settings_edited(scenario, topics, |topic, name, table| match topic {
+    edit_guesses(scenario, topics, |topic, name, table| match topic {
         // A stated count or size is a question about capacity, which more of the other would answer falsely.
         NodeCount | NodeSize if is_stated(NodeCount, name, table) || is_stated(NodeSize, name, table) => false,
         NodeCount | NodeSize => {
@@ -179,8 +170,8 @@ pub(super) fn with_favorable_assumed_values(
             if is_known || has_string_value(table, "preset", GENERIC_LOAD_BALANCER_PRESET) {
                 return false;
             }
-            set_string_if_different(table, "on_down", "keep");
-            set_string_if_different(table, "draining", AWS_LB_DRAINING_TIMEOUT)
+            update_string(table, "on_down", "keep");
+            update_string(table, "draining", AWS_LB_DRAINING_TIMEOUT)
         }
         Strategy | PreStop | Lameduck | Sigterm | StartUp | KeepAlive | RequestRate | Replication(_) => false,
         ContainerStart | ContainerHook | ContainerSigterm | Probed | Needed | NativeSidecar | CpuTime => false,
@@ -188,7 +179,7 @@ pub(super) fn with_favorable_assumed_values(
     })
 }
 
-/// The `--set` arguments for what [`with_favorable_assumed_values`] changed in these objects of `favorable`.
+/// The `--set` arguments for what [`with_favorable_values`] changed in these objects of `favorable`.
 pub(super) fn favorable_overrides(
     favorable: &Scenario,
     topics: &[AssumedValueKind],
@@ -196,7 +187,7 @@ pub(super) fn favorable_overrides(
 ) -> Vec<String> {
     let (mut root, mut sets) = (favorable.table.clone(), Vec::new());
     for &topic in topics {
-        for (name, table) in topic.toml_tables_for_this_setting(&mut root) {
+        for (name, table) in topic.subject_tables(&mut root) {
             let key = printed_key(&name);
             let (path, keys) = match topic == AssumedValueKind::LoadBalancer {
                 true => (format!("app.{key}.load_balancer"), &["on_down", "draining"][..]),
@@ -212,7 +203,7 @@ pub(super) fn favorable_overrides(
 /// Returns a copy of the scenario with edits to settings that were guessed at import. `edit_table` gets the TOML table
 /// of each workload, client group or node pool with a guess of a kind in `setting_kinds`, and returns whether it edited
 /// the table. `None` if it edited none. The copy keeps the original's hash, pass criteria and list of guesses.
-fn scenario_with_guessed_settings_edited(
+fn edit_guesses(
     scenario: &Scenario,
     setting_kinds: &[AssumedValueKind],
     edit_table: impl Fn(AssumedValueKind, &str, &mut Table) -> bool,
@@ -222,7 +213,7 @@ fn scenario_with_guessed_settings_edited(
     let (mut root, mut changed) = (scenario.table.clone(), BTreeSet::new());
     for &topic in setting_kinds {
         let names = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
-        for (name, table) in topic.toml_tables_for_this_setting(&mut root) {
+        for (name, table) in topic.subject_tables(&mut root) {
             if names.contains(&name) && edit_table(topic, &name, table) {
                 changed.insert(name);
             }
@@ -244,7 +235,7 @@ fn scenario_with_guessed_settings_edited(
 /// Whether a pod can stop before a load balancer's health checks take its node out of service.
 pub(super) fn can_stop_before_lb_notices(app: &AppSpec) -> bool {
     let is_local = app.balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local);
-    is_local && app.pre_stop.min(app.grace) < PRE_STOP_TO_OUTLAST_HEALTH_CHECKS
+    is_local && app.pre_stop.min(app.grace) < SAFE_PRE_STOP
 }
 
 fn has_string_value(table: &Table, key: &str, text: &str) -> bool {
@@ -259,7 +250,7 @@ fn set_flag(table: &mut Table, key: &str, flag: bool) -> bool {
 }
 
 /// Sets `key` to the string `text`, and returns whether the value changed.
-fn set_string_if_different(table: &mut Table, key: &str, text: &str) -> bool {
+fn update_string(table: &mut Table, key: &str, text: &str) -> bool {
     let differs = !has_string_value(table, key, text);
     table.set(key, text);
     differs

@@ -1,7 +1,7 @@
 //! Builds the sentences about a value that was assumed for imported manifests: the value itself, the alternative that
 //! was tested, and the result.
 
-use super::variants::{alternative_to_assumed_strategy, can_stop_before_lb_notices};
+use super::variants::{alternative_strategy, can_stop_before_lb_notices};
 use crate::base::Collect;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind, GuessedSettingValues};
@@ -87,15 +87,11 @@ pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&S
 
 /// Describes the conditions under which an assumed value was tested, as the start of a sentence, such as `With a third
 /// fewer nodes`. `is_favorable` means that a more favorable value replaced the assumed one.
-pub(super) fn describe_what_if_condition(
-    scenario: &Scenario,
-    assumed: &GuessedSettingValues,
-    is_favorable: bool,
-) -> String {
+pub(super) fn describe_condition(scenario: &Scenario, assumed: &GuessedSettingValues, is_favorable: bool) -> String {
     use AssumedReplicationValueKind::{CatchUpTime, ClientRetry, DataCopies, FailoverTime, SwitchoverTime};
     match assumed.topic {
         AssumedValueKind::Strategy => {
-            let alternative = alternative_to_assumed_strategy(unquoted_assumed_value_at(assumed, 0));
+            let alternative = alternative_strategy(unquoted_assumed_value_at(assumed, 0));
             return format!("If the upgrade strategy is `{alternative}`");
         }
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize if is_favorable => {
@@ -106,7 +102,7 @@ pub(super) fn describe_what_if_condition(
         AssumedValueKind::NodeCount => "With a third fewer nodes",
         AssumedValueKind::NodeSize => "With nodes that are a third smaller",
         AssumedValueKind::LoadBalancer if is_favorable => "Without connection draining",
-        AssumedValueKind::LoadBalancer => describe_worst_case_load_balancer(scenario, assumed),
+        AssumedValueKind::LoadBalancer => describe_worst_balancer(scenario, assumed),
         AssumedValueKind::PreStop | AssumedValueKind::Lameduck => "If terminating pods stop serving immediately",
         AssumedValueKind::NativeSidecar => "If the proxy is a regular container",
         AssumedValueKind::Sigterm => "If pods exit immediately on SIGTERM",
@@ -127,7 +123,7 @@ pub(super) fn describe_what_if_condition(
     .to_owned()
 }
 
-fn describe_worst_case_load_balancer(scenario: &Scenario, assumed: &GuessedSettingValues) -> &'static str {
+fn describe_worst_balancer(scenario: &Scenario, assumed: &GuessedSettingValues) -> &'static str {
     let is_affected = |app: &&AppSpec| can_stop_before_lb_notices(app) && assumed.applies_to.contains(&app.name);
     match scenario.spec.apps.iter().filter(is_affected).count() {
         0 => "With a Classic ELB without connection draining",
@@ -151,7 +147,7 @@ pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> St
 
 /// Returns the command-line option that overrides a setting guessed at import, such as `--strategy NAME`. `subject` is
 /// the workload, client group or node pool that the setting belongs to.
-pub(super) fn cli_option_to_set_real_value(topic: AssumedValueKind, subject: &str) -> String {
+pub(super) fn override_option(topic: AssumedValueKind, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     let container = || subject.replacen('/', ".container.", 1);
     match topic {

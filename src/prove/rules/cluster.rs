@@ -63,7 +63,7 @@ rules! {
         fix: "enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes",
         source: "rollproof guide import-reference, \"Subnets\"",
         signal: Violation(|index, reason| {
-            let subnet = index.scenario.ext.layout.exhausted_subnet_named_in_error(&reason.message);
+            let subnet = index.scenario.ext.layout.exhausted_subnet_in(&reason.message);
             reason.law == laws::COMPLETION && subnet.is_some()
         }),
         remedy: Fix::Cluster(|index| index.full_subnet_remedy()),

@@ -16,7 +16,7 @@ rules! {
         signal: Failure(|index, app, symptom| {
             matches!(symptom, DeletedPodStopped | ConnectionsClosed) && times_out(index, app)
         }),
-        remedy: Fix::Workload(|index, app| index.pod_exits_while_serving_remedy(app)),
+        remedy: Fix::Workload(|index, app| index.early_exit_remedy(app)),
     }
     ContainerStopsFirst "container-first" Errors {
         explanation: "One container stops while the pod still gets requests that need it.",
@@ -26,7 +26,7 @@ rules! {
         signal: Failure(|index, app, symptom| {
             matches!(symptom, DeletedPodStopped | ConnectionsClosed) && first_to_stop(index, app).is_some()
         }),
-        remedy: Fix::Workload(|index, app| index.pod_exits_while_serving_remedy(app)),
+        remedy: Fix::Workload(|index, app| index.early_exit_remedy(app)),
         details: first_to_stop_details,
     }
     SidecarOutlivesApplication "sidecar-outlives" Errors {

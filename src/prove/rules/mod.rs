@@ -128,7 +128,7 @@ impl Rule {
         if remedy.manual_steps.is_empty() {
             self.fix.clone_into(&mut remedy.manual_steps);
         }
-        app.into_iter().fold(remedy, |remedy, app| index.adapt_remedy_to_operator_workload(app, remedy))
+        app.into_iter().fold(remedy, |remedy, app| index.adapt_to_operator(app, remedy))
     }
 }
 

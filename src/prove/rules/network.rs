@@ -51,7 +51,7 @@ rules! {
         signal: Failure(|index, app, symptom| {
             symptom == Symptom::NodeOrLoadBalancer && without_pod(index, app).is_some()
         }),
-        remedy: Fix::Workload(|index, app| index.vip_with_local_policy_remedy(app)),
+        remedy: Fix::Workload(|index, app| index.local_vip_remedy(app)),
     }
     L2MovesAfterPodExit "l2-follows-pod" Errors {
         explanation: "With externalTrafficPolicy: Local, the address moves only after its pod exits.",
@@ -61,7 +61,7 @@ rules! {
             let follows = index.vip_announcement(app).is_some_and(|it| it.requires_local_endpoint);
             exits_early(index, app, symptom) && follows && index.has_local_traffic_policy(app)
         }),
-        remedy: Fix::Workload(|index, app| index.vip_with_local_policy_remedy(app)),
+        remedy: Fix::Workload(|index, app| index.local_vip_remedy(app)),
     }
     L2EarlyFailback "l2-early-fail-back" Outage {
         explanation: "A restarted node announces the Service's address before its pod network works.",
@@ -71,7 +71,7 @@ rules! {
         signal: Failure(|index, app, symptom| {
             symptom == Symptom::NoHealthyTargets && index.vip_announcement(app).is_some()
         }),
-        remedy: Fix::Workload(|index, app| index.remedy_for_vip_announced_before_cni(app)),
+        remedy: Fix::Workload(|index, app| index.early_vip_remedy(app)),
     }
     L2Failover "l2-failover" Errors {
         explanation: "One node announces the Service's address, so traffic stops until another takes over.",

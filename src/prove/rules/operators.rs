@@ -8,7 +8,7 @@ use crate::prove::remedies::ScenarioIndex;
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{
     EvictionHookResponse, LeaderSwitchover, OperatorPdbPolicy, ReplicatedApp, VolumeReplicaDrainPolicy, WebhookSpec,
-    max_or_high_quantile_duration,
+    worst_case,
 };
 
 pub(super) const BLOCKS: &str = "blocks every drain of its node";
@@ -112,7 +112,7 @@ pub(in crate::prove) fn quorum_risk(index: &ScenarioIndex<'_>, application: &Rep
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
     let is_ready_early = |app: &AppId| {
         index.app(*app).readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period)
-            < max_or_high_quantile_duration(&application.catch_up_time)
+            < worst_case(&application.catch_up_time)
     };
     match application.pdb {
         _ if tolerance == 0 => Some(RootCause::QuorumTooSmall),

@@ -15,7 +15,7 @@ const KILL: &str = "kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go"
 const PROBER: &str = "kubernetes pkg/kubelet/prober/worker.go";
 const HEALTH: &str = "kubernetes pkg/proxy/healthcheck/service_health.go";
 
-const KEEP_SERVING: Fix = Fix::Workload(|index, app| index.pod_exits_while_serving_remedy(app));
+const KEEP_SERVING: Fix = Fix::Workload(|index, app| index.early_exit_remedy(app));
 const CLOSE_GRACEFULLY: Fix = Fix::Workload(|index, app| index.cut_connections_remedy(app));
 
 rules! {
@@ -113,7 +113,7 @@ rules! {
         explanation: "The load balancer loses its old targets before the new ones are healthy.",
         fix: "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
         source: HEALTH,
-        remedy: Fix::Workload(|index, app| index.no_healthy_lb_targets_remedy(app)),
+        remedy: Fix::Workload(|index, app| index.no_targets_remedy(app)),
     }
     Overload "overload" Errors {
         explanation: "The remaining pods cannot handle the load while others are replaced.",
@@ -145,7 +145,7 @@ fn no_pre_stop(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let spec = index.app(app);
     let has_delay = !spec.sidecar_goes_first && !spec.pre_stop.is_zero();
     let exits_at_once = index.shutdown_delay(app).is_zero() && !has_delay && *on_sigterm != OnSigterm::Ignore;
-    (exits_at_once && !index.is_cluster_dns(app) && !index.is_pod_shutdown_irrelevant_to_clients(app)).then(|| {
+    (exits_at_once && !index.is_cluster_dns(app) && !index.clients_tolerate_shutdown(app)).then(|| {
         format!(
             "workload `{name}` has no preStop hook, so a terminating pod stops listening while kube-proxy still routes \
              requests to it"

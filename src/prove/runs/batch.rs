@@ -351,7 +351,7 @@ pub(crate) fn catch_run_failure<R>(
 }
 
 /// Calls `run` like [`catch_run_failure`]. A failure is reported with the fixed seed [`ENUMERATED_SEED`] and no faults.
-pub(in crate::prove) fn catch_fixed_seed_run_failure<R>(
+pub(in crate::prove) fn catch_enumerated_failure<R>(
     run: impl FnOnce() -> Result<R, RunError>,
 ) -> Result<R, SearchFailure> {
     catch_run_failure(ENUMERATED_SEED, Vec::new, run)

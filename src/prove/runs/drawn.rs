@@ -133,7 +133,7 @@ impl RunMetrics {
             fired: faults(|fault| fault.during_upgrade),
             late: faults(|fault| !fault.during_upgrade && !fault.is_recurring),
             unfired: outcome.never_struck.clone(),
-            no_return: time_to_first_control_plane_change(outcome),
+            no_return: time_to_control_plane(outcome),
             causes: outcome.requests.by_cause.clone(),
             digest: outcome.digest.clone(),
             point: HistogramSample::of(outcome),
@@ -160,7 +160,7 @@ impl RunMetrics {
 }
 
 /// The time from the first upgrade step until the first control-plane node starts to change.
-fn time_to_first_control_plane_change(outcome: &Outcome) -> Option<u64> {
+fn time_to_control_plane(outcome: &Outcome) -> Option<u64> {
     let steps = &outcome.upgrade.steps;
     let start = steps.first().map(|step| step.start_s)?;
     let is_control_plane = |unit: &str| unit == "masters" || unit.starts_with("master-");

@@ -35,19 +35,19 @@ impl HistogramSample {
         let whole = |seconds: f64| libm::ceil(seconds.max(0.0)) as u64;
         let completed = outcome.upgrade.result == UpgradeResult::Completed;
         HistogramSample {
-            lost: to_three_significant_digits(outcome.requests.lost),
+            lost: three_significant_digits(outcome.requests.lost),
             seconds: completed.then(|| whole(outcome.upgrade.seconds)),
             first_lost: outcome.requests.first_lost_s.map(whole),
         }
     }
 
     /// Drops the duration, for a run that was cut short before its upgrade ended.
-    pub(in crate::prove) fn with_upgrade_duration_unknown(self) -> HistogramSample {
+    pub(in crate::prove) fn without_duration(self) -> HistogramSample {
         HistogramSample { seconds: None, ..self }
     }
 }
 
-fn to_three_significant_digits(value: u64) -> u64 {
+fn three_significant_digits(value: u64) -> u64 {
     let mut scale = 1;
     while value / scale > 999 {
         scale *= 10;
@@ -92,11 +92,8 @@ mod tests {
 
     #[test]
     fn merged_histograms_equal_one_histogram_of_all_runs() {
-        let point = |lost, first_lost| HistogramSample {
-            lost: to_three_significant_digits(lost),
-            seconds: Some(60),
-            first_lost,
-        };
+        let point =
+            |lost, first_lost| HistogramSample { lost: three_significant_digits(lost), seconds: Some(60), first_lost };
         let points = [point(0, None), point(7, Some(12)), point(123_456, Some(12)), point(0, None)];
         let mut all = SeedHistograms::default();
         points.iter().for_each(|point| all.add(*point));

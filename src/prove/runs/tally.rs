@@ -95,7 +95,7 @@ impl RefutingRun {
     /// The sort key for choosing which failing run to report; the lowest wins. Orders by the violated invariant's
     /// position among the built-in invariants, then by the most time at risk of dropping requests that the upgrade
     /// added.
-    fn sort_key_for_choosing_run_to_report(&self) -> (usize, std::cmp::Reverse<u64>) {
+    fn sort_key(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
         (law, std::cmp::Reverse(self.exposed_ns.saturating_sub(ordinary)))
@@ -118,7 +118,7 @@ impl RunTotals {
     }
 
     fn update_example_run(&mut self, witness: &RefutingRun) {
-        let rank = RefutingRun::sort_key_for_choosing_run_to_report;
+        let rank = RefutingRun::sort_key;
         if self.first.as_ref().is_none_or(|shown| rank(witness) < rank(shown)) {
             self.first = Some(witness.clone());
         }
@@ -198,7 +198,7 @@ impl RunSummary {
 
     /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
     pub(in crate::prove) fn mark_stopped_early(self) -> RunSummary {
-        RunSummary { stopped_early: true, sweep_point: self.sweep_point.with_upgrade_duration_unknown(), ..self }
+        RunSummary { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
     }
 
     /// Whether the run has a violation with this key. The key ignores the seed and the fault's target and time.

@@ -113,7 +113,7 @@ impl BaselineFile {
 
 /// Separates the proof options from the model version in `AcceptedResult::asked`. Entries of model version 1 lack this
 /// suffix.
-const OPTIONS_AND_MODEL_VERSION_SEPARATOR: &str = ", model ";
+const MODEL_SEPARATOR: &str = ", model ";
 
 impl Default for Baseline {
     fn default() -> Baseline {
@@ -132,10 +132,10 @@ pub(crate) fn plan_key(scenario: &str, strategy: &str) -> String {
 
 /// Formats the options of a proof (a search over seeds and faults) on one line, as stored with accepted results.
 pub fn format_options(options: &ProveOptions) -> String {
-    format_fault_search_parameters(&Scope::new(options, SearchOptions::default()))
+    format_scope(&Scope::new(options, SearchOptions::default()))
 }
 
-fn format_fault_search_parameters(scope: &Scope) -> String {
+fn format_scope(scope: &Scope) -> String {
     let Scope { faults, seeds, bound, confidence, .. } = scope;
     let invariants = scope.laws.as_ref().map_or_else(|| "of the objective".to_owned(), |names| names.join(","));
     let kinds = scope.kinds.join(",");
@@ -158,11 +158,7 @@ impl AcceptedResult {
 
         let millis = tallies().map(|tally| tally.exposed_max.div_ceil(1_000_000)).max().unwrap_or(0);
         AcceptedResult {
-            asked: format!(
-                "{}{OPTIONS_AND_MODEL_VERSION_SEPARATOR}{}",
-                format_fault_search_parameters(&proof.scope),
-                proof.model_version
-            ),
+            asked: format!("{}{MODEL_SEPARATOR}{}", format_scope(&proof.scope), proof.model_version),
             refuted: proof.verdict == Verdict::Refuted,
             refuting,
             lost: tallies().map(|tally| tally.lost_max).max().unwrap_or(0),
@@ -174,7 +170,7 @@ impl AcceptedResult {
 
     /// The search options (faults, invariants, seeds) that produced this baseline result, as one line of text.
     pub fn question(&self) -> &str {
-        self.asked.split_once(OPTIONS_AND_MODEL_VERSION_SEPARATOR).map_or(&self.asked, |(question, _)| question)
+        self.asked.split_once(MODEL_SEPARATOR).map_or(&self.asked, |(question, _)| question)
     }
 
     /// Lists the proof options that differ between this baseline entry and `question`, one line each. `question` is the
@@ -187,7 +183,7 @@ impl AcceptedResult {
 
     /// The version of the simulation model that produced this accepted result.
     pub fn model_version(&self) -> &str {
-        self.asked.split_once(OPTIONS_AND_MODEL_VERSION_SEPARATOR).map_or("1", |(_, version)| version)
+        self.asked.split_once(MODEL_SEPARATOR).map_or("1", |(_, version)| version)
     }
 
     /// Lists how `now` is worse than this accepted result. If this result is `unfinished`, compares only the verdicts.

@@ -11,7 +11,7 @@ use crate::base::Collect;
 use crate::prove::ask::{self, ProveOptions};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::assess::violations::Violations;
-use crate::prove::explore::screening::{SEARCH_ALGORITHM_VERSION_WITH_SCREENING, SampleFaultsBeforeFullSearch};
+use crate::prove::explore::screening::{SCREENING_VERSION, SampleFaultsBeforeFullSearch};
 use crate::prove::options::{InjectionCoverage, SearchOptions};
 use crate::prove::proof::search::{self, SearchVersion};
 use crate::prove::proof::stages::{FaultAnalysisDepth, FaultSearchConfig};
@@ -134,7 +134,7 @@ pub struct StoredProveOptions {
     pub fail_fast: bool,
     /// The search algorithm's version ([`SearchVersion`]), which determines the order and length of the runs. The
     /// special value 4 means that the search began with a sample of single faults.
-    #[serde(default = "default_search_algorithm_version", skip_serializing_if = "is_default_search_algorithm_version")]
+    #[serde(default = "default_search_version", skip_serializing_if = "is_default_search_version")]
     pub course: u32,
     /// The expected faults per hour, if the search estimated the probability that an upgrade fails under random faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -145,12 +145,12 @@ pub struct StoredProveOptions {
 }
 
 /// The version to assume for a certificate that records none.
-const fn default_search_algorithm_version() -> u32 {
+const fn default_search_version() -> u32 {
     SearchVersion::First as u32
 }
 
-fn is_default_search_algorithm_version(version: &u32) -> bool {
-    *version == default_search_algorithm_version()
+fn is_default_search_version(version: &u32) -> bool {
+    *version == default_search_version()
 }
 
 /// Why a proof certificate cannot be verified.
@@ -174,8 +174,7 @@ fn custom_extension_names(custom_catalog: &Extensions) -> Vec<String> {
 /// Builds the certificate of a proof: the stored scenario, options and results from which others can verify it.
 pub fn certificate(scenario: &Scenario, ask: &ProveOptions, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect_vec();
-    let course =
-        if proof.was_screened { SEARCH_ALGORITHM_VERSION_WITH_SCREENING } else { SearchVersion::NEWEST as u32 };
+    let course = if proof.was_screened { SCREENING_VERSION } else { SearchVersion::NEWEST as u32 };
     Certificate {
         schema: SCHEMA,
         scenario: scenario::document(scenario),
@@ -274,7 +273,7 @@ impl Certificate {
             statics: asked.statics,
             faults_per_hour: asked.faults_per_hour,
         };
-        let impossible = || self.batches.iter().find_map(|(name, tally)| describe_impossible_run_counts(name, tally));
+        let impossible = || self.batches.iter().find_map(|(name, tally)| impossible_counts(name, tally));
         match ask.mistake().or_else(impossible) {
             Some(mistake) => Err(UnusableCertificate(mistake)),
             None => Ok((scenario, ask)),
@@ -284,12 +283,12 @@ impl Certificate {
     /// The search options with which to repeat the certificate's runs.
     pub fn manner(&self) -> SearchOptions {
         let reach = if self.asked.every_placement { InjectionCoverage::Every } else { InjectionCoverage::Classes };
-        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.should_ignore_recorded_timeout(), part: None }
+        SearchOptions { reach, fail_fast: self.asked.fail_fast || self.ignores_timeout(), part: None }
     }
 
     /// Whether to repeat the search until it finds a failure, ignoring the recorded timeout. True if an older
     /// simulation model found a failure and then timed out, because the current model may need more runs to find one.
-    fn should_ignore_recorded_timeout(&self) -> bool {
+    fn ignores_timeout(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == verdict_json_name(Verdict::Refuted)
     }
 
@@ -303,20 +302,20 @@ impl Certificate {
         ask: &ProveOptions,
         exec: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchFailure> {
-        let screening = if self.asked.course == SEARCH_ALGORITHM_VERSION_WITH_SCREENING {
+        let screening = if self.asked.course == SCREENING_VERSION {
             SampleFaultsBeforeFullSearch::Allowed
         } else {
             SampleFaultsBeforeFullSearch::Disabled
         };
         let depth = FaultAnalysisDepth::Counterexample;
         let mode = FaultSearchConfig { options: self.manner(), screening, depth, covers_run: true };
-        search::search_faults_and_review_assumptions(scenario, ask, mode, exec)
+        search::prove_in_mode(scenario, ask, mode, exec)
     }
 
     /// Whether the original search had run out of time by its time check number `look` (the first is 0). A repeated
     /// search uses this to stop at the same point.
     pub fn was_over(&self, look: u64) -> bool {
-        self.over_after.is_some_and(|after| look >= after) && !self.should_ignore_recorded_timeout()
+        self.over_after.is_some_and(|after| look >= after) && !self.ignores_timeout()
     }
 
     /// Returns a message if the certificate's recorded hash does not match its scenario. Simulates nothing.
@@ -370,7 +369,7 @@ impl Certificate {
 }
 
 /// Describes a batch that records more failing and undecided runs than it has runs.
-fn describe_impossible_run_counts(batch_name: &str, tally: &RunTotals) -> Option<String> {
+fn impossible_counts(batch_name: &str, tally: &RunTotals) -> Option<String> {
     let most = tally.refuted.saturating_add(tally.undecided);
     (most > tally.runs).then(|| {
         format!("batch {batch_name} of the proof certificate records more results than its {} runs", tally.runs)
@@ -403,14 +402,14 @@ impl<'c> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }
 
-    fn position_of_batch_in_certificate(&self, batch_name: &str) -> Option<usize> {
+    fn batch_position(&self, batch_name: &str) -> Option<usize> {
         self.certificate.batches.iter().position(|(name, _)| name == batch_name)
     }
 }
 
 impl Journal for Verifier<'_> {
     fn known(&self, batch: &str) -> Option<RunTotals> {
-        let place = self.position_of_batch_in_certificate(batch)?;
+        let place = self.batch_position(batch)?;
         (!place.is_multiple_of(self.rerun_every_nth)).then(|| self.certificate.batches[place].1.clone())
     }
 
@@ -428,7 +427,7 @@ impl Journal for Verifier<'_> {
     fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
         self.again += 1;
         self.runs += tally.runs;
-        let place = self.position_of_batch_in_certificate(batch);
+        let place = self.batch_position(batch);
         if place.is_none_or(|place| !self.certificate.batches[place].1.has_same_results(tally)) {
             self.differing.push(batch.to_owned());
         }

@@ -8,9 +8,7 @@ use crate::config::{Table, Value};
 use crate::prove::assess::objective::with_objective_for;
 use crate::prove::findings::{add_findings, finding_sort_key};
 use crate::prove::review::AssumptionReview;
-use crate::prove::runs::batch::{
-    BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure, catch_run_failure,
-};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure, catch_run_failure};
 use crate::prove::runs::cases::{Cases, none_if_unhealthy};
 use crate::prove::{Proof, ProveOptions, worst_case};
 use crate::scenario::assumed::AssumedValueKind;
@@ -74,7 +72,7 @@ impl Survey {
     pub(crate) fn take(scenario: &Scenario, runs: u64, exec: &mut ExecOptions<'_>) -> Result<Survey, SearchFailure> {
         let runner = BatchRunner::new(exec)?;
         let stop = runner.stop_flag();
-        let review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
+        let review = catch_enumerated_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
         let effective = review.scenario_to_simulate(scenario);
         let (cases, seeds) = (Cases::new(&effective), (1..=runs.min(RUNS)).collect_vec());
         runner.report_progress("measuring the findings", 0, seeds.len() as u64);

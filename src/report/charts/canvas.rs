@@ -50,7 +50,7 @@ pub(crate) struct TextLabel {
 
 impl TextLabel {
     #[cfg(test)]
-    pub(crate) fn left_and_right_edges_px(&self) -> (i32, i32) {
+    pub(crate) fn x_range_px(&self) -> (i32, i32) {
         let width = text_width(&self.text, self.font_size, self.bold);
         match self.align {
             Align::Start => (self.x, self.x + width),

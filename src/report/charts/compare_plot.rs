@@ -32,7 +32,7 @@ const MAX_AXIS_TICK_INTERVALS: f64 = 6.0;
 /// # Errors
 /// Only because of a bug: the fonts and the output are in memory.
 pub fn svg(found: &Comparison) -> Result<String, DrawError> {
-    comparison_chart_with_title(found).svg()
+    titled_chart(found).svg()
 }
 
 /// Renders the chart of each variant's cost against its duration as a PNG, 1200 pixels wide.
@@ -40,10 +40,10 @@ pub fn svg(found: &Comparison) -> Result<String, DrawError> {
 /// # Errors
 /// Only because of a bug: the fonts and the output are in memory.
 pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
-    comparison_chart_with_title(found).png()
+    titled_chart(found).png()
 }
 
-fn comparison_chart_with_title(comparison: &Comparison) -> Canvas {
+fn titled_chart(comparison: &Comparison) -> Canvas {
     let mut canvas = draw_cost_time_chart(comparison, TITLE_HEIGHT_PX);
     canvas.title(&format!("{}: {}", comparison.title(), winner::comparison_headline(comparison)));
     canvas
@@ -94,7 +94,7 @@ fn duration_axis(longest_s: f64) -> ZeroBasedAxis {
     ZeroBasedAxis::new(longest_s, minutes.into_iter().chain(round_tick_spacings(86_400.0)), PLOT_X_RANGE_PX)
 }
 
-fn format_hours_and_minutes(seconds: f64) -> String {
+fn time_label(seconds: f64) -> String {
     let minutes = (seconds / 60.0).round() as u64;
     match (minutes / 60, minutes % 60) {
         (0, 0) => "0".to_owned(),
@@ -149,7 +149,7 @@ fn draw_axes(canvas: &mut Canvas, x_axis: &ZeroBasedAxis, y_axis: &ZeroBasedAxis
     }
     for tick in x_axis.ticks() {
         canvas.line((x_axis.pixel(tick), top), (x_axis.pixel(tick), bottom), GRID_LINE_COLOR);
-        draw_note(canvas, (x_axis.pixel(tick), bottom + 26), &format_hours_and_minutes(tick), Align::Middle);
+        draw_note(canvas, (x_axis.pixel(tick), bottom + 26), &time_label(tick), Align::Middle);
     }
     canvas.path(vec![(left, top), (left, bottom), (right, bottom)], AXIS_LINE_COLOR, 1);
     canvas.bold_text((CONTENT_LEFT_PX, top - 24), title, TEXT_FONT_PX, TEXT_COLOR, Align::Start);

@@ -54,7 +54,7 @@ fn draw_fidelity_plot(experiment: &ExperimentResult) -> Canvas {
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 54, &[("", items)]);
     let mut top = CONTENT_TOP_PX;
     for setting in &experiment.settings {
-        draw_experiment_config_results(&mut canvas, top, setting);
+        draw_config(&mut canvas, top, setting);
         top += height(setting);
     }
     canvas
@@ -75,7 +75,7 @@ fn plot_title(experiment: &ExperimentResult) -> String {
     }
 }
 
-fn draw_experiment_config_results(canvas: &mut Canvas, top: i32, setting: &ConfigResult) {
+fn draw_config(canvas: &mut Canvas, top: i32, setting: &ConfigResult) {
     let params = truncate_to(&setting.params, CONTENT_WIDTH_PX, LABEL_FONT_PX, true);
     canvas.bold_text((CONTENT_LEFT_PX, top + HEADING_HEIGHT_PX / 2), &params, LABEL_FONT_PX, TEXT_COLOR, Align::Start);
     for (index, row) in setting.rows.iter().enumerate() {

@@ -35,7 +35,7 @@ impl HeatMap {
     }
 
     pub(in crate::report) fn can_draw_comparison(comparison: &Comparison) -> bool {
-        heat_map_row_and_column_factors(comparison).is_some()
+        axis_factors(comparison).is_some()
     }
 
     /// Renders the heat map as SVG.
@@ -57,14 +57,14 @@ impl HeatMap {
 
 /// Returns the settings for the heat map's rows and columns, each with its index in `comparison.factors`. The setting
 /// with more values gets the rows. `None` unless the comparison varies exactly two settings.
-fn heat_map_row_and_column_factors(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
+fn axis_factors(comparison: &Comparison) -> Option<[(usize, &Factor); 2]> {
     let varied = comparison.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect_vec();
     let [first, second] = varied[..] else { return None };
     Some(if second.1.values.len() > first.1.values.len() { [second, first] } else { [first, second] })
 }
 
 fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
-    let [(row_factor, rows), (column_factor, columns)] = heat_map_row_and_column_factors(comparison)?;
+    let [(row_factor, rows), (column_factor, columns)] = axis_factors(comparison)?;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, 0);
     let items = vec![
         LegendEntry::new(Swatch::Solid, BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.0 as u8 * 2), "safe and fast"),
@@ -126,7 +126,7 @@ struct HeatMapCellArea {
 fn draw_heat_map_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, area: HeatMapCellArea) {
     let HeatMapCellArea { x, y, width, height } = area;
     let (row, status) = (&comparison.rows[index], VariantStatus::for_ranked_variant(comparison, index));
-    let mut note = format!("{} node-hours", content::format_total_or_lower_bound(row, row.extra_node_hours));
+    let mut note = format!("{} node-hours", content::format_total(row, row.extra_node_hours));
     match status {
         VariantStatus::Winner | VariantStatus::Safe => {
             canvas.fill(x, y, width, height, BLUE.with_opacity(heat_map_cell_opacity(comparison, row.seconds.median)))

@@ -46,7 +46,7 @@ impl TimeAxis {
     }
 
     /// Splits a step function into time intervals, each with its value.
-    fn split_series_into_intervals<T: Copy>(&self, steps: &StepSeries<T>) -> Vec<((f64, f64), T)> {
+    fn intervals<T: Copy>(&self, steps: &StepSeries<T>) -> Vec<((f64, f64), T)> {
         let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.end_secs]);
         steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect_vec()
     }
@@ -95,7 +95,7 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
     let high = steps.iter().map(|&(_, margin)| margin).max().unwrap_or_default().max(1);
     let y = |margin: i64| area.bottom() - (i64::from(area.height) * (margin - low) / (high - low)) as i32;
     draw_panel_labels(canvas, axis, area, "etcd failure tolerance", &etcd_quorum_note(axis, steps));
-    for (interval, margin) in axis.split_series_into_intervals(steps) {
+    for (interval, margin) in axis.intervals(steps) {
         let min_width = if margin > 0 { 1 } else { MIN_EVENT_MARK_WIDTH_PX };
         let Some((x, w)) = axis.pixel_span(interval, min_width) else { continue };
         match margin {
@@ -120,7 +120,7 @@ pub(crate) fn draw_etcd(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, s
 
 fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
     let seconds_where = |wanted: fn(i64) -> bool| -> f64 {
-        let pieces = axis.split_series_into_intervals(steps);
+        let pieces = axis.intervals(steps);
         pieces.iter().filter(|(_, margin)| wanted(*margin)).map(|((from, to), _)| to - from).sum()
     };
     let (broken, bare) = (seconds_where(|margin| margin < 0), seconds_where(|margin| margin == 0));
@@ -135,7 +135,7 @@ fn etcd_quorum_note(axis: &TimeAxis, steps: &StepSeries<i64>) -> String {
 
 /// Draws API availability: green while all requests succeed, hatched while some fail, and solid red while all fail.
 pub(crate) fn draw_api(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, steps: &StepSeries<ApiHealth>) {
-    let mut pieces = axis.split_series_into_intervals(steps);
+    let mut pieces = axis.intervals(steps);
     let gone: f64 =
         pieces.iter().filter(|(_, health)| *health == ApiHealth::Unavailable).map(|((from, to), _)| to - from).sum();
     let note = match (steps.is_empty(), gone > 0.0) {
@@ -169,7 +169,7 @@ pub(crate) fn draw_api_clients(canvas: &mut Canvas, axis: &TimeAxis, area: Panel
     for (row, kind) in kinds.iter().enumerate() {
         let top = area.top + row as i32 * API_CLIENT_ROW_HEIGHT_PX;
         let height = API_CLIENT_ROW_HEIGHT_PX - 3;
-        let mut gaps = axis.split_series_into_intervals(&kind.steps);
+        let mut gaps = axis.intervals(&kind.steps);
         gaps.retain(|(_, is)| is.served_by_api_server < is.total);
         let visible_seconds = |(from, to): (f64, f64)| (to - from.max(axis.start_secs)).max(0.0);
         let cut: f64 = gaps.iter().map(|(interval, _)| visible_seconds(*interval)).sum();
@@ -192,7 +192,7 @@ pub(crate) fn draw_ready_pods(canvas: &mut Canvas, axis: &TimeAxis, area: PanelA
     let most = app.max_ready.max(1);
     let y = |ready_pods: i64| area.bottom() - (i64::from(area.height - 3) * ready_pods / most) as i32;
     let mut line = Vec::new();
-    for (interval, ready_pods) in axis.split_series_into_intervals(&app.steps) {
+    for (interval, ready_pods) in axis.intervals(&app.steps) {
         // Widen only the periods with zero ready pods, so that they are always visible. Widening the others would make
         // their translucent bars overlap and look darker.
         let min_width = if ready_pods == 0 { MIN_EVENT_MARK_WIDTH_PX } else { 0 };
@@ -219,8 +219,8 @@ pub(crate) struct RequestSeries<'a> {
 /// lost request among thousands is visible.
 pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series: &RequestSeries<'_>) {
     let (marks, exposed) = (series.lost_requests, series.at_risk_intervals);
-    const REQUESTS_AT_RISK_STRIP_HEIGHT_PX: i32 = 8;
-    let bars = PanelArea { top: area.top, height: area.height - REQUESTS_AT_RISK_STRIP_HEIGHT_PX - 4 };
+    const RISK_STRIP_HEIGHT_PX: i32 = 8;
+    let bars = PanelArea { top: area.top, height: area.height - RISK_STRIP_HEIGHT_PX - 4 };
     let total: u64 = marks.iter().map(|mark| mark.count).sum();
     let time: f64 = exposed.iter().map(|(from, to)| to - from).sum();
     let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", format_count(total)) };
@@ -231,7 +231,7 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     let lost_most = bins.iter().map(|bin| bin.iter().sum::<f64>() * second).fold(0.0, f64::max);
     let top = series.rates.iter().map(|(_, rate)| *rate).fold(lost_most, f64::max).max(1.0);
     let bar_height = |rate: f64| (libm::log1p(rate) / libm::log1p(top) * f64::from(bars.height - 4)).round() as i32;
-    for (interval, rate) in axis.split_series_into_intervals(series.rates) {
+    for (interval, rate) in axis.intervals(series.rates) {
         if let Some((x, w)) = axis.pixel_span(interval, 0) {
             canvas.fill(x, bars.bottom() - bar_height(rate), w, bar_height(rate), GREEN.with_opacity(22));
             canvas.fill(x, bars.bottom() - bar_height(rate), w, 2, GREEN);
@@ -250,8 +250,8 @@ pub(crate) fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelAre
     }
     for &interval in exposed {
         if let Some((x, w)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX) {
-            let strip_top = area.bottom() - REQUESTS_AT_RISK_STRIP_HEIGHT_PX;
-            canvas.fill(x, strip_top, w, REQUESTS_AT_RISK_STRIP_HEIGHT_PX, VERMILLION.with_opacity(70));
+            let strip_top = area.bottom() - RISK_STRIP_HEIGHT_PX;
+            canvas.fill(x, strip_top, w, RISK_STRIP_HEIGHT_PX, VERMILLION.with_opacity(70));
         }
     }
     canvas.line((axis.left, bars.bottom()), (axis.right, bars.bottom()), AXIS_LINE_COLOR);

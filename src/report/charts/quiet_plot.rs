@@ -19,7 +19,7 @@ const BAR_HEIGHT_PX: i32 = 13;
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(proof: &Proof) -> Result<String, DrawError> {
-    draw_time_at_risk_by_fault_chart(proof).svg()
+    draw_chart(proof).svg()
 }
 
 /// Renders the same bar chart as [`svg`], as a PNG that is 1200 pixels wide.
@@ -27,10 +27,10 @@ pub fn svg(proof: &Proof) -> Result<String, DrawError> {
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
-    draw_time_at_risk_by_fault_chart(proof).png()
+    draw_chart(proof).png()
 }
 
-fn draw_time_at_risk_by_fault_chart(proof: &Proof) -> Canvas {
+fn draw_chart(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
     let plot_height = FAULT_ROW_HEIGHT_PX * rows.len() as i32;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, PLOT_TOP_PX + plot_height + 30);
@@ -44,12 +44,12 @@ fn draw_time_at_risk_by_fault_chart(proof: &Proof) -> Canvas {
     canvas.fill(PLOT_LEFT_PX, PLOT_TOP_PX, PLOT_RIGHT_PX - PLOT_LEFT_PX, plot_height, PANEL_COLOR);
     for (place, comparison) in rows.iter().enumerate() {
         let top = PLOT_TOP_PX + FAULT_ROW_HEIGHT_PX * place as i32;
-        draw_request_risk_bars_for_fault(&mut canvas, top, comparison, most);
+        draw_row(&mut canvas, top, comparison, most);
     }
     canvas
 }
 
-fn draw_request_risk_bars_for_fault(canvas: &mut Canvas, top: i32, comparison: &NoUpgradeComparison, axis_max: f64) {
+fn draw_row(canvas: &mut Canvas, top: i32, comparison: &NoUpgradeComparison, axis_max: f64) {
     let name = truncate_to(&comparison.faults, PLOT_LEFT_PX - 50, LABEL_FONT_PX, false);
     canvas.text((PLOT_LEFT_PX - 14, top + FAULT_ROW_HEIGHT_PX / 2), &name, LABEL_FONT_PX, TEXT_COLOR, Align::End);
     let at_rest = if comparison.lasts {

@@ -113,15 +113,15 @@ pub(crate) fn draw_pool(
     let mut by_phase = NodeAreaChart::new(axis, StepPhase::ALL.len());
     for lane in lanes {
         for &interval in &lane.unready {
-            by_version.add_node_to_series_for_interval(interval, versions.len());
+            by_version.add_interval(interval, versions.len());
         }
         for &(life, version) in &lane.ready {
             let series = versions.iter().position(|&other| other == version).unwrap_or_default();
-            by_version.add_node_to_series_for_interval(life, series);
+            by_version.add_interval(life, series);
         }
         for &(interval, phase) in &lane.phases {
             let series = StepPhase::ALL.iter().position(|&other| other == phase).unwrap_or_default();
-            by_phase.add_node_to_series_for_interval(interval, series);
+            by_phase.add_interval(interval, series);
         }
     }
     let most = by_phase.max_total();
@@ -153,7 +153,7 @@ impl NodeAreaChart {
         Self { axis: *axis, series_count, mean_node_counts: vec![0.0; columns * series_count] }
     }
 
-    fn add_node_to_series_for_interval(&mut self, (from, to): Interval, series: usize) {
+    fn add_interval(&mut self, (from, to): Interval, series: usize) {
         let (axis, columns) = (&self.axis, self.mean_node_counts.len() / self.series_count);
         let column_secs = (axis.end_secs - axis.start_secs) / columns as f64;
         let first = (((from - axis.start_secs) / column_secs).max(0.0) as usize).min(columns);

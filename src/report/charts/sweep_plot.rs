@@ -65,7 +65,7 @@ impl SweepCharts {
     ) -> Option<SweepCharts> {
         let with_runs = named_histograms.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS);
         let lines = with_runs.map(|((name, sweep), color)| ChartSeries { name, sweep, color }).collect_vec();
-        (!lines.is_empty()).then(|| SweepCharts(draw_loss_and_duration_charts(scenario_name, &lines)))
+        (!lines.is_empty()).then(|| SweepCharts(draw_charts(scenario_name, &lines)))
     }
     /// Renders the charts of lost requests and upgrade durations as one SVG image.
     ///
@@ -101,7 +101,7 @@ impl ChartPanelBounds {
     }
 }
 
-fn draw_loss_and_duration_charts(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
+fn draw_charts(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
     canvas.title(&chart_title(scenario, lines));
     let item = |line: &ChartSeries<'_>| {

@@ -76,7 +76,7 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
         versions: node_versions(trace),
         apps: series::ready_pod_series(trace, axis.start_secs),
         losses: series::lost_request_batches(trace),
-        at_risk_intervals: series::request_loss_risk_intervals(trace),
+        at_risk_intervals: series::risk_intervals(trace),
         clients: api_clients::api_client_series(trace),
         lanes,
     };
@@ -133,9 +133,9 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
         let gaps = if clients_height > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
         bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps)
     };
-    let mut apps = select_worst_workloads_and_describe_rest(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
-    if !timeline_rows_fit_in_height(&data.lanes, height_for_nodes(&apps)) {
-        apps = select_worst_workloads_and_describe_rest(&data.apps, &outcome.requests, 1);
+    let mut apps = worst_workloads(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
+    if !rows_fit(&data.lanes, height_for_nodes(&apps)) {
+        apps = worst_workloads(&data.apps, &outcome.requests, 1);
     }
     let height_for_nodes = height_for_nodes(&apps);
     let (shown, left_out) = apps;
@@ -181,7 +181,7 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
 
 /// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a
 /// note on the other workloads.
-fn select_worst_workloads_and_describe_rest<'a>(
+fn worst_workloads<'a>(
     apps: &'a [ReadyPodSeries],
     requests: &Requests,
     max_count: usize,
@@ -252,31 +252,31 @@ fn group_by_pool(lanes: &[TimelineLane]) -> Vec<(String, Vec<&TimelineLane>)> {
 
 /// The number of control-plane and upgrade-step rows to draw when the worker nodes are drawn as node pools. 0 if there
 /// are more than nine, in which case they are omitted.
-fn non_worker_timeline_row_count(lanes: &[TimelineLane]) -> usize {
+fn non_worker_rows(lanes: &[TimelineLane]) -> usize {
     let singles = lanes.iter().filter(|lane| !matches!(lane.kind, LaneKind::Pool(_))).count();
     if singles <= 9 { singles } else { 0 }
 }
 
 fn node_rows_height(lanes: &[TimelineLane], available_height: i32) -> i32 {
     let count = lanes.len() as i32;
-    if timeline_rows_fit_in_height(lanes, available_height) {
+    if rows_fit(lanes, available_height) {
         (available_height / count.max(1)).min(rows::MAX_NODE_ROW_HEIGHT_PX) * count
     } else {
         available_height
     }
 }
 
-fn timeline_rows_fit_in_height(lanes: &[TimelineLane], available_height: i32) -> bool {
+fn rows_fit(lanes: &[TimelineLane], available_height: i32) -> bool {
     lanes.len() as i32 * rows::MIN_NODE_ROW_HEIGHT_PX <= available_height
 }
 
 fn draw_node_rows(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData<'_>) {
     let lanes = &data.lanes;
-    if timeline_rows_fit_in_height(lanes, area.height) {
+    if rows_fit(lanes, area.height) {
         rows::draw_node_timeline_rows(canvas, axis, area, lanes, &data.versions);
         return;
     }
-    let singles = non_worker_timeline_row_count(lanes);
+    let singles = non_worker_rows(lanes);
     let height = singles as i32 * (rows::MIN_NODE_ROW_HEIGHT_PX + 1);
     let above = PanelArea { top: area.top, height };
     rows::draw_node_timeline_rows(canvas, axis, above, &lanes[..singles], &data.versions);
@@ -356,13 +356,13 @@ mod tests {
                 .filter_map(|mark| if let DrawPrimitive::Text(words) = mark { Some(words) } else { None })
                 .collect();
             for (index, one) in words.iter().enumerate() {
-                let (left, right) = one.left_and_right_edges_px();
+                let (left, right) = one.x_range_px();
                 assert!(
                     left >= 0 && right <= CHART_WIDTH_PX && one.y > 8 && one.y < CHART_HEIGHT_PX - 4,
                     "{name}: {one:?}"
                 );
                 for other in &words[..index] {
-                    let (from, to) = other.left_and_right_edges_px();
+                    let (from, to) = other.x_range_px();
                     let apart = (one.y - other.y).abs() * 2 >= one.font_size.min(other.font_size);
                     assert!(apart || left >= to || from >= right, "{name}: {one:?} over {other:?}");
                 }

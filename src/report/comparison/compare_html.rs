@@ -26,12 +26,12 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     let chart = figure(&compare_plot::chart_without_title(comparison).svg()?, "Cost against duration of each variant");
     let mut body = vec![
         recommendation_html(comparison),
-        section("ranking", "Ranking", &table_html(comparison, &content::ranking_and_costs_table(comparison))),
+        section("ranking", "Ranking", &table_html(comparison, &content::wide_table(comparison))),
     ];
     let table_section = |id: &str, table: MetricTable| {
         (!table.columns.is_empty()).then(|| section(id, table.title, &table_html(comparison, &table)))
     };
-    body.extend(table_section("risks", content::fault_risk_comparison_table(comparison)));
+    body.extend(table_section("risks", content::risk_table(comparison)));
     body.push(section("rollback", "How each variant rolls back", &rollbacks_html(&stated)));
     let clients = stated.first().map(inputs::client_note).unwrap_or_default();
     body.push(section("inputs", "Inputs of all variants", &(definitions(shared) + &clients)));
@@ -42,7 +42,7 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     }
     let assumed = assumptions::render(&comparison.caveats, &comparison.existing_problems);
     body.push(section("assumptions", "Assumptions, as tested with the first variant", &assumed));
-    body.push(section("method", "Method", &comparison_method_and_notes_html(comparison)));
+    body.push(section("method", "Method", &method_section(comparison)));
     body.push(section("variants", "Variants in detail", &variant_details_html(comparison, &own)));
     body.extend(table_section("margins", content::safety_margins_table(comparison)));
     body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
@@ -114,7 +114,7 @@ fn recommendation_html(comparison: &Comparison) -> String {
     let mut figures = String::new();
     if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
         headline = format!("Use {}", row.label);
-        let table = content::ranking_and_costs_table(comparison);
+        let table = content::wide_table(comparison);
         // Make summary tiles only of the table's columns from "duration" on. The earlier columns are the ranking
         // criteria, which the text that recommends the winner already states.
         let first_tile_column =
@@ -156,7 +156,7 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
     )
 }
 
-fn comparison_method_and_notes_html(comparison: &Comparison) -> String {
+fn method_section(comparison: &Comparison) -> String {
     let method = ("Ranking", content::ranking_method_text(comparison));
     let notes = [method].into_iter().chain(content::comparison_setup_notes(comparison));
     let notes = definitions(notes.map(|(label, note)| (label, prose(&note))));

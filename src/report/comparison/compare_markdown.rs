@@ -19,10 +19,10 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));
     let cautions = winner::ranking_warnings(comparison);
     blocks.extend(cautions.iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))));
-    blocks.push(markdown_table(comparison, "Ranking", &content::ranking_and_costs_table(comparison)));
+    blocks.push(markdown_table(comparison, "Ranking", &content::wide_table(comparison)));
     let table_section =
         |table: MetricTable| (!table.columns.is_empty()).then(|| markdown_table(comparison, table.title, &table));
-    blocks.extend(table_section(content::fault_risk_comparison_table(comparison)));
+    blocks.extend(table_section(content::risk_table(comparison)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     if HeatMap::can_draw_comparison(comparison) {
         blocks.push("![Heat map of the two factors](heat-map.svg)".to_owned());

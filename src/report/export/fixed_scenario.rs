@@ -10,7 +10,7 @@ use crate::scenario;
 /// Applies the suggested fixes to the scenario text `original`, keeping its comments. The result is equivalent to
 /// [`Advice::document`].
 pub fn of_file(original: &str, advice: &Advice) -> String {
-    edited_toml_if_same_scenario_else_target(edit_toml_to_match(original, &advice.document), &advice.document)
+    prefer_edited(edit_toml_to_match(original, &advice.document), &advice.document)
 }
 
 /// Applies the suggested fixes to a scenario that was imported from manifests, like [`of_file`]. Each changed line
@@ -22,11 +22,11 @@ pub fn of_import(imported: &Imported, advice: &Advice) -> String {
         None => format!("{line}\n"),
     };
     let text = edit_toml_to_match(&imported.scenario, &advice.document).map(|text| text.lines().map(line).collect());
-    edited_toml_if_same_scenario_else_target(text, &advice.document)
+    prefer_edited(text, &advice.document)
 }
 
 /// Returns `edited` if it parses to the same scenario as the TOML text `target`. Otherwise returns `target`.
-fn edited_toml_if_same_scenario_else_target(edited: Option<String>, target: &str) -> String {
+fn prefer_edited(edited: Option<String>, target: &str) -> String {
     let hash = |text: &str| scenario::parse("fixed", text, &[], None).ok().map(|scenario| scenario.hash);
     edited.filter(|text| hash(text).is_some_and(|own| Some(own) == hash(target))).unwrap_or_else(|| target.to_owned())
 }
@@ -49,7 +49,7 @@ fn sync_toml_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
         match table.get_mut(key) {
             Some(item) => sync_toml_item(item, wanted),
             None => {
-                table.insert(key, Item::Value(without_comments_or_whitespace(wanted)));
+                table.insert(key, Item::Value(undecorated(wanted)));
                 has_other_keys = true;
             }
         }
@@ -65,9 +65,7 @@ fn sync_toml_item(item: &mut Item, wanted: &Value) {
         (Item::ArrayOfTables(all), _, Some(wanted)) if all.len() == wanted.len() => {
             all.iter_mut().zip(wanted).for_each(|(table, wanted)| _ = sync_toml_table(table, wanted));
         }
-        (Item::None | Item::Table(_) | Item::ArrayOfTables(_), ..) => {
-            *item = Item::Value(without_comments_or_whitespace(wanted))
-        }
+        (Item::None | Item::Table(_) | Item::ArrayOfTables(_), ..) => *item = Item::Value(undecorated(wanted)),
     }
 }
 
@@ -87,7 +85,7 @@ fn sync_toml_value(value: &mut Value, wanted: &Value) {
         (current, _) if is_same_scalar(current, wanted) => {}
         (current, _) => {
             let decor = current.decor().clone();
-            *current = without_comments_or_whitespace(wanted);
+            *current = undecorated(wanted);
             *current.decor_mut() = decor;
         }
     }
@@ -102,7 +100,7 @@ fn is_same_scalar(value: &Value, wanted: &Value) -> bool {
     is_scalar && parts(value) == parts(preset.unwrap_or(wanted))
 }
 
-fn without_comments_or_whitespace(value: &Value) -> Value {
+fn undecorated(value: &Value) -> Value {
     let mut value = value.clone();
     value.decor_mut().clear();
     value
@@ -171,7 +169,7 @@ min_available = 1
             .replace("pre_stop = \"0s\"", "pre_stop = \"10s\"")
             .replace("min_available", "max_unavailable")
             .replace("count = 3", "count = 4");
-        assert_eq!(edited_toml_if_same_scenario_else_target(edit_toml_to_match(original, &target), &target), expected);
-        assert_eq!(edited_toml_if_same_scenario_else_target(Some(original.to_owned()), &target), target);
+        assert_eq!(prefer_edited(edit_toml_to_match(original, &target), &target), expected);
+        assert_eq!(prefer_edited(Some(original.to_owned()), &target), target);
     }
 }

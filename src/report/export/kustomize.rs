@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::base::{Collect, Version};
-use crate::import::patch::is_label_stable_across_releases;
+use crate::import::patch::is_stable_label;
 use crate::import::{InputFiles, Options, Workload, import};
 use crate::prove::advise::{Advice, AdvisedChange};
 use crate::prove::patch::Patch;
@@ -28,13 +28,13 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
         let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
         Some(format!("app.{}.{key}", names.get(app)?))
     };
-    Patch::from_advice_using_manifest_names(advice, &files, version, |change| path(change).unwrap_or_default()).files()
+    Patch::with_paths(advice, &files, version, |change| path(change).unwrap_or_default()).files()
 }
 
 /// Builds minimal Kubernetes manifests for a workload whose real manifests are unavailable. They include a dummy
 /// preStop hook and PodDisruptionBudget, so that a patch computed from them also deletes the fields that it replaces.
 fn placeholder_manifests(workload: &Workload) -> Vec<Value> {
-    let labels = workload.labels.iter().filter(|(key, _)| is_label_stable_across_releases(key));
+    let labels = workload.labels.iter().filter(|(key, _)| is_stable_label(key));
     let labels = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();
     let object = |api: &str, kind: &str, name: &str, spec: Value| {
         json!({

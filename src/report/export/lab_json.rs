@@ -19,7 +19,7 @@ fn lab_list_entry_json(lab: &LabDefinition) -> Json {
         "minutes": lab.estimated_minutes,
         "text": lab.instructions,
         "real": lab.real_cluster_commands,
-        "may_change": lab.editable_keys_and_files(),
+        "may_change": lab.editable_names(),
         "questions": lab_questions_json(&lab.questions),
     })
 }
@@ -30,11 +30,11 @@ fn lab_questions_json(questions: &[AskedQuestion]) -> Json {
 
 /// The output of `lab start`: the lab and the file to edit.
 pub fn begin((number, lab): (usize, &Lab), file: &str) -> Json {
-    lab_start_command_output_json(&lab.to_numbered_definition(number), file)
+    start_json(&lab.to_numbered_definition(number), file)
 }
 
 /// The JSON output of `rollproof lab start` for one exercise. `file_to_edit` is the main file that the student edits.
-pub(crate) fn lab_start_command_output_json(lab: &LabDefinition, file_to_edit: &str) -> Json {
+pub(crate) fn start_json(lab: &LabDefinition, file_to_edit: &str) -> Json {
     json!({ "file": file_to_edit, "exercise": lab_list_entry_json(lab) })
 }
 
@@ -79,11 +79,11 @@ pub fn hint((number, all): (usize, usize), text: &str) -> Json {
 
 /// Returns the reference solutions of labs as JSON. Each input is `((lab number, lab), whether its solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
-    training_lab_solutions_json(&LabWithDefects::from_legacy_labs_and_results(tried))
+    lab_solutions_json(&LabWithDefects::from_legacy(tried))
 }
 
 /// The solutions of these labs, each with its defects.
-pub(crate) fn training_lab_solutions_json(labs: &[LabWithDefects]) -> Json {
+pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
     let to_json = |LabWithDefects { lab, defects }: &LabWithDefects| {
         let answer = |question: &AskedQuestion| (question.key.clone(), json!(question.accepted_answers.first()));
         let answers: Map<String, Json> = lab.questions.iter().map(answer).collect();

@@ -24,18 +24,16 @@ pub static FORMAT: Format = Format {
 };
 
 const UPGRADE_TRACE_PID: u32 = 1;
-const CLUSTER_CHROME_TRACE_PROCESS_ID: u32 = 2;
+const CLUSTER_PID: u32 = 2;
 
 fn render_chrome_trace(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> Option<String> {
     let RenderedResult::Run(outcome, trace) = run_or_proof else { return None };
-    let mut events = vec![
-        process_name_event(UPGRADE_TRACE_PID, &outcome.strategy),
-        process_name_event(CLUSTER_CHROME_TRACE_PROCESS_ID, "cluster"),
-    ];
+    let mut events =
+        vec![process_name_event(UPGRADE_TRACE_PID, &outcome.strategy), process_name_event(CLUSTER_PID, "cluster")];
     events.extend(phase_trace_events(outcome));
     if let Some(trace) = trace {
-        events.extend(chrome_trace_counter_events(trace));
-        events.extend(chrome_trace_instant_events(trace));
+        events.extend(counter_events(trace));
+        events.extend(instant_events(trace));
     }
     Some(json::render(&json!({ "displayTimeUnit": "ms", "traceEvents": events })))
 }
@@ -70,10 +68,10 @@ fn phase_trace_events(outcome: &Outcome) -> Vec<Json> {
     events
 }
 
-fn chrome_trace_counter_events(trace: &Trace) -> Vec<Json> {
+fn counter_events(trace: &Trace) -> Vec<Json> {
     let counter = |name: &str, at: f64, value: Json| {
         json!({
-            "ph": "C", "name": name, "pid": CLUSTER_CHROME_TRACE_PROCESS_ID, "tid": 0, "ts": seconds_to_micros(at),
+            "ph": "C", "name": name, "pid": CLUSTER_PID, "tid": 0, "ts": seconds_to_micros(at),
             "args": { "value": value }
         })
     };
@@ -87,7 +85,7 @@ fn chrome_trace_counter_events(trace: &Trace) -> Vec<Json> {
     events
 }
 
-fn chrome_trace_instant_events(trace: &Trace) -> Vec<Json> {
+fn instant_events(trace: &Trace) -> Vec<Json> {
     let fault_name = |fault: FaultId| trace.names.faults.get(fault.0 as usize);
     let to_event = |record: &Record| {
         let name = match record.fact {
@@ -97,7 +95,7 @@ fn chrome_trace_instant_events(trace: &Trace) -> Vec<Json> {
             _ => return None,
         };
         let at = seconds_to_micros(record.at.secs_f64());
-        Some(json!({ "ph": "i", "s": "g", "name": name, "pid": CLUSTER_CHROME_TRACE_PROCESS_ID, "tid": 0, "ts": at }))
+        Some(json!({ "ph": "i", "s": "g", "name": name, "pid": CLUSTER_PID, "tid": 0, "ts": at }))
     };
     trace.records.iter().filter_map(to_event).collect_vec()
 }

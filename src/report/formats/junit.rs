@@ -68,7 +68,7 @@ fn junit_suite_for_gate(scenario: &str, gate: &Gate, findings: &[Finding]) -> Te
     let lines = gate.failures().map(GateFinding::line).chain(gate.undecided.iter().chain(&gate.notes).cloned());
     status.set_message(gate.reason.as_str()).set_description(lines.collect_vec().join("\n"));
     let others = gate.failures().filter(|failure| findings.iter().all(|finding| finding.id != failure.id));
-    let others = others.map(|it| test_case(&class, &it.id, junit_success_or_failure(&it.line(), "")));
+    let others = others.map(|it| test_case(&class, &it.id, case_status(&it.line(), "")));
     let mut suite = TestSuite::new(format!("{scenario} gate"));
     suite.add_test_case(test_case(&class, "gate passes", status)).add_test_cases(others);
     suite
@@ -111,7 +111,7 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
         let messages = broken.iter().map(|reason| reason.message.as_str()).collect_vec();
         let causes = broken.iter().map(|reason| causal_chain_text(&reason.cause));
         let causes = causes.chain(next_steps_text(&suggested_next_steps(outcome))).collect_vec();
-        test_case(&class, name, junit_success_or_failure(&messages.join("; "), &causes.join("\n\n")))
+        test_case(&class, name, case_status(&messages.join("; "), &causes.join("\n\n")))
     };
     case_names.into_iter().map(case).collect_vec()
 }
@@ -124,7 +124,7 @@ fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {
         let found = proof.counterexample.as_ref().filter(|found| found.faults == stage.faults as usize);
         let causes = found.map(|it| causal_chain_text(&[&it.plans_own.faults[..], &it.plans_own.chain].concat()));
         let causes = causes.into_iter().chain(next_steps_text(&proof.next)).collect_vec();
-        test_case(&class, &name, junit_success_or_failure(refuted, &causes.join("\n\n")))
+        test_case(&class, &name, case_status(refuted, &causes.join("\n\n")))
     };
     let mut cases = proof.stages.iter().map(stage).collect_vec();
     if proof.verdict == Verdict::Undecided {
@@ -151,7 +151,7 @@ fn test_case(class: &str, name: &str, status: TestCaseStatus) -> TestCase {
 }
 
 /// A JUnit failure status with `failure_message`, or a success status if `failure_message` is empty.
-fn junit_success_or_failure(failure_message: &str, failure_description: &str) -> TestCaseStatus {
+fn case_status(failure_message: &str, failure_description: &str) -> TestCaseStatus {
     if failure_message.is_empty() {
         return TestCaseStatus::success();
     }

@@ -66,7 +66,7 @@ impl<'a> Summary<'a> {
         Summary {
             name: outcome.title(),
             verdict: outcome.verdict,
-            sentence: finding_list::affected_workload_count_text(outcome).map(|sentence| format!("{sentence}.")),
+            sentence: finding_list::workload_summary(outcome).map(|sentence| format!("{sentence}.")),
             findings: &outcome.findings,
             risks: Vec::new(),
             caveats: fitted(caveat_lines(&outcome.caveats, outcome.verdict), PART_BYTES),
@@ -211,7 +211,7 @@ fn run_detail_lines(outcome: &Outcome) -> Vec<String> {
     for (cause, lost) in &requests.by_cause {
         row(&format!("Lost: {}", escape_md(cause)), format_count(*lost));
     }
-    let reasons = reasons::verdict_reasons_excluding_caveats(outcome);
+    let reasons = reasons::reasons_without_caveats(outcome);
     if !reasons.is_empty() {
         lines.push(String::new());
     }
@@ -230,7 +230,7 @@ fn run_detail_lines(outcome: &Outcome) -> Vec<String> {
 
 /// A list of the verdict's limitations, such as input that is not simulated.
 fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
-    let paragraphs = caveats::labeled_verdict_caveat_paragraphs(caveats, verdict);
+    let paragraphs = caveats::caveat_paragraphs(caveats, verdict);
     paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph))).collect_vec()
 }
 
@@ -273,16 +273,16 @@ fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
         lines.push(item(&risk_text::fault_count_label(level.faults), &risk_text::fault_count_result_summary(level)));
     }
     lines.extend(risk_text::total_chance(proof).map(|text| item("Total chance per upgrade", &text)));
-    lines.extend(risk_text::skipped_fault_injections_note(proof).map(|note| item("Scope", &note)));
+    lines.extend(risk_text::skipped_faults_note(proof).map(|note| item("Scope", &note)));
     for (label, risks) in [("Flaw", &proof.risks.merged_flaws()), ("Residual risk", &proof.risks.residual_risks)] {
         for risk in risks {
             lines.push(item(label, &risk.title));
-            for (label, body) in risk_text::plan_flaw_detail_paragraphs(risk) {
+            for (label, body) in risk_text::flaw_details(risk) {
                 lines.push(format!("  - {label}: {}", escape_md(&body)));
             }
         }
     }
-    lines.extend(risk_text::assumed_fault_rate_footnote(proof).map(|note| item("Scope", &note)));
+    lines.extend(risk_text::fault_rate_footnote(proof).map(|note| item("Scope", &note)));
     lines
 }
 

@@ -110,9 +110,8 @@ impl<'a> SarifResult<'a> {
     }
 
     fn from_fault_risk(risk: &'a Risk, level: SarifLevel) -> SarifResult<'a> {
-        let details = risk_text::plan_flaw_detail_paragraphs(risk)
-            .into_iter()
-            .filter(|(label, _)| *label != risk_text::FILE_LOCATION_LABEL);
+        let details =
+            risk_text::flaw_details(risk).into_iter().filter(|(label, _)| *label != risk_text::FILE_LOCATION_LABEL);
         let lines = details.map(|(label, text)| format!("{label}: {text}")).collect_vec();
         let unplaced = Self::unplaced(&risk.worst.invariant, &format!("{}\n{}", risk.title, lines.join("\n")), &[]);
         SarifResult { id: &risk.id, location: risk.location.as_deref(), level, ..unplaced }

@@ -27,22 +27,20 @@ pub(crate) struct ApiClientSeries {
 
 /// Display names of the kinds of Kubernetes API client, indexed by the `*_INDEX` constants.
 const API_CLIENT_NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
-const KUBELET_INDEX_IN_API_CLIENT_NAMES: usize = 0;
-const KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES: usize = 1;
-const CONTROLLER_INDEX_IN_API_CLIENT_NAMES: usize = 2;
-const INGRESS_INDEX_IN_API_CLIENT_NAMES: usize = 3;
+const KUBELET_INDEX: usize = 0;
+const KUBE_PROXY_INDEX: usize = 1;
+const CONTROLLER_INDEX: usize = 2;
+const INGRESS_INDEX: usize = 3;
 
 /// Identifies an API client by the index of its kind and a number that is unique within the kind.
 type ApiClientKindAndInstanceId = (usize, u64);
 
 fn api_client_id(client: ClientKind) -> Option<ApiClientKindAndInstanceId> {
     Some(match client {
-        ClientKind::Kubelet(node) => (KUBELET_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
-        ClientKind::Proxy(node) => (KUBE_PROXY_INDEX_IN_API_CLIENT_NAMES, node.index() as u64),
-        ClientKind::Elected(component, master) => {
-            (CONTROLLER_INDEX_IN_API_CLIENT_NAMES, master.index() as u64 * 2 + component as u64)
-        }
-        ClientKind::Router(pod, _) => (INGRESS_INDEX_IN_API_CLIENT_NAMES, pod.index() as u64),
+        ClientKind::Kubelet(node) => (KUBELET_INDEX, node.index() as u64),
+        ClientKind::Proxy(node) => (KUBE_PROXY_INDEX, node.index() as u64),
+        ClientKind::Elected(component, master) => (CONTROLLER_INDEX, master.index() as u64 * 2 + component as u64),
+        ClientKind::Router(pod, _) => (INGRESS_INDEX, pod.index() as u64),
         ClientKind::Operator(_) => return None,
     })
 }
@@ -54,7 +52,7 @@ fn api_client_node(client: ClientKind) -> Option<NodeId> {
     }
 }
 
-fn api_clients_stopped_by_event(trace_event: &Fact, trace: &Trace) -> Vec<ApiClientKindAndInstanceId> {
+fn stopped_clients(trace_event: &Fact, trace: &Trace) -> Vec<ApiClientKindAndInstanceId> {
     match *trace_event {
         Fact::MachineOff { node } => {
             let master = trace.names.master_of.get(node).copied().flatten();
@@ -62,7 +60,7 @@ fn api_clients_stopped_by_event(trace_event: &Fact, trace: &Trace) -> Vec<ApiCli
             let elected = master.into_iter().flat_map(|master| components.map(|it| ClientKind::Elected(it, master)));
             elected.chain([ClientKind::Kubelet(node), ClientKind::Proxy(node)]).filter_map(api_client_id).collect_vec()
         }
-        Fact::PodGone { pod } => vec![(INGRESS_INDEX_IN_API_CLIENT_NAMES, pod.index() as u64)],
+        Fact::PodGone { pod } => vec![(INGRESS_INDEX, pod.index() as u64)],
         _ => Vec::new(),
     }
 }
@@ -90,7 +88,7 @@ pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
             Fact::ClientServed { client, served } => {
                 api_client_id(client).map(|key| (key, Some(served))).into_iter().collect_vec()
             }
-            ref fact => api_clients_stopped_by_event(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
+            ref fact => stopped_clients(fact, trace).into_iter().map(|key| (key, None)).collect_vec(),
         };
         for (key, served) in changed {
             let before = match served {

@@ -163,7 +163,7 @@ pub(crate) fn lost_request_batches(trace: &Trace) -> Vec<LostRequestBatch> {
 }
 
 /// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
-pub(crate) fn request_loss_risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
+pub(crate) fn risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
     let mut open: BTreeMap<(GroupId, Option<PodId>, LossCause), Time> = BTreeMap::new();
     let mut spans: Vec<(Time, Time)> = Vec::new();
     for record in &trace.records {
@@ -227,7 +227,7 @@ mod tests {
     #[test]
     fn overlapping_at_risk_intervals_are_merged() {
         let (group, pod, loss) = (GroupId(0), None, LossCause::Refused);
-        let spans = request_loss_risk_intervals(&trace_from_events(&[
+        let spans = risk_intervals(&trace_from_events(&[
             (10, Fact::ExposureBegan { group, pod, loss }),
             (12, Fact::Exposed { group, pod, loss, lasting: Span::secs(4) }),
             (20, Fact::ExposureEnded { group, pod, loss }),

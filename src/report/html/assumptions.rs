@@ -18,14 +18,12 @@ pub(in crate::report) fn render(caveats: &Caveats, existing_problems: &[String])
     let lists = [
         (
             "Not simulated, and could hide a failure",
-            gaps(false)
-                .map(|gap| format!("{}. To resolve this: {}", gap.message_with_file_and_line(), gap.fix))
-                .collect_vec(),
+            gaps(false).map(|gap| format!("{}. To resolve this: {}", gap.located_message(), gap.fix)).collect_vec(),
         ),
         ("Assumed, and the result depends on it", assumed(Some(true))),
         ("Assumed; a worse value was tested and does no harm", assumed(Some(false))),
         ("Assumed, and not tested with a worse value", assumed(None)),
-        ("Not simulated, and accepted", gaps(true).map(|gap| gap.message_with_file_and_line()).collect_vec()),
+        ("Not simulated, and accepted", gaps(true).map(|gap| gap.located_message()).collect_vec()),
         ("Not judged", Vec::from_iter(coverage(caveats.coverage))),
         ("Input that was not used", caveats.unused.clone()),
         ("Commands that failed without stopping the runbook", caveats.failed_commands.clone()),

@@ -5,7 +5,7 @@ use crate::config::escape::shell_quote;
 use crate::report::safe::{columns, escaped};
 
 /// The longest piece of a word on one line. With quotes, indentation and backslash, the line stays below 80 columns.
-const MAX_WORD_FRAGMENT_WIDTH_COLUMNS: usize = 64;
+const MAX_PIECE_COLUMNS: usize = 64;
 
 /// The maximum width of a line of a wrapped shell command, excluding its trailing backslash.
 const MAX_COMMAND_WIDTH_COLUMNS: usize = 78;
@@ -16,7 +16,7 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = label.to_owned();
     for word in words {
-        for (index, piece) in split_long_word_into_shell_quoted_parts(word).into_iter().enumerate() {
+        for (index, piece) in quoted_pieces(word).into_iter().enumerate() {
             let gap = if index == 0 { " " } else { "" };
             if columns(&line) + gap.len() + columns(&piece) > MAX_COMMAND_WIDTH_COLUMNS {
                 lines.push(format!("{line}{gap}\\"));
@@ -32,16 +32,16 @@ pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
 }
 
 pub(crate) fn shell_quoted_line(words: &[String]) -> String {
-    words.iter().map(|word| split_long_word_into_shell_quoted_parts(word).concat()).collect_vec().join(" ")
+    words.iter().map(|word| quoted_pieces(word).concat()).collect_vec().join(" ")
 }
 
 /// Splits a word into quoted pieces that a shell concatenates back into the word.
-fn split_long_word_into_shell_quoted_parts(word: &str) -> Vec<String> {
+fn quoted_pieces(word: &str) -> Vec<String> {
     let safe = escaped(word);
     let mut pieces = Vec::new();
     let mut piece = String::new();
     for c in safe.chars() {
-        if columns(&piece) + 2 > MAX_WORD_FRAGMENT_WIDTH_COLUMNS {
+        if columns(&piece) + 2 > MAX_PIECE_COLUMNS {
             pieces.push(shell_quote(&std::mem::take(&mut piece)));
         }
         // Write a single quote as `\'` outside any quoted string. Inside one it would take four columns (`'\''`).

@@ -74,12 +74,12 @@ fn levels(proof: &Proof) -> String {
     };
     let totals = [("a flaw", proof.risks.flaw_total), ("a residual risk", proof.risks.residual_total)];
     let total = |(harm, chance): (&str, Option<Chance>)| {
-        let chance = risk_text::format_chance_with_interval(chance?);
+        let chance = risk_text::format_chance(chance?);
         Some(paragraph(&format!("Chance per upgrade that one fault triggers {harm}: {chance}.")))
     };
     let overall = risk_text::total_chance(proof).map(|text| paragraph(&format!("Total chance per upgrade: {text}.")));
-    let notes = risk_text::skipped_fault_injections_note(proof).into_iter();
-    let notes = notes.chain(risk_text::assumed_fault_rate_footnote(proof));
+    let notes = risk_text::skipped_faults_note(proof).into_iter();
+    let notes = notes.chain(risk_text::fault_rate_footnote(proof));
     format!(
         "<table>\n{}</table>\n{}{}{}",
         proof.levels.iter().map(row).collect::<String>(),
@@ -119,7 +119,7 @@ fn risk_card(risk: &Risk, scenario: Option<&Scenario>) -> String {
         let status = if fix.tested { "tested" } else { "not confirmed" };
         format!("{} ({status}) {}", prose(&fix.description), html::codes(&fix.set))
     };
-    let window = risk_text::describe_fault_vulnerability_window(risk).map(|text| prose(&format!("window of {text}")));
+    let window = risk_text::describe_window(risk).map(|text| prose(&format!("window of {text}")));
     let replay = scenario.and_then(|scenario| {
         let faults = with_faults(scenario, &risk.example.faults).get("fault").map(printed_value)?;
         let command = run_command(SCENARIO_FILE, risk.example.seed, &["--set", &format!("fault={faults}")]);

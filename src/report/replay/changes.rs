@@ -41,7 +41,7 @@ pub(super) fn upgrade_phase_index(phase: StepPhase) -> usize {
 
 /// The position of `loss` in `LossCause::ALL`. The HTML replay's data identifies causes of lost requests by this
 /// number.
-fn request_loss_cause_to_numeric_id(loss: LossCause) -> usize {
+fn loss_cause_id(loss: LossCause) -> usize {
     LossCause::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
@@ -57,7 +57,7 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
         let node_change = phases.track_phase_change(at, record).or_else(|| node_state_change(at, &record.fact, trace));
         if include_pods {
             let missed = trace.behind.get(&(index as u32)).copied();
-            changes.extend(proxy_rules_or_api_connection_change(at, &record.fact, missed));
+            changes.extend(node_network_change(at, &record.fact, missed));
         }
         let change = node_change.or_else(|| control_plane_state_change(at, &record.fact));
         changes.extend(change.or_else(|| traffic_state_change(at, &record.fact, include_pods)));
@@ -67,7 +67,7 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
         }
     }
     pod_counts.flush(round_to_microseconds(trace.end.secs_f64()), &mut changes);
-    changes.extend(api_client_count_changes_json(trace));
+    changes.extend(api_client_changes(trace));
     changes.extend(if include_etcd { raft_log_changes(trace) } else { Vec::new() });
     let moment = |change: &Json| change[0].as_f64().unwrap_or_default();
     changes.dyn_sort_by(|one, other| moment(one).total_cmp(&moment(other)));
@@ -75,7 +75,7 @@ pub(super) fn replay_state_changes(trace: &Trace, include_pods: bool, include_et
 }
 
 /// The change, if any, in a node's kube-proxy rules or in the API connection of its kubelet or kube-proxy.
-fn proxy_rules_or_api_connection_change(at: f64, fact: &Fact, missed_endpoint_changes: Option<u32>) -> Option<Json> {
+fn node_network_change(at: f64, fact: &Fact, missed_endpoint_changes: Option<u32>) -> Option<Json> {
     let cut = |node: NodeId, bit: u8, served: bool| json!([at, "cut", node.0, bit, u8::from(!served)]);
     Some(match *fact {
         Fact::RulesProgrammed { node, app } => {
@@ -105,7 +105,7 @@ fn downsample<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
 }
 
 /// Changes in how many API clients of each kind are connected.
-fn api_client_count_changes_json(trace: &Trace) -> Vec<Json> {
+fn api_client_changes(trace: &Trace) -> Vec<Json> {
     let to_changes = |kind: ApiClientSeries| {
         let name = kind.name;
         let steps = downsample(kind.steps, trace).into_iter();
@@ -165,13 +165,13 @@ fn traffic_state_change(at: f64, fact: &Fact, include_pods: bool) -> Option<Json
     let named = |pod: Option<PodId>| pod.filter(|_| include_pods).map_or(-1, |pod| i64::from(pod.0));
     Some(match *fact {
         Fact::RequestsLost { group, pod, loss, count, .. } => {
-            json!([at, "lost", group.0, named(pod), request_loss_cause_to_numeric_id(loss), count])
+            json!([at, "lost", group.0, named(pod), loss_cause_id(loss), count])
         }
         Fact::ExposureBegan { group, pod, loss } => {
-            json!([at, "exposed", group.0, named(pod), request_loss_cause_to_numeric_id(loss), 1])
+            json!([at, "exposed", group.0, named(pod), loss_cause_id(loss), 1])
         }
         Fact::ExposureEnded { group, pod, loss } => {
-            json!([at, "exposed", group.0, named(pod), request_loss_cause_to_numeric_id(loss), 0])
+            json!([at, "exposed", group.0, named(pod), loss_cause_id(loss), 0])
         }
         _ => return None,
     })

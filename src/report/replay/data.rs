@@ -125,14 +125,14 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace) -> HtmlReplayPageDat
     let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);
     let etcd = outcome.etcd.is_some();
-    let listed = events::build_html_replay_event_list(trace, detail, etcd);
+    let listed = events::event_list(trace, detail, etcd);
     let color = |phase| {
         let (r, g, b) = palette::phase_color(phase).rgb;
         format!("#{r:02x}{g:02x}{b:02x}")
     };
-    let (at_risk, losses) = (series::request_loss_risk_intervals(trace), series::lost_request_batches(trace));
+    let (at_risk, losses) = (series::risk_intervals(trace), series::lost_request_batches(trace));
     HtmlReplayPageData {
-        reasons: outcome.reasons.iter().map(verdict_reason_for_html_replay).collect_vec(),
+        reasons: outcome.reasons.iter().map(replay_reason).collect_vec(),
         findings: outcome.findings.iter().map(|it| findings::finding_row(it, outcome)).collect_vec(),
         safe: outcome.safe_workloads.iter().map(findings::to_kubernetes_object_ref).collect_vec(),
         next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
@@ -187,7 +187,7 @@ pub(super) fn parse_causal_chain(chain: &[String], fallback: f64) -> Vec<CausalC
     steps.map(|(at, text)| (at, escape_control_chars(text), -1)).collect_vec()
 }
 
-fn verdict_reason_for_html_replay(reason: &crate::sim::outcome::Reason) -> HtmlReplayVerdictReason {
+fn replay_reason(reason: &crate::sim::outcome::Reason) -> HtmlReplayVerdictReason {
     HtmlReplayVerdictReason {
         law: escape_control_chars(&reason.law),
         at: reason.at_s,

@@ -100,7 +100,7 @@ pub(super) fn is_etcd_event(fact: &Fact) -> bool {
 }
 
 /// Whether a trace event concerns one etcd member, API server or leader, none of which a provider shows.
-fn is_internal_to_control_plane(fact: &Fact) -> bool {
+fn is_hidden_by_provider(fact: &Fact) -> bool {
     is_etcd_event(fact)
         || matches!(
             fact,
@@ -132,13 +132,9 @@ pub(super) struct HtmlReplayEventList {
 }
 
 /// Builds the event list of a run. `include_pods` includes the events of individual pods.
-pub(super) fn build_html_replay_event_list(
-    trace: &Trace,
-    include_pods: bool,
-    include_etcd: bool,
-) -> HtmlReplayEventList {
+pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) -> HtmlReplayEventList {
     let names = if include_etcd { Cow::Borrowed(&trace.names) } else { Cow::Owned(with_provider_names(&trace.names)) };
-    let describe = |record: &Record| match include_etcd || !is_internal_to_control_plane(&record.fact) {
+    let describe = |record: &Record| match include_etcd || !is_hidden_by_provider(&record.fact) {
         true => tell::fact(&record.fact, &names),
         false => String::new(),
     };
@@ -146,12 +142,12 @@ pub(super) fn build_html_replay_event_list(
     // records, and only a few thousand are listed.
     let has_description = trace.records.iter().map(|record| !describe(record).is_empty()).collect_vec();
     let chained = causal_chains(trace);
-    let wanted = select_trace_records_to_display(trace, &has_description, include_pods, &chained);
+    let wanted = select_records(trace, &has_description, include_pods, &chained);
     let list_index_by_record = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
-    let nearest = html_event_list_row_by_event_id(trace, &list_index_by_record);
+    let nearest = rows_by_event(trace, &list_index_by_record);
     let event = |record: &usize| {
         let of = &trace.records[*record];
-        let cause = match event_list_row_of_nearest_causing_event(of.event, &nearest, trace) {
+        let cause = match cause_row(of.event, &nearest, trace) {
             NO_CAUSE_EVENT_INDEX => -1,
             place => i64::from(place),
         };
@@ -182,7 +178,7 @@ fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
 
 /// Returns the indices of the trace records to list: those in `causal_chains`, and then as many others as fit, by
 /// category in order of priority.
-fn select_trace_records_to_display(
+fn select_records(
     trace: &Trace,
     has_description: &[bool],
     include_pods: bool,
@@ -237,7 +233,7 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
 /// Maps each simulator event to the index of its row in the HTML replay's event list. An event without a row maps to
 /// the row of its most recent cause that has one.
-fn html_event_list_row_by_event_id(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
+fn rows_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
     // Map each simulator event to its row in the replay page's event list. If it has several rows, keep the last.
     let rows = list_index_by_record.iter().map(|(record, list_index)| (trace.records[*record].event, *list_index));
     let mut list_index_by_event = rows.collect_map().into_iter().peekable();
@@ -246,7 +242,7 @@ fn html_event_list_row_by_event_id(trace: &Trace, list_index_by_record: &BTreeMa
     for event in 0..nearest.len() {
         nearest[event] = match list_index_by_event.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, list_index)) => list_index as u32,
-            None => event_list_row_of_nearest_causing_event(event as u64, &nearest, trace),
+            None => cause_row(event as u64, &nearest, trace),
         };
     }
     nearest
@@ -254,6 +250,6 @@ fn html_event_list_row_by_event_id(trace: &Trace, list_index_by_record: &BTreeMa
 
 /// Finds the most recent direct or indirect cause of `event` that has a row in the HTML replay's event list. Returns
 /// that row's index, or `NO_CAUSE_EVENT_INDEX` if there is none.
-fn event_list_row_of_nearest_causing_event(event: u64, row_by_event_id: &[u32], trace: &Trace) -> u32 {
+fn cause_row(event: u64, row_by_event_id: &[u32], trace: &Trace) -> u32 {
     trace.parent(event).and_then(|parent| row_by_event_id.get(parent as usize).copied()).unwrap_or(NO_CAUSE_EVENT_INDEX)
 }

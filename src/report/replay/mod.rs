@@ -12,7 +12,7 @@ use super::figures::{clock, counted, format_count};
 use super::finding::{finding, version_change_suffix};
 use super::html::{self, Document, assumptions, inputs, section};
 use super::safe::escape_html;
-use super::sections::finding_list::affected_workload_count_text;
+use super::sections::finding_list::workload_summary;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::FiredFault;
@@ -39,8 +39,7 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
         section("reproduce", "Reproduce", &html::command(command)),
     ];
     let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
-    let title =
-        format!("{}: {}", outcome.title(), affected_workload_count_text(outcome).unwrap_or_else(|| finding(outcome)));
+    let title = format!("{}: {}", outcome.title(), workload_summary(outcome).unwrap_or_else(|| finding(outcome)));
     let shown = match outcome.runs {
         1 => format!("One run, with seed {seed}"),
         runs => format!("{}; the figures and the replay show seed {seed}", counted(runs, "run")),

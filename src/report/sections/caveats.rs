@@ -10,15 +10,15 @@ use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
-const MAX_LISTED_PRE_EXISTING_PROBLEMS: usize = 5;
+const MAX_LISTED_PROBLEMS: usize = 5;
 /// The number of unused inputs, or of failed commands, that a note names.
 const MAX_LISTED_ITEMS: usize = 8;
 /// A report's note about manifest fields that are not simulated lists at most this many of their ids.
-const MAX_LISTED_UNSIMULATED_INPUT_IDS: usize = 5;
+const MAX_LISTED_IDS: usize = 5;
 
 /// Tells the user what to do if the verdict is undecided because some input is not simulated, or because a missing
 /// setting was guessed. `None` if neither is the case.
-pub(crate) fn advice_for_undecided_verdict(caveats: &Caveats) -> Option<&'static str> {
+pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
         Some(_) => {
@@ -40,19 +40,19 @@ pub(crate) fn print_caveats_section(
     for note in harmless_assumptions_note(caveats, page.is_full()).into_iter().chain(scope_notes(caveats, verdict)) {
         page.paragraph("  ", &note);
     }
-    for problem in existing_problems.iter().take(MAX_LISTED_PRE_EXISTING_PROBLEMS) {
+    for problem in existing_problems.iter().take(MAX_LISTED_PROBLEMS) {
         page.paragraph("  before the upgrade: ", problem);
     }
-    if let more @ 1.. = existing_problems.len().saturating_sub(MAX_LISTED_PRE_EXISTING_PROBLEMS) {
+    if let more @ 1.. = existing_problems.len().saturating_sub(MAX_LISTED_PROBLEMS) {
         page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
     }
     for gap in caveats.open_gaps().filter(|_| verdict != Verdict::Refuted) {
-        page.paragraph("GAP      ", &gap.message_with_file_and_line());
+        page.paragraph("GAP      ", &gap.located_message());
         page.paragraph("         Fix: ", &gap.fix);
         page.paragraph("         ", &format!("Or accept it with --accept {}", gap.id));
     }
     for gap in caveats.gaps.iter().filter(|gap| gap.accepted && verdict != Verdict::Refuted) {
-        page.paragraph("ACCEPTED ", &gap.message_with_file_and_line());
+        page.paragraph("ACCEPTED ", &gap.located_message());
     }
     match page.is_full() {
         true => caveats.assumptions.iter().for_each(|assumption| print_assumption(page, assumption)),
@@ -73,10 +73,9 @@ fn print_assumption(page: &mut Page, assumption: &Assumption) {
 
 /// Returns the limitations of a verdict as `(label, paragraph)` pairs: input that is not simulated, and settings that
 /// were guessed because the manifests do not give them.
-pub(crate) fn labeled_verdict_caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
+pub(crate) fn caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
     let open = caveats.open_gaps().map(|gap| ("Gap", gap.unsimulated_input_warning()));
-    let accepted =
-        caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.message_with_file_and_line()));
+    let accepted = caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.located_message()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
     let notes = harmless_assumptions_note(caveats, true).into_iter().chain(scope_notes(caveats, verdict));
     let notes = notes.map(|note| ("Scope", note));
@@ -124,8 +123,8 @@ fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
         notes.extend((!shown.is_empty()).then(|| format!("{label}: {}{more}", shown.join(", "))));
     }
     if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
-        let ids = caveats.gaps.iter().take(MAX_LISTED_UNSIMULATED_INPUT_IDS).map(|gap| gap.id.as_str()).collect_vec();
-        let more = if caveats.gaps.len() > MAX_LISTED_UNSIMULATED_INPUT_IDS { " and more" } else { "" };
+        let ids = caveats.gaps.iter().take(MAX_LISTED_IDS).map(|gap| gap.id.as_str()).collect_vec();
+        let more = if caveats.gaps.len() > MAX_LISTED_IDS { " and more" } else { "" };
         let gaps = counted(caveats.gaps.len() as u64, "gap");
         notes
             .push(format!("{gaps} (input that is not simulated) could hide more violations: {}{more}", ids.join(", ")));

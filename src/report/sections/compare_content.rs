@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::winner::{most_common_incomplete_upgrade_ending, signed_duration};
+use super::winner::{most_common_failure, signed_duration};
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantResult};
 use crate::prove::drawn::RunEnding;
@@ -45,7 +45,7 @@ impl VariantStatus {
         } else if row.refuted > 0 || row.has_flaws() {
             VariantStatus::Unsafe
         } else if !row.passes_on_every_seed()
-            || row.seeds_with_completed_upgrade() < comparison.seeds
+            || row.upgraded_seeds() < comparison.seeds
             || !row.faults_missed.is_empty()
         {
             VariantStatus::Inconclusive
@@ -64,9 +64,7 @@ impl VariantStatus {
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
-            VariantStatus::Inconclusive => {
-                most_common_incomplete_upgrade_ending(row).map_or("undecided", RunEnding::name)
-            }
+            VariantStatus::Inconclusive => most_common_failure(row).map_or("undecided", RunEnding::name),
         }
     }
 }
@@ -125,7 +123,7 @@ fn build_metric_table(title: &'static str, note: &str, columns: Vec<Option<Metri
 
 /// A variant's median upgrade duration, or how its upgrade ends if it never completes.
 pub(crate) fn median_duration_text(row: &VariantResult) -> String {
-    match most_common_incomplete_upgrade_ending(row).filter(|_| row.completed == 0) {
+    match most_common_failure(row).filter(|_| row.completed == 0) {
         Some(ending) => ending.name().to_owned(),
         None => short_length(row.seconds.median),
     }
@@ -133,7 +131,7 @@ pub(crate) fn median_duration_text(row: &VariantResult) -> String {
 
 /// Formats a total that accumulates during a run, such as node-hours, with two decimals. Appends `+` (at least) if one
 /// of the runs in `row` stopped before its upgrade ended.
-pub(crate) fn format_total_or_lower_bound(row: &VariantResult, amount: f64) -> String {
+pub(crate) fn format_total(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
@@ -160,7 +158,7 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
 }
 
 /// The table of flaws and residual risks. It has no columns unless that harm was measured.
-pub(crate) fn fault_risk_comparison_table(comparison: &Comparison) -> MetricTable {
+pub(crate) fn risk_table(comparison: &Comparison) -> MetricTable {
     let labels = MetricColumnLabels::new;
     let rows = &comparison.rows;
     let odds =
@@ -189,8 +187,8 @@ pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
     let columns = vec![
         windows.column_if_not_empty(rows, |row| row.maintenance_windows.map(format_count)),
         peak.column_if_not_empty(rows, |row| Some(format_count(row.peak_extra_nodes))),
-        hours.column_if_not_empty(rows, |row| Some(format_total_or_lower_bound(row, row.extra_node_hours))),
-        cost.column_if_not_empty(rows, |row| row.extra_cost.map(|cost| format_total_or_lower_bound(row, cost))),
+        hours.column_if_not_empty(rows, |row| Some(format_total(row, row.extra_node_hours))),
+        cost.column_if_not_empty(rows, |row| row.extra_cost.map(|cost| format_total(row, cost))),
     ];
     let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
     let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
@@ -198,7 +196,7 @@ pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
 }
 
 /// The columns of [`ranking_metrics_table`] followed by those of [`costs_table`], for reports that are wide enough.
-pub(crate) fn ranking_and_costs_table(comparison: &Comparison) -> MetricTable {
+pub(crate) fn wide_table(comparison: &Comparison) -> MetricTable {
     let (mut table, costs) = (ranking_metrics_table(comparison), costs_table(comparison));
     table.columns.extend(costs.columns);
     MetricTable { note: format!("{} {}", table.note, costs.note), ..table }
@@ -317,7 +315,7 @@ pub(crate) fn variant_warnings(comparison: &Comparison) -> Vec<String> {
 
 /// The labelled notes of the Assumptions section in a comparison's Markdown and HTML reports.
 pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'static str, String)> {
-    let mut notes = caveats::labeled_verdict_caveat_paragraphs(&comparison.caveats, comparison.verdict());
+    let mut notes = caveats::caveat_paragraphs(&comparison.caveats, comparison.verdict());
     notes.extend(comparison_setup_notes(comparison));
     notes.extend(comparison.existing_problems.iter().map(|problem| ("Before the upgrade", problem.clone())));
     notes
@@ -332,8 +330,7 @@ pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<Strin
     }
     let flaws = row.risk.as_ref().map_or(&[][..], |risk| &risk.flaws);
     for flaw in flaws.iter().take(MAX_FLAWS_LISTED_PER_VARIANT) {
-        let exposure =
-            risk_text::describe_fault_vulnerability_window(flaw).map(|exposure| format!(": window {exposure}"));
+        let exposure = risk_text::describe_window(flaw).map(|exposure| format!(": window {exposure}"));
         lines.push(format!("flaw: {}{}", flaw.title, exposure.unwrap_or_default()));
     }
     if let more @ 1.. = flaws.len().saturating_sub(MAX_FLAWS_LISTED_PER_VARIANT) {

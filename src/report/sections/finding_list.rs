@@ -45,7 +45,7 @@ pub(crate) enum ListKind {
 
 /// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if
 /// no workload has a finding that refutes the upgrade.
-pub(crate) fn affected_workload_count_text(outcome: &Outcome) -> Option<String> {
+pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     let mut worst: BTreeMap<&str, Severity> = BTreeMap::new();
     for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted) {
         worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
@@ -110,7 +110,7 @@ fn severity_label(finding: &Finding) -> (ColorRole, &'static str) {
     }
 }
 
-fn format_lost_request_count_suffix(finding: &Finding, listing: FindingListOptions) -> String {
+fn lost_suffix(finding: &Finding, listing: FindingListOptions) -> String {
     match finding.lost {
         1.. if listing.shows_lost_requests => format!(" ({} lost)", format_count(finding.lost)),
         _ => String::new(),
@@ -121,7 +121,7 @@ fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions
     let (tone, label) = severity_label(finding);
     let is_brief = !page.is_full() && listing.kind == ListKind::Fixed;
     let title = if is_brief && finding.workload.is_some() { brief_title(finding) } else { finding.title() };
-    let title = title + &format_lost_request_count_suffix(finding, listing);
+    let title = title + &lost_suffix(finding, listing);
     page.title(tone, label, &title, finding.location.as_deref());
     if finding.accepted && !finding.is_tolerated {
         let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
@@ -195,7 +195,7 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
     let rows = if page.is_full() || group.len() <= MAX_SHORT_GROUP_ROWS + 1 { shown } else { MAX_SHORT_GROUP_ROWS };
     let lists_callers = page.is_full() && first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE;
     for finding in group.iter().take(rows) {
-        let lost = format_lost_request_count_suffix(finding, listing);
+        let lost = lost_suffix(finding, listing);
         let share = finding.share().filter(|_| page.is_full() || is_occasional(finding));
         let share = share.map(|share| format!(", {share}")).unwrap_or_default();
         let title = format!("{}{lost}{share}", brief_title(finding));

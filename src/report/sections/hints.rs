@@ -10,8 +10,8 @@ pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
         return outcome.next.clone();
     }
-    let caveat = caveats::advice_for_undecided_verdict(&outcome.caveats)
-        .filter(|_| reasons::verdict_reasons_excluding_caveats(outcome).is_empty());
+    let caveat =
+        caveats::undecided_advice(&outcome.caveats).filter(|_| reasons::reasons_without_caveats(outcome).is_empty());
     vec![caveat.unwrap_or_else(|| hint_for_verdict(outcome)).to_owned()]
 }
 

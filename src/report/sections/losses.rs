@@ -23,14 +23,14 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
         let sent = format_count(requests.sent);
         page.heading("REQUESTS", &format!("{sent} sent, none lost, never at risk of dropping requests"));
-        print_latency_and_unfinished_requests(page, outcome);
+        print_request_details(page, outcome);
         return;
     }
     let share = 100.0 * requests.lost as f64 / (requests.sent.max(1)) as f64;
     let (lost, sent) = (format_count(requests.lost), counted(requests.sent, "request"));
     page.heading("LOST", &format!("{lost} of {sent} ({share:.4}%)"));
     let most = requests.by_cause.values().copied().max().unwrap_or_default().max(1);
-    for (cause, lost) in loss_causes_by_count_descending(&requests.by_cause) {
+    for (cause, lost) in ranked_causes(&requests.by_cause) {
         let cells = (u128::from(lost) * u128::from(LOSS_BAR_MAX_WIDTH_COLUMNS)).div_ceil(u128::from(most)) as usize;
         let bar = "█".repeat(cells);
         let (name, lost, description) = (padded(cause, 15), format_count(lost), describe_loss_cause(cause));
@@ -43,7 +43,7 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     if requests.by_client.len() > 1 {
         print_loss_breakdown(page, "by client", &requests.by_client);
     }
-    print_latency_and_unfinished_requests(page, outcome);
+    print_request_details(page, outcome);
 }
 
 /// Describes a cause of request loss. Returns an empty string for an unknown cause.
@@ -52,7 +52,7 @@ fn describe_loss_cause(cause: &str) -> &'static str {
 }
 
 /// The causes that lost at least one request, sorted by the number lost, highest first.
-fn loss_causes_by_count_descending(lost_by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
+fn ranked_causes(lost_by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
     let mut causes =
         lost_by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect_vec();
     causes.dyn_sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
@@ -77,7 +77,7 @@ fn print_loss_breakdown(page: &mut Page, heading: &str, shares: &BTreeMap<String
 }
 
 /// Prints the latency, and the requests that were cancelled or still in flight.
-fn print_latency_and_unfinished_requests(page: &mut Page, outcome: &Outcome) {
+fn print_request_details(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;
     if requests.ok > 0 {

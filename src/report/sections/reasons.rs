@@ -7,13 +7,13 @@ use crate::sim::outcome::Reason;
 
 const MAX_LISTED_VIOLATIONS: usize = 6;
 /// The number of events printed from the start of a causal chain that is too long to print in full.
-const CAUSAL_CHAIN_EVENTS_SHOWN_AT_START: usize = 3;
+const CHAIN_HEAD_EVENTS: usize = 3;
 /// The number of events printed from the end of a causal chain that is too long to print in full.
-const CAUSAL_CHAIN_EVENTS_SHOWN_AT_END: usize = 5;
+const CHAIN_TAIL_EVENTS: usize = 5;
 
 /// Returns the reasons for a run's verdict, except those that only say that some input is not simulated or that a
 /// missing setting was guessed. Those come last in `outcome.reasons`, and reports show them separately.
-pub(crate) fn verdict_reasons_excluding_caveats(outcome: &Outcome) -> &[Reason] {
+pub(crate) fn reasons_without_caveats(outcome: &Outcome) -> &[Reason] {
     &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
 }
 
@@ -31,8 +31,8 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
     let Some((title, chain)) = chains.find(|(_, chain)| !chain.is_empty()) else { return };
     page.blank_line();
     page.styled_paragraph(ColorRole::Heading, "WHY  ", &title);
-    let left_out = chain.len().saturating_sub(CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + CAUSAL_CHAIN_EVENTS_SHOWN_AT_END);
-    let middle = CAUSAL_CHAIN_EVENTS_SHOWN_AT_START..CAUSAL_CHAIN_EVENTS_SHOWN_AT_START + left_out;
+    let left_out = chain.len().saturating_sub(CHAIN_HEAD_EVENTS + CHAIN_TAIL_EVENTS);
+    let middle = CHAIN_HEAD_EVENTS..CHAIN_HEAD_EVENTS + left_out;
     for (index, line) in chain.iter().enumerate() {
         match left_out > 1 && middle.contains(&index) {
             true if index == middle.start => page.append_omitted_count("    ", left_out, " events"),
@@ -44,7 +44,7 @@ pub(crate) fn print_causal_chain(page: &mut Page, outcome: &Outcome) {
 
 /// Prints the invariants that a run violated, and any simulation limit that stopped it.
 pub(crate) fn print_violations(page: &mut Page, outcome: &Outcome) {
-    let reasons = verdict_reasons_excluding_caveats(outcome);
+    let reasons = reasons_without_caveats(outcome);
     if !reasons.is_empty() {
         page.heading("CHECKS", "that did not pass");
     }

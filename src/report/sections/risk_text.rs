@@ -9,13 +9,13 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::outcome::Verdict;
 
 /// The most flaws that a report describes in full; the rest get one line each.
-const MAX_PLAN_FLAWS_DESCRIBED_IN_FULL: usize = 4;
+const MAX_DETAILED_FLAWS: usize = 4;
 /// The most entries in each of the lists of flaws and residual risks.
-const MAX_FAULT_RISKS_PER_REPORT_LIST: usize = 12;
+const MAX_LISTED_RISKS: usize = 12;
 /// The most fault kinds that are named for one flaw.
-const MAX_FAULT_KINDS_LISTED_PER_RISK: usize = 4;
+const MAX_LISTED_KINDS: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
-const MIN_PROBABILITY_SHOWN_AS_PERCENT: f64 = 0.01;
+const PERCENT_THRESHOLD: f64 = 0.01;
 
 pub(crate) const FILE_LOCATION_LABEL: &str = "file";
 
@@ -33,7 +33,7 @@ pub(crate) fn fault_count_result_summary(level: &FaultCountVerdict) -> String {
 }
 
 /// Prints the verdict for each number of injected faults, and a note if not all possible faults were simulated.
-pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
+pub(crate) fn print_levels(page: &mut Page, proof: &Proof) {
     for level in &proof.levels {
         let (tone, sign) = match level.verdict {
             Some(Verdict::Holds) => (ColorRole::Success, '✓'),
@@ -48,7 +48,7 @@ pub(crate) fn print_results_by_fault_count(page: &mut Page, proof: &Proof) {
         page.paragraph("  ", "requests are not judged under faults; set objective.faults.1.max_lost to judge them");
     }
     total_chance(proof).iter().for_each(|text| page.paragraph("  ", &format!("total chance per upgrade: {text}")));
-    skipped_fault_injections_note(proof).iter().for_each(|note| page.paragraph("  ", note));
+    skipped_faults_note(proof).iter().for_each(|note| page.paragraph("  ", note));
 }
 
 /// The chance per upgrade of all flaws and residual risks, and how the risk budget judged it. `None` if not measured.
@@ -71,7 +71,7 @@ pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
 }
 
 /// How many of the possible injection points or pairs of faults were simulated. `None` if none was skipped.
-pub(crate) fn skipped_fault_injections_note(proof: &Proof) -> Option<String> {
+pub(crate) fn skipped_faults_note(proof: &Proof) -> Option<String> {
     if let Some(stage) = proof.stages.last().filter(|_| proof.stopped_after_screening) {
         return Some(format!(
             "partial search: a sample of {} of the {} injection points refutes the plan. There may be more flaws \
@@ -101,40 +101,38 @@ pub(crate) fn flaw_style(proof: &Proof) -> (ColorRole, &'static str, &'static st
     }
 }
 
-pub(crate) fn print_avoidable_fault_risks(page: &mut Page, proof: &Proof) {
+pub(crate) fn print_flaws(page: &mut Page, proof: &Proof) {
     let flaws = proof.risks.merged_flaws();
     if flaws.is_empty() {
         return;
     }
     let (tone, sign, note) = flaw_style(proof);
     page.heading("FLAWS", note);
-    for (index, flaw) in flaws.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST).enumerate() {
+    for (index, flaw) in flaws.iter().take(MAX_LISTED_RISKS).enumerate() {
         page.styled_line(tone, sign, &flaw.title);
-        for (label, text) in
-            plan_flaw_detail_paragraphs(flaw).iter().filter(|_| index < MAX_PLAN_FLAWS_DESCRIBED_IN_FULL)
-        {
+        for (label, text) in flaw_details(flaw).iter().filter(|_| index < MAX_DETAILED_FLAWS) {
             page.paragraph(&format!("    {:<8}", format!("{label}:")), text);
         }
     }
-    page.append_omitted_count("  ", flaws.len().saturating_sub(MAX_FAULT_RISKS_PER_REPORT_LIST), " in the JSON result");
+    page.append_omitted_count("  ", flaws.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
     if proof.risks.residual_risks.is_empty() {
-        assumed_fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
+        fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
     }
 }
 
-pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
+pub(crate) fn print_residual_risks(page: &mut Page, proof: &Proof) {
     let risks = &proof.risks.residual_risks;
     if risks.is_empty() {
         return;
     }
     let effect = if proof.caveats.strict { "--strict rejects them" } else { "they do not refute the plan" };
     page.heading("RESIDUAL RISKS", &format!("harm that the plan does not cause; {effect}"));
-    for risk in risks.iter().take(MAX_FAULT_RISKS_PER_REPORT_LIST) {
+    for risk in risks.iter().take(MAX_LISTED_RISKS) {
         page.styled_line(ColorRole::Warning, "  ! ", &risk.title);
         page.paragraph("    worst:  ", &describe_worst_run_impact(risk));
-        describe_fault_vulnerability_window(risk).iter().for_each(|text| page.paragraph("    window: ", text));
+        describe_window(risk).iter().for_each(|text| page.paragraph("    window: ", text));
     }
-    page.append_omitted_count("  ", risks.len().saturating_sub(MAX_FAULT_RISKS_PER_REPORT_LIST), " in the JSON result");
+    page.append_omitted_count("  ", risks.len().saturating_sub(MAX_LISTED_RISKS), " in the JSON result");
     page.blank_line();
     let mut reasons: Vec<&str> = Vec::new();
     for reason in risks.iter().map(|risk| risk.explanation.as_str()) {
@@ -143,15 +141,13 @@ pub(crate) fn print_unavoidable_fault_risks(page: &mut Page, proof: &Proof) {
         }
     }
     page.paragraph("  ", &reasons.join(" "));
-    assumed_fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
+    fault_rate_footnote(proof).iter().for_each(|text| page.paragraph("  ", text));
 }
 
 /// Returns `(label, text)` paragraphs on the flaw's cause, fault kinds and fix.
-pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, String)> {
-    let kinds =
-        flaw.by_fault.iter().take(MAX_FAULT_KINDS_LISTED_PER_RISK).map(|trigger| trigger.kind.as_str()).collect_vec();
-    let more =
-        flaw.by_fault.len().checked_sub(MAX_FAULT_KINDS_LISTED_PER_RISK + 1).map(|more| format!("{} more", more + 1));
+pub(crate) fn flaw_details(flaw: &Risk) -> Vec<(&'static str, String)> {
+    let kinds = flaw.by_fault.iter().take(MAX_LISTED_KINDS).map(|trigger| trigger.kind.as_str()).collect_vec();
+    let more = flaw.by_fault.len().checked_sub(MAX_LISTED_KINDS + 1).map(|more| format!("{} more", more + 1));
     let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect_vec());
     let all = [
         (FILE_LOCATION_LABEL, flaw.location.clone().unwrap_or_default()),
@@ -160,13 +156,13 @@ pub(crate) fn plan_flaw_detail_paragraphs(flaw: &Risk) -> Vec<(&'static str, Str
         ("why", flaw.explanation.clone()),
         ("faults", kinds),
         ("worst", describe_worst_run_impact(flaw)),
-        ("window", describe_fault_vulnerability_window(flaw).unwrap_or_default()),
-        ("fix", flaw.fix.as_ref().map(format_fix_with_test_status).unwrap_or_default()),
+        ("window", describe_window(flaw).unwrap_or_default()),
+        ("fix", flaw.fix.as_ref().map(format_fix).unwrap_or_default()),
     ];
     all.into_iter().filter(|(_, text)| !text.is_empty()).collect_vec()
 }
 
-pub(crate) fn format_fix_with_test_status(fix: &FlawFix) -> String {
+pub(crate) fn format_fix(fix: &FlawFix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
@@ -195,7 +191,7 @@ pub(crate) fn describe_worst_run_impact(risk: &Risk) -> String {
 
 /// Describes for how many seconds of the upgrade a fault would cause the harm in `risk`, and the chance that this
 /// happens in one upgrade. `None` if these were not measured.
-pub(crate) fn describe_fault_vulnerability_window(risk: &Risk) -> Option<String> {
+pub(crate) fn describe_window(risk: &Risk) -> Option<String> {
     let TriggeringFault { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
     let seconds = match (window.hits, risk.window_s) {
@@ -204,11 +200,11 @@ pub(crate) fn describe_fault_vulnerability_window(risk: &Risk) -> Option<String>
         _ => format!("about {}", format_duration(window.window_s)),
     };
     let kind = if risk.by_fault.len() > 1 { format!(" for {kind}") } else { String::new() };
-    Some(format!("{seconds}{kind}; chance per upgrade {}", format_chance_with_interval(risk.chance?)))
+    Some(format!("{seconds}{kind}; chance per upgrade {}", format_chance(risk.chance?)))
 }
 
 /// A chance with its confidence interval, such as `1 in 2,300 (1 in 4,100 to 1 in 1,500)`.
-pub(crate) fn format_chance_with_interval(estimate: Chance) -> String {
+pub(crate) fn format_chance(estimate: Chance) -> String {
     match estimate.chance_interval {
         [0.0, high] => format!("at most {}", format_odds(high)),
         [low, high] => {
@@ -219,7 +215,7 @@ pub(crate) fn format_chance_with_interval(estimate: Chance) -> String {
 
 /// A probability as `1 in 2,300` or `12%`, with two significant digits.
 pub(crate) fn format_odds(probability: f64) -> String {
-    if probability >= MIN_PROBABILITY_SHOWN_AS_PERCENT || probability <= 0.0 {
+    if probability >= PERCENT_THRESHOLD || probability <= 0.0 {
         let decimals = usize::from(probability > 0.0 && probability < 0.0995);
         return format!("{:.decimals$}%", probability * 100.0);
     }
@@ -242,7 +238,7 @@ pub(crate) fn describe_fault_rate(rate: FailureRate) -> String {
 
 /// Returns the report's footnote on how often faults are assumed to occur. It also defines "window", the time during
 /// which a fault would cause a given harm. `None` if the proof has no probabilities.
-pub(crate) fn assumed_fault_rate_footnote(proof: &Proof) -> Option<String> {
+pub(crate) fn fault_rate_footnote(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(
         "A window is the time in which a fault has this effect, summed over its targets. Chances assume that {}, and \

@@ -27,7 +27,7 @@ struct NodeRegistrations {
 /// Node registrations by node group and Kubernetes version.
 type NodeRegistrationsByPoolAndVersion = BTreeMap<String, BTreeMap<Version, NodeRegistrations>>;
 
-fn node_registrations_by_pool_and_version(trace: &Trace) -> NodeRegistrationsByPoolAndVersion {
+fn node_registrations(trace: &Trace) -> NodeRegistrationsByPoolAndVersion {
     let mut by_group = NodeRegistrationsByPoolAndVersion::new();
     for record in &trace.records {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
@@ -68,7 +68,7 @@ fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> 
 }
 
 /// How many nodes reached a version, and when. `outdated_nodes` is the number of other nodes still on an older version.
-fn describe_nodes_reaching_version(version: Version, arrivals: &NodeRegistrations, outdated_nodes: usize) -> String {
+fn describe_arrivals(version: Version, arrivals: &NodeRegistrations, outdated_nodes: usize) -> String {
     let reached = arrivals.nodes.len();
     let all = counted((reached + outdated_nodes) as u64, "node");
     let nodes = if outdated_nodes == 0 { all } else { format!("{reached} of {all}") };
@@ -90,7 +90,7 @@ pub(crate) fn pool_name_from_node_label(label: &str) -> &str {
 pub(crate) fn print_versions_section(page: &mut Page, outcome: &Outcome, trace: &Trace) {
     let Some((start_version, to)) = versions(trace).filter(|(start_version, to)| start_version != to) else { return };
     let to = outcome.upgrade.missed_target.unwrap_or(to);
-    let (by_group, at_end) = (node_registrations_by_pool_and_version(trace), final_versions(trace, start_version));
+    let (by_group, at_end) = (node_registrations(trace), final_versions(trace, start_version));
     page.heading("VERSIONS", &format!("upgrading from {start_version}"));
     let (control_plane, pools): (Vec<_>, Vec<_>) = by_group.iter().partition(|(name, _)| *name == CONTROL_PLANE_LABEL);
     for (name, arrivals) in control_plane.into_iter().chain(pools).take(MAX_LISTED_NODE_GROUPS) {
@@ -100,7 +100,7 @@ pub(crate) fn print_versions_section(page: &mut Page, outcome: &Outcome, trace: 
             let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
             let behind = older.filter(|(node, _)| node_group_name(trace, **node) == Some(name.as_str())).count();
             match (is_managed, behind) {
-                (false, _) => describe_nodes_reaching_version(*version, arrivals, behind),
+                (false, _) => describe_arrivals(*version, arrivals, behind),
                 (true, 0) => format!("reached {version} at {}", clock(arrivals.last_at_secs)),
                 (true, _) => format!("partly reached {version} at {}", clock(arrivals.last_at_secs)),
             }

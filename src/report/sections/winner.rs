@@ -14,7 +14,7 @@ use crate::report::sections::risk_text;
 /// The maximum number of variants that one sentence or list names. The remaining variants are only counted.
 const MAX_VARIANTS_LISTED_BY_NAME: usize = 4;
 /// Smaller differences in node-hours round to zero in reports.
-const MIN_REPORTED_NODE_HOURS_DIFFERENCE: f64 = 0.005;
+const MIN_NODE_HOURS: f64 = 0.005;
 
 /// The result of a comparison in one phrase, such as which variant is best.
 pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
@@ -22,7 +22,7 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
     let reason = match comparison.no_winner {
         None => return format!("{first} is the best of {all} variants"),
         Some(NoWinner::FaultMissed) => "a fault did not fire in the top-ranked variant".to_owned(),
-        Some(NoWinner::NotCompleted) if comparison.rows.iter().all(|row| row.seeds_with_completed_upgrade() == 0) => {
+        Some(NoWinner::NotCompleted) if comparison.rows.iter().all(|row| row.upgraded_seeds() == 0) => {
             "no variant completes the upgrade".to_owned()
         }
         Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
@@ -41,7 +41,7 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
         Some(chance) => {
-            format!("With one fault it still has {}.", format_plan_flaw_count_and_chance(risk.flaws.len(), chance))
+            format!("With one fault it still has {}.", format_flaws(risk.flaws.len(), chance))
         }
         None => match comparison.fault_kinds[..] {
             [kind] => format!("With one {kind} fault it has no flaw."),
@@ -65,10 +65,8 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
         sentences.push(format!("{remedy} may separate them."));
     }
-    sentences.extend(note_on_variant_cheaper_than_winner(comparison, first));
-    sentences.extend(
-        note_on_variant_with_safer_etcd_quorum(comparison, first).filter(|_| comparison.failure_rate.is_none()),
-    );
+    sentences.extend(cheaper_variant_note(comparison, first));
+    sentences.extend(safer_quorum_note(comparison, first).filter(|_| comparison.failure_rate.is_none()));
     sentences
 }
 
@@ -132,7 +130,7 @@ fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
         refuted => format!("violates {} {}", violated_objectives(row), format_on_n_of_m_seeds(refuted, seeds)),
     };
     if row.completed == 0 {
-        let ending = most_common_incomplete_upgrade_ending(row).map_or("", RunEnding::name);
+        let ending = most_common_failure(row).map_or("", RunEnding::name);
         return format!("{objectives}, and its upgrade ends as \"{ending}\"");
     }
     let partly = (row.completed < seeds).then(|| format!(" {}", format_on_n_of_m_seeds(row.completed, seeds)));
@@ -155,7 +153,7 @@ fn violated_objectives(row: &VariantResult) -> String {
 }
 
 /// The most frequent way in which a variant's upgrade ends without completing.
-pub(crate) fn most_common_incomplete_upgrade_ending(row: &VariantResult) -> Option<RunEnding> {
+pub(crate) fn most_common_failure(row: &VariantResult) -> Option<RunEnding> {
     let failures = row.endings.iter().filter(|(ending, _)| **ending != RunEnding::Completed);
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
@@ -166,42 +164,40 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
     match lead.figure {
         Refuted if row.refuted > 0 => Some(format!("violates {} {}", violated_objectives(row), on_seeds(row.refuted))),
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
-        Completed => {
-            Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.seeds_with_completed_upgrade())))
-        }
-        Exposure | Length | ExtraNodeHours => describe_significant_difference(lead),
+        Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
+        Exposure | Length | ExtraNodeHours => describe_significant(lead),
         FlawChance => {
             let risk = row.risk.as_ref()?;
-            Some(format!("has {}", format_plan_flaw_count_and_chance(risk.flaws.len(), risk.flaw_total?)))
+            Some(format!("has {}", format_flaws(risk.flaws.len(), risk.flaw_total?)))
         }
         ResidualChance => {
-            let chance = risk_text::format_chance_with_interval(row.risk.as_ref()?.residual_total?);
+            let chance = risk_text::format_chance(row.risk.as_ref()?.residual_total?);
             Some(format!("has a higher chance of a residual risk, {chance} per upgrade"))
         }
     }
 }
 
-fn format_plan_flaw_count_and_chance(flaw_count: usize, chance: Chance) -> String {
-    let chance = risk_text::format_chance_with_interval(chance);
+fn format_flaws(flaw_count: usize, chance: Chance) -> String {
+    let chance = risk_text::format_chance(chance);
     format!("{}, with a chance per upgrade of {chance}", counted(flaw_count as u64, "flaw"))
 }
 
 /// Returns a note that names the safe scenario with the fewest extra node-hours in a comparison, if the top-ranked
 /// scenario, `first`, needs noticeably more.
-fn note_on_variant_cheaper_than_winner(comparison: &Comparison, first: &VariantResult) -> Option<String> {
+fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     /// A scenario counts as cheaper if it needs less than this fraction of the top-ranked scenario's extra node-hours.
     /// The threshold is an estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
     let is_safe = |row: &&VariantResult| {
         row.passes_on_every_seed()
-            && row.seeds_with_completed_upgrade() == comparison.seeds
+            && row.upgraded_seeds() == comparison.seeds
             && row.faults_missed.is_empty()
             && !row.has_flaws()
     };
     let cheapest =
         comparison.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
-    let is_cheaper = cheapest.extra_node_hours + MIN_REPORTED_NODE_HOURS_DIFFERENCE
-        < first.extra_node_hours * CHEAPER_VARIANT_MAX_COST_RATIO;
+    let is_cheaper =
+        cheapest.extra_node_hours + MIN_NODE_HOURS < first.extra_node_hours * CHEAPER_VARIANT_MAX_COST_RATIO;
     (comparison.winner.is_some() && is_cheaper).then(|| {
         format!(
             "If cost matters more than time, {} needs {:.2} extra node-hours instead of {:.2}, and takes {}.",
@@ -215,10 +211,9 @@ fn note_on_variant_cheaper_than_winner(comparison: &Comparison, first: &VariantR
 
 /// Returns a note that names the best-ranked safe scenario in a comparison that keeps a higher etcd failure tolerance
 /// than the top-ranked scenario, `first`.
-fn note_on_variant_with_safer_etcd_quorum(comparison: &Comparison, first: &VariantResult) -> Option<String> {
+fn safer_quorum_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     let top_tolerance = first.quorum_margin?;
-    let is_safe =
-        |row: &&VariantResult| row.passes_on_every_seed() && row.seeds_with_completed_upgrade() == comparison.seeds;
+    let is_safe = |row: &&VariantResult| row.passes_on_every_seed() && row.upgraded_seeds() == comparison.seeds;
     let row = comparison.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(top_tolerance))?;
     Some(format!(
         "{} keeps a higher etcd failure tolerance ({} instead of {top_tolerance}). The ranking does not credit \
@@ -230,14 +225,14 @@ fn note_on_variant_with_safer_etcd_quorum(comparison: &Comparison, first: &Varia
 /// Explains why a variant is tied with the top-ranked variant, and lists their significant differences.
 fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
     let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
-    let reason = tie.ranked_by.as_ref().map(describe_insignificant_difference);
+    let reason = tie.ranked_by.as_ref().map(describe_insignificant);
     let reason = reason.as_deref().unwrap_or("all ranking criteria are equal");
-    let differs = tie.differs.iter().filter_map(describe_significant_difference).collect_vec();
+    let differs = tie.differs.iter().filter_map(describe_significant).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
     format!("{label} is tied with it: {reason}.{differs}")
 }
 
-fn describe_insignificant_difference(difference: &Difference) -> String {
+fn describe_insignificant(difference: &Difference) -> String {
     let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
     let figure = match difference.figure {
         Refuted => return too_few("meets the objectives"),
@@ -258,7 +253,7 @@ fn describe_insignificant_difference(difference: &Difference) -> String {
 
 /// Describes a statistically significant difference between two compared scenarios, as a phrase about the second one,
 /// such as `is slower by 2m10s`.
-fn describe_significant_difference(difference: &Difference) -> Option<String> {
+fn describe_significant(difference: &Difference) -> Option<String> {
     let (low, high) = difference.interval?;
     let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));
     let word = |more, less| if low > 0.0 { more } else { less };
@@ -266,7 +261,7 @@ fn describe_significant_difference(difference: &Difference) -> Option<String> {
     let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
     Some(match difference.figure {
         Refuted | Completed | FlawChance | ResidualChance => return None,
-        ExtraNodeHours if most < MIN_REPORTED_NODE_HOURS_DIFFERENCE => return None,
+        ExtraNodeHours if most < MIN_NODE_HOURS => return None,
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),
         ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),

@@ -52,7 +52,7 @@ pub(crate) fn screen(
 
 /// What to do if no patch was written.
 fn next_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<&str>) -> String {
-    let undecided = caveats::advice_for_undecided_verdict(&advice.caveats);
+    let undecided = caveats::undecided_advice(&advice.caveats);
     let step = match (advice.verdict, patch, applied) {
         (Verdict::Undecided, ..) => undecided.unwrap_or("Raise the limit named above, and run the command again."),
         (Verdict::Refuted, ..) if advice.changes.is_empty() => {
@@ -68,7 +68,7 @@ fn next_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<
 }
 
 fn print_advice(page: &mut Page, advice: &Advice) {
-    print_verdict_with_fixes_applied(page, advice);
+    print_fixed_verdict(page, advice);
     let (slow, usual): (Vec<_>, Vec<_>) = advice.fixes.iter().partition(|fix| fix.only_with_slow_start);
     for (about, fixes) in [
         ("problems that these changes address", usual),
@@ -83,13 +83,13 @@ fn print_advice(page: &mut Page, advice: &Advice) {
     }
     print_remaining_problems(page, advice);
     if page.is_full() {
-        print_graceful_shutdown_advice(page, &advice.application_changes);
-        print_setting_change_effects(page, &advice.changes);
+        print_shutdown_advice(page, &advice.application_changes);
+        print_effects(page, &advice.changes);
     }
     page.block(|page| caveats::print_caveats_section(page, &advice.caveats, &advice.existing_problems, advice.verdict));
 }
 
-fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
+fn print_fixed_verdict(page: &mut Page, advice: &Advice) {
     let with_changes = match advice.changes.len() {
         0 => "without changes".to_owned(),
         count => format!("with {}", counted(count as u64, "change")),
@@ -105,11 +105,10 @@ fn print_verdict_with_fixes_applied(page: &mut Page, advice: &Advice) {
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
         page.paragraph("  ", &objection);
     }
-    let before =
-        if page.is_full() || advice.changes.is_empty() { summarize_results_across_seeds } else { failed_seeds_text };
+    let before = if page.is_full() || advice.changes.is_empty() { summarize_seeds } else { failed_seeds_text };
     page.paragraph("  before: ", &before(&advice.before));
     if !advice.changes.is_empty() {
-        page.paragraph("  after:  ", &summarize_results_across_seeds(&advice.after));
+        page.paragraph("  after:  ", &summarize_seeds(&advice.after));
     }
     if !advice.changes.is_empty() && !advice.findings.is_empty() {
         page.paragraph("          ", "nothing fails except what is listed under REMAINS");
@@ -136,7 +135,7 @@ pub(super) fn failed_seeds_text(results: &SeedResults) -> String {
     format!("{} of {} failed", format_count(results.failing), counted(results.seeds, "seed"))
 }
 
-fn summarize_results_across_seeds(results: &SeedResults) -> String {
+fn summarize_seeds(results: &SeedResults) -> String {
     let at_risk = match results.exposed_s > 0.0 {
         true => format!("requests at risk for up to {}", format_duration(results.exposed_s)),
         false => "no requests lost".to_owned(),
@@ -158,7 +157,7 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     }
 }
 
-fn print_graceful_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
+fn print_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
     if workloads.is_empty() {
         return;
     }
@@ -174,19 +173,19 @@ fn print_graceful_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
 }
 
 /// Returns the scenario key that a suggested change sets, without its `app.NAME.` prefix if it has one.
-fn key_without_workload_prefix(change: &AdvisedChange) -> &str {
+fn short_key(change: &AdvisedChange) -> &str {
     let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
     within.unwrap_or(&change.path)
 }
 
 /// Prints the effect and the cost of each changed scenario key, once per key.
-fn print_setting_change_effects(page: &mut Page, changes: &[AdvisedChange]) {
+fn print_effects(page: &mut Page, changes: &[AdvisedChange]) {
     if !changes.is_empty() {
         page.heading("EFFECT", "what each scenario key does and costs");
     }
     let mut shown: Vec<&str> = Vec::new();
     for change in changes {
-        let key = key_without_workload_prefix(change);
+        let key = short_key(change);
         if !shown.contains(&key) {
             shown.push(key);
             page.paragraph("  ", &format!("{key}: {}. Cost: {}.", change.about, change.cost));

@@ -32,7 +32,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     let columns = if style.columns == 0 { DEFAULT_COLUMNS } else { style.columns.max(style.clamped_columns()) };
     let mut page = Page::with_width(columns, style.color).with_detail(detail);
     print_recommendation(&mut page, comparison);
-    let mut tables = vec![content::ranking_metrics_table(comparison), content::fault_risk_comparison_table(comparison)];
+    let mut tables = vec![content::ranking_metrics_table(comparison), content::risk_table(comparison)];
     if page.is_full() {
         let further = [content::costs_table, content::safety_margins_table, content::same_seed_comparison_table];
         tables.extend(further.map(|table| table(comparison)));
@@ -50,7 +50,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     }
     if page.is_full() {
         print_variant_details(&mut page, comparison);
-        print_comparison_settings_and_warnings(&mut page, comparison);
+        print_setup(&mut page, comparison);
         page.reproduce_command("reproduce:", &comparison.command);
     } else {
         let warnings = content::variant_warnings(comparison);
@@ -61,7 +61,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
 }
 
 fn next_step(comparison: &Comparison) -> &'static str {
-    if let Some(advice) = caveats::advice_for_undecided_verdict(&comparison.caveats) {
+    if let Some(advice) = caveats::undecided_advice(&comparison.caveats) {
         return advice;
     }
     match comparison.no_winner {
@@ -132,7 +132,7 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
     }
 }
 
-fn print_comparison_settings_and_warnings(page: &mut Page, comparison: &Comparison) {
+fn print_setup(page: &mut Page, comparison: &Comparison) {
     if !comparison.differences.is_empty() {
         page.heading("DIFFERENCES", "that you did not choose");
     }

@@ -23,19 +23,19 @@ const SIM_RANGE_COLUMN_WIDTH: usize = 15;
 /// Renders the comparison with measured clusters at the width that `style` gives. Every line ends with a newline.
 pub fn render(fidelity: &FidelityReport, style: impl Into<TerminalStyle>) -> String {
     let mut page = Page::new(style);
-    print_overall_fidelity_verdict(&mut page, fidelity);
+    print_verdict(&mut page, fidelity);
     for experiment in &fidelity.families {
         page.heading(&experiment.name.to_uppercase(), experiment.about);
         experiment.settings.iter().for_each(|setting| print_metrics_table(&mut page, setting));
     }
-    print_published_case_results(&mut page, &fidelity.public_cases);
-    print_prediction_interval_coverage(&mut page, &fidelity.coverage);
-    print_accuracy_by_k8s_version(&mut page, &fidelity.families);
+    print_published_cases(&mut page, &fidelity.public_cases);
+    print_coverage(&mut page, &fidelity.coverage);
+    print_by_version(&mut page, &fidelity.families);
     print_accuracy_totals(&mut page, fidelity);
     page.finish()
 }
 
-fn print_overall_fidelity_verdict(page: &mut Page, fidelity: &FidelityReport) {
+fn print_verdict(page: &mut Page, fidelity: &FidelityReport) {
     let rows = &fidelity.rows;
     if fidelity.fits {
         let all = match rows.judged {
@@ -188,7 +188,7 @@ fn format_p_value(p: f64) -> String {
     }
 }
 
-fn print_published_case_results(page: &mut Page, cases: &[PublishedResult]) {
+fn print_published_cases(page: &mut Page, cases: &[PublishedResult]) {
     if cases.is_empty() {
         return;
     }
@@ -205,7 +205,7 @@ fn print_published_case_results(page: &mut Page, cases: &[PublishedResult]) {
     }
 }
 
-fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
+fn print_coverage(page: &mut Page, tests: &[Coverage]) {
     if tests.is_empty() {
         return;
     }
@@ -237,7 +237,7 @@ fn print_prediction_interval_coverage(page: &mut Page, tests: &[Coverage]) {
 }
 
 /// Prints how well the simulation matches real measurements for each Kubernetes version, if there are several.
-fn print_accuracy_by_k8s_version(page: &mut Page, families: &[ExperimentResult]) {
+fn print_by_version(page: &mut Page, families: &[ExperimentResult]) {
     let mut by_version = BTreeMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|experiment| &experiment.settings) {
         let (totals, values) = by_version.entry(setting.version()).or_default();

@@ -19,12 +19,12 @@ pub struct SharedFinding<'a> {
 pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
     let mut all: Vec<SharedFinding<'_>> = Vec::new();
     for finding in findings {
-        let (name, rest) = extract_backquoted_name_and_surroundings(&finding.message);
+        let (name, rest) = split_at_name(&finding.message);
         let same = |one: &&mut SharedFinding<'_>| {
             let other = one.finding;
             !name.is_empty()
                 && (other.rule, &other.help) == (finding.rule, &finding.help)
-                && extract_backquoted_name_and_surroundings(&other.message).1 == rest
+                && split_at_name(&other.message).1 == rest
         };
         match all.iter_mut().find(same) {
             Some(first) => first.other_workloads.push(name),
@@ -35,7 +35,7 @@ pub fn group_similar(findings: &[StaticFinding]) -> Vec<SharedFinding<'_>> {
 }
 
 /// Splits a message into its first name in backquotes and the text before and after it.
-fn extract_backquoted_name_and_surroundings(message: &str) -> (&str, (&str, &str)) {
+fn split_at_name(message: &str) -> (&str, (&str, &str)) {
     let mut parts = message.splitn(3, '`');
     let (before, name, after) = (parts.next(), parts.next(), parts.next());
     (name.unwrap_or_default(), (before.unwrap_or_default(), after.unwrap_or_default()))
@@ -55,13 +55,12 @@ pub fn render_within(findings: &[StaticFinding], columns: usize) -> String {
 
 pub(in crate::report) fn print_findings(page: &mut Page, findings: &[StaticFinding]) {
     /// The maximum number of other workloads that are named for one finding.
-    const MAX_WORKLOADS_LISTED_PER_FINDING: usize = 6;
+    const MAX_LISTED_WORKLOADS: usize = 6;
     for SharedFinding { finding, other_workloads: others } in group_similar(findings) {
         page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
         if !others.is_empty() {
-            let names =
-                others.iter().take(MAX_WORKLOADS_LISTED_PER_FINDING).map(|name| format!("`{name}`")).collect_vec();
-            let more = match others.len().saturating_sub(MAX_WORKLOADS_LISTED_PER_FINDING) {
+            let names = others.iter().take(MAX_LISTED_WORKLOADS).map(|name| format!("`{name}`")).collect_vec();
+            let more = match others.len().saturating_sub(MAX_LISTED_WORKLOADS) {
                 0 => String::new(),
                 more => format!(" and {more} more"),
             };

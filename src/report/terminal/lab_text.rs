@@ -108,7 +108,7 @@ pub(crate) fn render_grade(
             page.append_omitted_count("    ", keys.len().saturating_sub(MAX_LISTED_CHANGED_KEYS), "");
             page.line("  You may change:");
             let answers = (!lab.questions.is_empty()).then(|| crate::lab::LAB_ANSWERS_FILE.to_owned());
-            lab.editable_keys_and_files().iter().chain(&answers).for_each(|key| page.paragraph("    ", key));
+            lab.editable_names().iter().chain(&answers).for_each(|key| page.paragraph("    ", key));
         }
         LabGrade::Unanswered(questions) => {
             page.styled_line(ColorRole::Failure, &failed, "these answers are missing or incorrect");
@@ -155,7 +155,7 @@ fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
 /// Renders the reference solutions of labs with their explanations. Each input is `((lab number, lab), whether its
 /// solution passed)`.
 pub fn answers(tried: &[((usize, &Lab), bool)], style: impl Into<TerminalStyle>) -> String {
-    render_lab_solutions(&LabWithDefects::from_legacy_labs_and_results(tried), style.into())
+    render_lab_solutions(&LabWithDefects::from_legacy(tried), style.into())
 }
 
 /// Renders the solutions of these training labs, with their explanations and defects.

@@ -155,10 +155,10 @@ fn print_helm_fixes(page: &mut Page, helm: &HelmPatch) {
 
 fn print_patch_verdicts(page: &mut Page, patch: &Patch, verified: &PatchVerdicts) {
     let alone = if patch.manual.is_empty() { "with the patched manifests" } else { "with the patch alone" };
-    print_patched_simulation_result(page, &verified.patch_only, alone);
+    print_trial(page, &verified.patch_only, alone);
     let summary = |trial: &PatchTrial| (trial.verdict, trial.affected.clone());
     if let Some(complete) = verified.with_manual.as_ref().filter(|it| summary(it) != summary(&verified.patch_only)) {
-        print_patched_simulation_result(page, complete, "once the changes by hand are made too");
+        print_trial(page, complete, "once the changes by hand are made too");
     }
 }
 
@@ -210,7 +210,7 @@ fn wrap_command(words: &[String], width: usize) -> Vec<String> {
     lines
 }
 
-fn print_patched_simulation_result(page: &mut Page, trial: &PatchTrial, condition: &str) {
+fn print_trial(page: &mut Page, trial: &PatchTrial, condition: &str) {
     let (tone, word) = verdict_tone_and_label(trial.verdict);
     let seeds = failed_seeds_text(&trial.figures);
     page.styled_line(tone, &format!("  {word}"), &format!(" {condition}: {seeds}"));

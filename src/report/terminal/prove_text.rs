@@ -45,8 +45,8 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     let findings = proof.findings.iter().collect_vec();
     page.block(|page| finding_list::print_findings_section(page, &findings, FindingListOptions::default()));
     if page.is_full() {
-        risk_text::print_avoidable_fault_risks(page, proof);
-        risk_text::print_unavoidable_fault_risks(page, proof);
+        risk_text::print_flaws(page, proof);
+        risk_text::print_residual_risks(page, proof);
     } else {
         risk_summary::print(page, proof);
         print_failure_probability(page, proof);
@@ -68,7 +68,7 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     print_search_stages(page, proof);
     print_failure_probability(page, proof);
     print_objectives(page, proof);
-    print_fault_impact_vs_no_upgrade(page, proof);
+    print_control_runs(page, proof);
     page.reproduce_command("reproduce:", command);
 }
 
@@ -93,7 +93,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
              --max-chance."
         }
         (Verdict::Refuted, _) => "Run `rollproof advise` on the same input to find and test fixes.",
-        (Verdict::Undecided, _) => caveats::advice_for_undecided_verdict(&proof.caveats)
+        (Verdict::Undecided, _) => caveats::undecided_advice(&proof.caveats)
             .filter(|_| proof.undecided.is_empty())
             .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
         (Verdict::Holds, _) if proof.checks.iter().any(|style| style.rule == NO_CLIENTS) => {
@@ -119,14 +119,14 @@ fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }
-    risk_text::print_results_by_fault_count(page, proof);
+    risk_text::print_levels(page, proof);
     for missing in &proof.undecided {
         page.paragraph("  - ", missing);
     }
     caveats::print_caveats_section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
 }
 
-fn describe_fault_search_scope(proof: &Proof) -> String {
+fn describe_scope(proof: &Proof) -> String {
     let scope = &proof.scope;
     let laws = match &scope.laws {
         Some(laws) => format!("invariants: {}", laws.join(", ")),
@@ -191,7 +191,7 @@ fn print_static_checks(page: &mut Page, proof: &Proof) {
 
 fn print_search_stages(page: &mut Page, proof: &Proof) {
     page.heading("SEARCH", "");
-    page.paragraph("  scope: ", &describe_fault_search_scope(proof));
+    page.paragraph("  scope: ", &describe_scope(proof));
     for stage in &proof.stages {
         let faults = risk_text::fault_count_label(stage.faults);
         page.paragraph(&format!("  {faults:<9} "), &proof_stage_summary(stage, proof));
@@ -260,7 +260,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
             };
             format!(
                 "{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}",
-                describe_search_pruning_cross_check(proof)
+                describe_cross_check(proof)
             )
         }
         (SearchMethod::Enumerated, Some(firsts)) => two_fault_runs_summary(stage, proof, firsts, &refuted),
@@ -269,7 +269,7 @@ fn proof_stage_summary(stage: &ProofStage, proof: &Proof) -> String {
 
 /// To save time, `rollproof prove` stops a run once the cluster recovers from its fault, and skips equivalent faults.
 /// This describes whether a random sample of runs without those shortcuts found the same failures.
-fn describe_search_pruning_cross_check(proof: &Proof) -> String {
+fn describe_cross_check(proof: &Proof) -> String {
     let checks = ShortcutChecks::of(&proof.batches);
     let mut summary = match (checks.both_ways, checks.refuted_to_the_end, checks.refuted_until_over) {
         (0, ..) => String::new(),
@@ -349,7 +349,7 @@ fn print_objectives(page: &mut Page, proof: &Proof) {
 }
 
 /// Prints a table of how long each fault puts requests at risk of being dropped, without an upgrade and during one.
-fn print_fault_impact_vs_no_upgrade(page: &mut Page, proof: &Proof) {
+fn print_control_runs(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;
     }

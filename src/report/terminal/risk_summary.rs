@@ -4,7 +4,7 @@ use crate::prove::Proof;
 use crate::prove::risk::Risk;
 use crate::report::figures::listed;
 use crate::report::layout::page::{ColorRole, Page};
-use crate::report::sections::risk_text::{describe_fault_rate, flaw_style, format_fix_with_test_status, format_odds};
+use crate::report::sections::risk_text::{describe_fault_rate, flaw_style, format_fix, format_odds};
 
 /// The most residual risks that are named. Flaws refute the plan, so all of them are.
 const MAX_RESIDUAL_RISKS: usize = 3;
@@ -21,7 +21,7 @@ pub(super) fn print(page: &mut Page, proof: &Proof) {
             page.title(ColorRole::Dim, "    in:  ", &listed(&flaw.workloads), None);
         }
         let (label, text) = match &flaw.fix {
-            Some(fix) => ("    fix: ", format_fix_with_test_status(fix)),
+            Some(fix) => ("    fix: ", format_fix(fix)),
             None => ("    why: ", flaw.explanation.clone()),
         };
         let place = flaw.runbook.as_ref().map(ToString::to_string).or_else(|| flaw.location.clone());

@@ -96,7 +96,7 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
     print_described_run(page, outcome);
     reasons::print_violations(page, outcome);
     losses::print_requests_section(page, outcome);
-    print_upgrade_result_and_timeline(page, outcome);
+    print_upgrade(page, outcome);
     end_state::print_capacity(page, outcome);
     end_state::print_final_state(page, outcome);
     if let Some(trace) = trace {
@@ -121,7 +121,7 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
 
 fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
-    let tally = finding_list::affected_workload_count_text(outcome);
+    let tally = finding_list::workload_summary(outcome);
     page.verdict(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
     let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
@@ -177,7 +177,7 @@ fn print_run_caveats(page: &mut Page, outcome: &Outcome) {
     caveats::print_caveats_section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
 }
 
-fn print_upgrade_result_and_timeline(page: &mut Page, outcome: &Outcome) {
+fn print_upgrade(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
     let time = format_duration(upgrade.seconds);
     let summary = match upgrade.result {
@@ -233,13 +233,13 @@ fn print_control_plane(page: &mut Page, outcome: &Outcome) {
         ));
     }
     print_api_availability(page, &outcome.api);
-    print_replicated_applications(page, outcome);
+    print_applications(page, outcome);
 }
 
 const MAX_LISTED_REPLICATED_APPS: usize = 8;
 
 /// Prints the quorum and leader changes of each replicated application, those that lost quorum first.
-fn print_replicated_applications(page: &mut Page, outcome: &Outcome) {
+fn print_applications(page: &mut Page, outcome: &Outcome) {
     let (broken, kept): (Vec<_>, Vec<_>) = outcome.applications.iter().partition(|(_, it)| it.quorum_breaks > 0);
     if !outcome.applications.is_empty() {
         let total = counted(outcome.applications.len() as u64, "application");

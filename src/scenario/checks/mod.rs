@@ -43,14 +43,14 @@ pub(super) fn run_cross_table_checks(input: &CrossTableCheckInput<'_, '_>, probl
     check_control_plane_surge(input, problems);
     check_strategy_settings(input, problems);
     let (plane, target) = (&input.spec.control_plane, input.cluster.target_version);
-    ControlPlaneHosting::warn_if_plan_mishandles_control_plane(input.strategy, plane, target, problems);
+    ControlPlaneHosting::check_plan(input.strategy, plane, target, problems);
     for app in input.apps {
         apis::warn_about_removed_apis(app, plane.from, plane.to, problems);
         check_workload_settings(app, problems);
         if !input.layout.allows_pending {
             check_pods_fit_on_a_node(input, app, problems);
         }
-        check_workload_is_reachable(input, app, problems);
+        check_reachable(input, app, problems);
     }
     if input.pools.is_empty() && !plane.schedulable && !input.apps.is_empty() {
         let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
@@ -175,12 +175,12 @@ fn check_workload_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
         let message = format!("`{header}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0");
         problems.report(Diagnostic::error(code::VALUE, message, app.place));
     }
-    check_daemon_and_stateful_set_settings(app, problems);
-    check_bare_pods_and_jobs(app, problems);
+    check_kind_settings(app, problems);
+    check_pod_owner(app, problems);
 }
 
 /// Checks for settings that bare pods and Jobs do not support.
-fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
+fn check_pod_owner(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let (spec, header) = (&app.spec, &app.table_header);
     let who = match spec.keeper {
         PodController::Controller => return,
@@ -199,7 +199,7 @@ fn check_bare_pods_and_jobs(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
 }
 
 /// Checks the settings that are specific to DaemonSets and StatefulSets.
-fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
+fn check_kind_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let (spec, header) = (&app.spec, &app.table_header);
     let warn_if_set = |key: &str, of: &str| {
         if let Some(place) = app.fields.location_if_set(key) {
@@ -251,7 +251,7 @@ fn check_daemon_and_stateful_set_settings(app: &ParsedWorkload<'_>, problems: &D
 
 /// Reports a workload that clients cannot reach even without an upgrade. Control-plane nodes are not load balancer
 /// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
-fn check_workload_is_reachable(input: &CrossTableCheckInput<'_, '_>, app: &ParsedWorkload<'_>, problems: &Diagnostics) {
+fn check_reachable(input: &CrossTableCheckInput<'_, '_>, app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
         let message =

@@ -13,7 +13,7 @@ pub(crate) fn check_kubelet_skew(input: &CrossTableCheckInput<'_, '_>, problems:
         return;
     }
     let policy = input.strategy.descriptor().skew.under(input.control_plane_hosting.provider());
-    check_skew_of_skipped_pools(input, policy, problems);
+    check_skipped_pools(input, policy, problems);
     // The control plane is upgraded first, so it runs the next minor version before any worker does.
     let next_minor = Version::new(plane.from.major, plane.from.minor + 1, 0);
     for (pool, group) in input.pools.iter().zip(&input.layout.pools) {
@@ -41,7 +41,7 @@ pub(crate) fn check_kubelet_skew(input: &CrossTableCheckInput<'_, '_>, problems:
 /// Reports node pools that are left out of the upgrade although they run workloads, if their kubelets would fall
 /// further behind than the cloud provider allows. Violations of Kubernetes' own version skew policy are not reported
 /// here, because the simulation finds them.
-fn check_skew_of_skipped_pools(input: &CrossTableCheckInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
+fn check_skipped_pools(input: &CrossTableCheckInput<'_, '_>, policy: SkewPolicy, problems: &Diagnostics) {
     let (from, to) = (input.spec.control_plane.from, input.spec.control_plane.to);
     if policy.allows_kubelet_skew(from, to) || !SkewPolicy::Kubernetes.allows_kubelet_skew(from, to) {
         return;

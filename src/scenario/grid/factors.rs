@@ -32,7 +32,7 @@ impl ComparisonAxis {
 }
 
 impl ComparisonAxisValue {
-    fn from_name_strategy_and_changes(name: &str, strategy: Option<String>, changes: Vec<VariantOverride>) -> Self {
+    fn named(name: &str, strategy: Option<String>, changes: Vec<VariantOverride>) -> Self {
         Self { value: name.to_owned(), name: name.to_owned(), label: name.to_owned(), strategy, changes }
     }
 }
@@ -67,19 +67,16 @@ pub(super) fn read_comparison_axes(
         error(format!("`{STRATEGY_NAME_KEY_PATH}` is varied twice"), "use either --strategies or --vary strategy.name");
     }
     if varies_name || strategies > 0 {
-        reject_variant_that_sets_strategy(&variant_tables, problems);
+        reject_variant_strategy(&variant_tables, problems);
     }
     let sizes = [variant_tables.len(), strategies].into_iter().chain(keys.iter().map(|(_, values)| values.len()));
     if !is_grid_size_within_limit(&sizes.filter(|size| *size > 0).collect_vec(), problems) {
         return Vec::new();
     }
-    let of_table = |it: VariantTable| {
-        ComparisonAxisValue::from_name_strategy_and_changes(&it.name, it.strategy.map(|(name, _)| name), it.changes)
-    };
-    let of_strategy =
-        |name: &String| ComparisonAxisValue::from_name_strategy_and_changes(name, Some(name.clone()), Vec::new());
-    let strategies =
-        request.strategies.iter().map(of_strategy).chain(request.runbooks.iter().map(runbook_to_comparison_axis_value));
+    let of_table =
+        |it: VariantTable| ComparisonAxisValue::named(&it.name, it.strategy.map(|(name, _)| name), it.changes);
+    let of_strategy = |name: &String| ComparisonAxisValue::named(name, Some(name.clone()), Vec::new());
+    let strategies = request.strategies.iter().map(of_strategy).chain(request.runbooks.iter().map(runbook_value));
     let variants = variant_tables.into_iter().map(of_table).collect_vec();
     let mut axes = vec![
         ComparisonAxis { name: VARIANT_TABLE_KEY.to_owned(), values: variants },
@@ -87,7 +84,7 @@ pub(super) fn read_comparison_axes(
     ];
     let paths = keys.iter().map(|(path, _)| *path).collect_vec();
     for (path, values) in &keys {
-        let short = last_key_if_unambiguous(path, &paths);
+        let short = short_key(path, &paths);
         let levels =
             values.iter().map(|value| parse_vary_flag_value(path, short, value, sources, problems)).collect_vec();
         axes.push(ComparisonAxis { name: (*path).to_owned(), values: levels });
@@ -116,17 +113,17 @@ fn parse_vary_flag_value(
     }
 }
 
-fn runbook_to_comparison_axis_value(runbook: &RunbookFile) -> ComparisonAxisValue {
+fn runbook_value(runbook: &RunbookFile) -> ComparisonAxisValue {
     let text = format!("strategy.file={}", runbook.name);
     let change = |parsed| VariantOverride { parsed, text: text.clone(), place: InputLocation::Nowhere };
     let changes = runbook.to_scenario_overrides().map(change).into();
     let strategy = Some(RUNBOOK_STRATEGY.entry.name.to_owned());
-    let value = ComparisonAxisValue::from_name_strategy_and_changes(&runbook.name, strategy, changes);
+    let value = ComparisonAxisValue::named(&runbook.name, strategy, changes);
     ComparisonAxisValue { label: runbook.name.rsplit('/').next().unwrap_or_default().to_owned(), ..value }
 }
 
 /// Reports the first `[[variant]]` that sets a strategy. Call this if the command line varies the strategy too.
-fn reject_variant_that_sets_strategy(variant_tables: &[VariantTable], problems: &Diagnostics) {
+fn reject_variant_strategy(variant_tables: &[VariantTable], problems: &Diagnostics) {
     let Some((name, (_, place))) = variant_tables.iter().find_map(|it| Some((&it.name, it.strategy.as_ref()?))) else {
         return;
     };
@@ -147,7 +144,7 @@ fn is_grid_size_within_limit(axis_lengths: &[usize], problems: &Diagnostics) -> 
 }
 
 /// The last key of `path`, unless another of `all_paths` ends in the same key.
-fn last_key_if_unambiguous<'p>(path: &'p str, all_paths: &[&str]) -> &'p str {
+fn short_key<'p>(path: &'p str, all_paths: &[&str]) -> &'p str {
     let last = path.rsplit('.').next().unwrap_or(path);
     let is_unique = all_paths.iter().filter(|other| other.rsplit('.').next() == Some(last)).count() == 1;
     if is_unique && !last.contains(['"', '\'']) { last } else { path }
@@ -188,6 +185,6 @@ mod tests {
     #[test]
     fn key_path_is_shortened_only_if_it_stays_unambiguous() {
         let paths = ["app.*.pre_stop", "strategy.max_unavailable", "app.web.pdb.max_unavailable"];
-        assert_eq!(paths.map(|path| last_key_if_unambiguous(path, &paths)), ["pre_stop", paths[1], paths[2]]);
+        assert_eq!(paths.map(|path| short_key(path, &paths)), ["pre_stop", paths[1], paths[2]]);
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use self::factors::{ComparisonAxis, ComparisonAxisValue};
 use super::added_workloads::{self, WorkloadSource};
-use super::load::{ScenarioSources, validate_and_build_scenario};
+use super::load::{ScenarioSources, build_validated};
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
@@ -117,14 +117,14 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
         .into_iter()
         .map(|levels| build_unvalidated_variant(base, &root, &axes, levels, &mut sources))
         .collect_vec();
-    reject_unknown_cli_strategy_settings(&drafts, request_start);
+    reject_unknown_settings(&drafts, request_start);
     let source = if base.manifest_locations.is_some() { WorkloadSource::Manifests } else { WorkloadSource::Scenario };
     drafts.iter().for_each(|draft| added_workloads::report(&draft.root, request_start, source, &draft.problems));
     let mut roots = drafts.iter_mut().map(|draft| &mut draft.root).collect_vec();
-    let shared_infrastructure = infrastructure::put_variants_on_same_cloud_provider(base, &mut roots);
+    let shared_infrastructure = infrastructure::align_providers(base, &mut roots);
     let (mut cells, mut scenarios, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for UnvalidatedVariant { description: mut cell, root, problems, ignored_key_locations: ignored } in drafts {
-        match build_variant_with_load_factor(base, root, problems, request.load, &sources) {
+        match build_variant(base, root, problems, request.load, &sources) {
             Ok(scenario) => {
                 let inherited = base.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_KEY);
                 let own = scenario.warnings.problems.iter().filter(|problem| !ignored.contains(&problem.place));
@@ -138,7 +138,7 @@ pub fn expand(base: &Scenario, request: &GridRequest) -> Result<(Grid, Vec<Scena
     if !errors.is_empty() {
         return Err(ScenarioError::new(sources, merge_variant_problems(&errors, cells.len())));
     }
-    add_suffix_to_duplicate_variant_names(&mut cells);
+    number_duplicates(&mut cells);
     let factors = axes.iter().map(ComparisonAxis::to_name_and_value_list).collect_vec();
     Ok((Grid { factors, cells, shared_infrastructure }, scenarios))
 }
@@ -237,7 +237,7 @@ fn unknown_setting_error(message: String, place: InputLocation) -> Diagnostic {
 }
 
 /// Reports an error for each strategy setting given on the command line that none of the compared strategies has.
-fn reject_unknown_cli_strategy_settings(variants: &[UnvalidatedVariant], last_non_cli_source: SourceId) {
+fn reject_unknown_settings(variants: &[UnvalidatedVariant], last_non_cli_source: SourceId) {
     let used = variants.iter().flat_map(|draft| strategy_key_locations(&draft.root).into_keys()).collect_set();
     for draft in variants {
         for (path, place) in draft.description.ignored.iter().zip(&draft.ignored_key_locations) {
@@ -250,7 +250,7 @@ fn reject_unknown_cli_strategy_settings(variants: &[UnvalidatedVariant], last_no
 }
 
 /// Validates a variant, and then multiplies its request rates by `load_factor`.
-fn build_variant_with_load_factor(
+fn build_variant(
     base: &Scenario,
     root: Table,
     problems: Diagnostics,
@@ -258,7 +258,7 @@ fn build_variant_with_load_factor(
     sources: &Sources,
 ) -> Result<Scenario, ScenarioError> {
     let origin = |sources| ScenarioSources { sources, file: SCENARIO_FILE_SOURCE_ID, default_name: &base.name };
-    let scenario = validate_and_build_scenario(root, origin(sources.clone()), problems.clone(), &base.own)?;
+    let scenario = build_validated(root, origin(sources.clone()), problems.clone(), &base.own)?;
     let Some(times) = load_factor else { return Ok(scenario) };
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());
     for setting in scaled_load_overrides(&scenario, times) {
@@ -266,7 +266,7 @@ fn build_variant_with_load_factor(
             presets::apply_override(&change, &mut root, &problems);
         }
     }
-    validate_and_build_scenario(root, origin(sources), problems, &base.own)
+    build_validated(root, origin(sources), problems, &base.own)
 }
 
 /// Merges the problems of all invalid variants, without duplicates. If only some of the `variant_count` variants have a
@@ -290,7 +290,7 @@ fn merge_variant_problems(errors: &[(String, Vec<Diagnostic>)], variant_count: u
 }
 
 /// Appends ` (2)`, ` (3)` and so on to repeated names.
-fn add_suffix_to_duplicate_variant_names(cells: &mut [Cell]) {
+fn number_duplicates(cells: &mut [Cell]) {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     for cell in cells {
         let count = seen.entry(cell.name.clone()).or_default();

@@ -262,13 +262,13 @@ static NO_LOAD_BALANCER_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition:
     &[KOPS_DNS_TTL_CITATION],
 ));
 const KOPS_DNS_TTL_CITATION: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
-const GO_DIALER_ADDRESS_FALLBACK_CITATION: &str =
+const GO_DIALER_CITATION: &str =
     "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
 const API_DNS_RETRY_DEFAULTS: RetryDefaults = RetryDefaults {
     max_retries: "2",
-    max_retries_source: GO_DIALER_ADDRESS_FALLBACK_CITATION,
+    max_retries_source: GO_DIALER_CITATION,
     connect_timeout: "\"10s\"",
-    timeout_source: GO_DIALER_ADDRESS_FALLBACK_CITATION,
+    timeout_source: GO_DIALER_CITATION,
 };
 static DNS_ROUND_ROBIN_API_SETTINGS: &[Setting] = &api_load_balancer_settings(&ApiBalancerDefaults {
     source: KOPS_DNS_TTL_CITATION,

@@ -47,7 +47,7 @@ pub(crate) struct ClusterTomlKeyLocations {
 }
 
 /// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
-const KOPS_NODE_SHUTDOWN_GRACE_PERIOD: Span = Span::secs(20);
+const KOPS_SHUTDOWN_GRACE: Span = Span::secs(20);
 
 /// Placeholder for a missing or invalid version, so that parsing can continue after the error is reported.
 const PLACEHOLDER_VERSION: Version = Version::new(1, 14, 0);
@@ -58,9 +58,9 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let version =
         if item.is_table() { cluster.get(cluster_keys::VERSION) } else { cluster.optional(cluster_keys::VERSION.name) };
-    let (from, to, target, versions) = read_from_and_to_versions(ctx, &version);
+    let (from, to, target, versions) = read_versions(ctx, &version);
     if ctx.is_kops && from.at_least(1, 23) {
-        ctx.shutdown_grace = KOPS_NODE_SHUTDOWN_GRACE_PERIOD;
+        ctx.shutdown_grace = KOPS_SHUTDOWN_GRACE;
     }
     let (etcd, has_etcd_version) = read_etcd(ctx, &cluster.get(cluster_keys::ETCD), from, to);
     let plane = read_control_plane(ctx, &cluster.get(cluster_keys::CONTROL_PLANE), from, to, etcd);
@@ -93,7 +93,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
 }
 
 /// Reads `cluster.version`. Returns `from`, `to`, the location of `to`, and whether both versions are valid.
-fn read_from_and_to_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Version, InputLocation, bool) {
+fn read_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Version, InputLocation, bool) {
     let Some(mut version) = item.table() else {
         return (PLACEHOLDER_VERSION, PLACEHOLDER_VERSION, item.place(), false);
     };
@@ -148,13 +148,13 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
         fsync: fields.get(keys::ETCD_FSYNC),
         fsync_busy: fields.optional(keys::ETCD_FSYNC_BUSY),
     };
-    if spec.election < spec.heartbeat * MIN_ELECTION_TIMEOUT_IN_HEARTBEATS {
+    if spec.election < spec.heartbeat * MIN_ELECTION_HEARTBEATS {
         let place = fields
             .location_if_set(keys::ETCD_ELECTION.key)
             .or(fields.location_if_set(keys::ETCD_HEARTBEAT.key))
             .unwrap_or(item.place());
         let message = format!(
-            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_TIMEOUT_IN_HEARTBEATS} \
+            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_HEARTBEATS} \
              times its heartbeat interval ({})",
             spec.election, spec.heartbeat
         );
@@ -165,7 +165,7 @@ fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Vers
 }
 
 /// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
-const MIN_ELECTION_TIMEOUT_IN_HEARTBEATS: u64 = 5;
+const MIN_ELECTION_HEARTBEATS: u64 = 5;
 
 fn read_control_plane(
     ctx: &mut ReadContext<'_>,
@@ -179,7 +179,7 @@ fn read_control_plane(
     let own = TableValues::read(&CONTROL_PLANE_TABLE, &mut reader);
     let (node_group, header) = (ParsedNodeGroup::read(&mut reader), "cluster.control_plane");
     ctx.resolved_toml.write_table(&format!("[{header}]"), &own.to_toml_lines());
-    let managed = managed::read_managed_control_plane_key(&ctx.read_and_record(&mut reader, cluster_keys::MANAGED));
+    let managed = managed::read_managed(&ctx.read_and_record(&mut reader, cluster_keys::MANAGED));
     ctx.resolved_toml.write_lines(&node_group.toml_lines);
     let balancer = ctx.read_preset(header, &reader.get(cluster_keys::LOAD_BALANCER), cluster_keys::LOAD_BALANCER, None);
     let [server, controllers] =
@@ -207,7 +207,7 @@ fn read_control_plane(
         cpu: own.get(keys::CPU),
         memory: own.get(keys::MEMORY),
         etcd,
-        api_server: build_api_server_spec(&server, api_liveness_failure_threshold(ctx.is_kops, from)),
+        api_server: build_api_server_spec(&server, default_liveness_threshold(ctx.is_kops, from)),
         load_balancer: build_api_balancer_spec(&balancer),
         controllers: build_controllers_spec(&controllers),
         machine: build_machine_spec(&machines, ctx.shutdown_grace),
@@ -238,7 +238,7 @@ fn check_leader_election(ctx: &mut ReadContext<'_>, fields: &TableValues, item: 
 
 /// The default failureThreshold of kube-apiserver's liveness probe. Sources: kops `upup/models/nodeup` manifest of
 /// kube-apiserver: 3, and 8 since kops 1.31; kubeadm `cmd/kubeadm/app/util/staticpod`: 8.
-fn api_liveness_failure_threshold(is_kops: bool, start_version: Version) -> u32 {
+fn default_liveness_threshold(is_kops: bool, start_version: Version) -> u32 {
     if is_kops && !start_version.at_least(1, 31) { 3 } else { 8 }
 }
 

@@ -5,19 +5,19 @@ use super::layout::NODE_GROUP_KEYS;
 use super::pool_records::MACHINE_KEYS;
 use crate::base::Span;
 use crate::config::constructors::{
-    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
-    estimate, interval_setting, resource_setting, setting,
+    MIN_UNITLESS_CAPACITY, bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate,
+    interval_setting, resource_setting, setting,
 };
 use crate::config::{CatalogEntry, Resource, SettingKind, settings};
 use crate::engine::Dist;
 use crate::scenario::settings::section::{Optional, TomlTableDefinition};
-use crate::world::spec::MAX_CONTROLLER_QPS_BURST_OR_WORKERS;
+use crate::world::spec::MAX_CONTROLLER_LIMIT;
 
 const LEADER_ELECTION_CITATION: &str = "kubernetes component-base/config/v1alpha1/defaults.go";
-const NODE_LIFECYCLE_DEFAULTS_CITATION: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
+const NODE_LIFECYCLE_CITATION: &str = "kubernetes pkg/controller/nodelifecycle/config/v1alpha1/defaults.go";
 const API_CLIENT_LIMITS_CITATION: &str =
     "kube-controller-manager flag defaults, as listed in kops pkg/apis/kops/componentconfig.go";
-const CONTROLLER_WORKER_DEFAULTS_CITATION: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
+const CONTROLLER_WORKERS_CITATION: &str = "kubernetes pkg/controller/*/config/v1alpha1/defaults.go";
 const ETCD_DEFAULTS_CITATION: &str = "etcd embed/config.go";
 
 pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -53,7 +53,7 @@ settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
     CPU: u32 = resource_setting(
         "cpu",
         Resource::Cpu,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        MIN_UNITLESS_CAPACITY,
         1..=1_000_000,
         "1000",
         "Allocatable CPU of each control-plane node.",
@@ -62,7 +62,7 @@ settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
     MEMORY: u32 = resource_setting(
         "memory",
         Resource::Memory,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        MIN_UNITLESS_CAPACITY,
         1..=100_000_000,
         "3700",
         "Allocatable memory of each control-plane node.",
@@ -149,7 +149,7 @@ pub(crate) static CONTROLLER_MANAGER_TABLE: TomlTableDefinition = TomlTableDefin
     "controllers",
     "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
     CONTROLLER_MANAGER_SETTINGS,
-    &[LEADER_ELECTION_CITATION, NODE_LIFECYCLE_DEFAULTS_CITATION],
+    &[LEADER_ELECTION_CITATION, NODE_LIFECYCLE_CITATION],
 ))
 .with_optional_keys(&[&NODE_MONITOR_GRACE.setting, &EVICTION.setting, &RESTART.setting]);
 settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
@@ -157,7 +157,7 @@ settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
         "node_monitor_period",
         "\"5s\"",
         "How often the node lifecycle controller checks node health (--node-monitor-period).",
-        NODE_LIFECYCLE_DEFAULTS_CITATION,
+        NODE_LIFECYCLE_CITATION,
     ),
     LEASE_DURATION: Span = interval_setting(
         "lease_duration",
@@ -189,7 +189,7 @@ settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
         "\"5m\"",
         "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
          `eviction = \"timeout\"`.",
-        NODE_LIFECYCLE_DEFAULTS_CITATION,
+        NODE_LIFECYCLE_CITATION,
     ),
     CACHE_SYNC: Dist = dist_setting(
         "cache_sync",
@@ -203,7 +203,7 @@ settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
     KUBE_API_QPS: u32 = count_setting(
         "kube_api_qps",
         "requests/s",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "20",
         "Sustained rate of API requests of each controller (--kube-api-qps). When many pods are evicted at once, it \
          limits how soon they leave the endpoints and are replaced.",
@@ -212,7 +212,7 @@ settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
     KUBE_API_BURST: u32 = count_setting(
         "kube_api_burst",
         "requests",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "30",
         "API requests that each controller can send at once before `kube_api_qps` applies (--kube-api-burst).",
         API_CLIENT_LIMITS_CITATION,
@@ -220,51 +220,51 @@ settings! { pub(super) static CONTROLLER_MANAGER_SETTINGS = [
     CONCURRENT_DEPLOYMENT_SYNCS: u32 = count_setting(
         "concurrent_deployment_syncs",
         "workers",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "5",
         "Number of Deployments that are reconciled at the same time (--concurrent-deployment-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_CITATION,
+        CONTROLLER_WORKERS_CITATION,
     ),
     CONCURRENT_STATEFULSET_SYNCS: u32 = count_setting(
         "concurrent_statefulset_syncs",
         "workers",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "5",
         "Number of StatefulSets that are reconciled at the same time (--concurrent-statefulset-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_CITATION,
+        CONTROLLER_WORKERS_CITATION,
     ),
     CONCURRENT_DAEMONSET_SYNCS: u32 = count_setting(
         "concurrent_daemonset_syncs",
         "workers",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "2",
         "Number of DaemonSets that are reconciled at the same time (--concurrent-daemonset-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_CITATION,
+        CONTROLLER_WORKERS_CITATION,
     ),
     CONCURRENT_REPLICASET_SYNCS: u32 = count_setting(
         "concurrent_replicaset_syncs",
         "workers",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "5",
         "Number of ReplicaSets that are reconciled at the same time (--concurrent-replicaset-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_CITATION,
+        CONTROLLER_WORKERS_CITATION,
     ),
     CONCURRENT_JOB_SYNCS: u32 = count_setting(
         "concurrent_job_syncs",
         "workers",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "5",
         "Number of Jobs that are reconciled at the same time (--concurrent-job-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_CITATION,
+        CONTROLLER_WORKERS_CITATION,
     ),
     CONCURRENT_SERVICE_ENDPOINT_SYNCS: u32 = count_setting(
         "concurrent_service_endpoint_syncs",
         "workers",
-        1..=MAX_CONTROLLER_QPS_BURST_OR_WORKERS,
+        1..=MAX_CONTROLLER_LIMIT,
         "5",
         "Number of Services whose EndpointSlices are reconciled at the same time \
          (--concurrent-service-endpoint-syncs).",
-        CONTROLLER_WORKER_DEFAULTS_CITATION,
+        CONTROLLER_WORKERS_CITATION,
     ),
 ]}
 /// kube-controller-manager's `--node-monitor-grace-period`. Source: kubernetes
@@ -348,8 +348,7 @@ pub(super) const ETCD_FSYNC_BUSY: Optional<Dist> = dist_setting(
 .disabled_by_default("none");
 
 pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition =
-    TomlTableDefinition::new(&COMPONENT_LATENCIES_CATALOG_ENTRY)
-        .with_optional_keys(&[&PROXY_MIN_SYNC.setting, &RECLAIM.setting]);
+    TomlTableDefinition::new(&TIMINGS_ENTRY).with_optional_keys(&[&PROXY_MIN_SYNC.setting, &RECLAIM.setting]);
 pub(super) const PROXY_MIN_SYNC: Optional<Span> = duration_setting(
     "proxy_min_sync",
     "\"1s\"",
@@ -367,7 +366,7 @@ pub(super) const RECLAIM: Optional<Dist> = dist_setting(
      1.1 s by the pod worker",
 )
 .disabled_by_default("by-version");
-static COMPONENT_LATENCIES_CATALOG_ENTRY: CatalogEntry = define_table(
+static TIMINGS_ENTRY: CatalogEntry = define_table(
     "timings",
     "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
     COMPONENT_LATENCY_SETTINGS,

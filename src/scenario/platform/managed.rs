@@ -24,7 +24,7 @@ pub(crate) enum ControlPlaneHosting {
     UpgradedBeforeStrategy(ManagedProvider),
 }
 
-pub(crate) fn read_managed_control_plane_key(item: &Item<'_>) -> Option<ParsedControlPlaneProvider> {
+pub(crate) fn read_managed(item: &Item<'_>) -> Option<ParsedControlPlaneProvider> {
     let provider = match item.value()?.kind {
         ValueKind::Bool(is_managed) => is_managed.then_some(ManagedProvider::Other),
         _ => Some(item.choice(&MANAGED_PROVIDERS_BY_NAME)?),
@@ -70,7 +70,7 @@ impl ControlPlaneHosting {
 
     /// Checks a user-defined upgrade plan (strategy `plan`). Warns if one of its stages upgrades a managed control
     /// plane, or if the plan upgrades the workers but leaves a self-hosted control plane behind.
-    pub(crate) fn warn_if_plan_mishandles_control_plane(
+    pub(crate) fn check_plan(
         strategy: &SelectedStrategy,
         control_plane: &ControlPlaneSpec,
         place: InputLocation,
@@ -84,7 +84,7 @@ impl ControlPlaneHosting {
             }
         } else if control_plane.to.minor > control_plane.from.minor
             && plan.stages.iter().all(|stage| stage.groups.are_workers())
-            && plan.stages.iter().any(upgrade_plan_stage_changes_nodes)
+            && plan.stages.iter().any(changes_nodes)
         {
             let message = "the plan has no stage for the control plane, so the workers become newer than it";
             let help = "add a stage with `groups = \"masters\"`, or set `cluster.control_plane.managed` to \"eks\", \
@@ -94,6 +94,6 @@ impl ControlPlaneHosting {
     }
 }
 
-fn upgrade_plan_stage_changes_nodes(stage: &Stage) -> bool {
+fn changes_nodes(stage: &Stage) -> bool {
     stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Transition(_)))
 }

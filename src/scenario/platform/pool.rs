@@ -45,10 +45,10 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         ctx.resolved_toml.write_lines(&nodes.toml_lines);
         let default_machines = ctx.cloud.map(ManagedKubernetesCloud::default_instance_preset);
         let machines = ctx.read_preset("node_pool", &machines, keys::MACHINE, default_machines);
-        ctx.record_cloud_provider_default_if_used("instances", &machines);
+        ctx.record_cloud_default("instances", &machines);
         let default_groups = ctx.cloud.map(ManagedKubernetesCloud::default_node_group_preset);
         let groups = ctx.read_preset("node_pool", &groups, keys::GROUP, default_groups);
-        ctx.record_cloud_provider_default_if_used("node groups", &groups);
+        ctx.record_cloud_default("node groups", &groups);
         reader.finish();
         if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
             let problem =

@@ -5,8 +5,8 @@ use serde_json::json;
 use super::layout::NODE_GROUP_KEYS;
 use crate::base::Span;
 use crate::config::constructors::{
-    UNITLESS_NODE_CAPACITY_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
-    estimate, interval_setting, resource_setting, setting,
+    MIN_UNITLESS_CAPACITY, bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate,
+    interval_setting, resource_setting, setting,
 };
 use crate::config::{Resource, Setting, SettingKind, settings};
 use crate::engine::Dist;
@@ -14,7 +14,7 @@ use crate::scenario::settings::key::{Presets, Shape, keys, optional, preset, req
 use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
 use crate::scenario::upgrade::pool_strategy::pool_strategy_json_schema;
 
-const KOPS_DEFAULT_INSTANCE_TYPE_CITATION: &str =
+const KOPS_INSTANCE_CITATION: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
 
 /// The basic settings of `[[node_pool]]`, without its name and nested tables.
@@ -22,7 +22,7 @@ pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::ne
     "node-pool",
     "A pool of identical worker nodes.",
     NODE_POOL_SETTINGS,
-    &[KOPS_DEFAULT_INSTANCE_TYPE_CITATION],
+    &[KOPS_INSTANCE_CITATION],
 ))
 .with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting])
 .with_keys(&[NODE_POOL_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
@@ -63,16 +63,16 @@ settings! { pub(super) static NODE_POOL_SETTINGS = [
     CPU: u32 = resource_setting(
         "cpu",
         Resource::Cpu,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        MIN_UNITLESS_CAPACITY,
         1..=1_000_000,
         "2000",
         "Allocatable CPU of each node in the pool.",
-        KOPS_DEFAULT_INSTANCE_TYPE_CITATION,
+        KOPS_INSTANCE_CITATION,
     ),
     MEMORY: u32 = resource_setting(
         "memory",
         Resource::Memory,
-        UNITLESS_NODE_CAPACITY_WARN_BELOW,
+        MIN_UNITLESS_CAPACITY,
         1..=100_000_000,
         "3800",
         "Allocatable memory of each node in the pool.",
@@ -279,7 +279,7 @@ pub(super) const MIN_SIZE: Optional<u32> = count_setting(
     0..=100_000,
     "1",
     "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
-    AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
+    POOL_LIMITS_CITATION,
 )
 .disabled_by_default("none");
 pub(super) const MAX_SIZE: Optional<u32> = count_setting(
@@ -289,11 +289,10 @@ pub(super) const MAX_SIZE: Optional<u32> = count_setting(
     "10",
     "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not \
      autoscaled.",
-    AUTOSCALER_POOL_SIZE_LIMITS_CITATION,
+    POOL_LIMITS_CITATION,
 )
 .disabled_by_default("none");
-const AUTOSCALER_POOL_SIZE_LIMITS_CITATION: &str =
-    "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
+const POOL_LIMITS_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.
 pub(crate) static NODE_GROUP_PRESETS: SettingPresetCatalog = SettingPresetCatalog {
@@ -375,7 +374,7 @@ settings! { pub(super) const fn node_group_settings(defaults: &CloudNodeGroupDef
     ),
 ]}
 
-const INSTANCE_HEALTH_CHECKS_OFF_CITATION: &str = "rollproof's choice: instance health checks are off, so that \
+const NO_HEALTH_CHECKS_CITATION: &str = "rollproof's choice: instance health checks are off, so that \
     automatic replacement does not shorten injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -406,16 +405,16 @@ const AUTO_SCALING_GROUP_DEFAULTS: CloudNodeGroupDefaults = CloudNodeGroupDefaul
     launch_retry: "\"30s\"",
     retry_source: estimate!("Auto Scaling activity histories show failed launches from about 30 s to minutes apart"),
     scale_in_policy: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
-    health_source: INSTANCE_HEALTH_CHECKS_OFF_CITATION,
+    health_source: NO_HEALTH_CHECKS_CITATION,
     rebalances_zones: (
         "false",
         "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
          Auto Scaling groups rebalance zones",
     ),
-    rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
+    rebalance_drain_timeout: NO_REBALANCE_DRAIN,
 };
 /// The default value and its citation.
-const NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT: (&str, &str) =
+const NO_REBALANCE_DRAIN: (&str, &str) =
     ("\"0s\"", "rollproof's choice: a cloud's node group does not drain nodes unless a lifecycle hook is installed");
 
 static MANAGED_NODE_GROUP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -446,7 +445,7 @@ static GCE_INSTANCE_GROUP_SETTINGS: &[Setting] = &node_group_settings(&CloudNode
     ),
     health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
     rebalances_zones: ("false", "GKE, Regional clusters: each zone has its own instance group"),
-    rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
+    rebalance_drain_timeout: NO_REBALANCE_DRAIN,
 });
 
 static AZURE_SCALE_SET_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -463,7 +462,7 @@ static AZURE_SCALE_SET_SETTINGS: &[Setting] = &node_group_settings(&CloudNodeGro
     scale_in_policy: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
     health_source: "Azure, automatic instance repairs: off by default",
     rebalances_zones: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
-    rebalance_drain_timeout: NO_DRAIN_ON_ZONE_REBALANCE_DEFAULT,
+    rebalance_drain_timeout: NO_REBALANCE_DRAIN,
 });
 
 pub(super) const ZONE_CAPACITY: Optional<u32> = count_setting(

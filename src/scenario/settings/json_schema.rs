@@ -37,7 +37,7 @@ impl Shape {
             Shape::Rows(keys) => json!({ "type": "array", "items": Shape::Keys(keys).schema() }),
             Shape::Table(table) => table.schema(),
             Shape::Tables(table) => json!({ "type": "array", "items": table.schema() }),
-            Shape::TableOrNone(table) => keyword_or_table_schema(&[NONE], table.schema()),
+            Shape::TableOrNone(table) => keyword_or_table(&[NONE], table.schema()),
             Shape::Preset(presets) => preset_key_json_schema(presets, &[]),
             Shape::PresetOrNone(presets) => preset_key_json_schema(presets, &[NONE]),
             Shape::Schema(schema) => schema(),
@@ -111,12 +111,12 @@ fn preset_key_json_schema(presets: &SettingPresetCatalog, other_choices: &[&str]
     set_schema_keyword(&mut table, "description", json!(presets.description));
     let default = other_choices.iter().find(|word| **word == NONE).unwrap_or(&names[0]);
     set_schema_keyword(&mut table, "default", json!(default));
-    keyword_or_table_schema(&[&names, other_choices].concat(), table)
+    keyword_or_table(&[&names, other_choices].concat(), table)
 }
 
 /// A schema that accepts one of `words` or a table. It branches on the value's type so that an editor can name the
 /// wrong key; with plain alternatives, it could only report that neither matches.
-fn keyword_or_table_schema(words: &[&str], mut table: Json) -> Json {
+fn keyword_or_table(words: &[&str], mut table: Json) -> Json {
     let keys = table.as_object_mut().and_then(|table| table.remove("oneOf"));
     set_schema_keyword(&mut table, "type", json!(["string", "object"]));
     // Editors complete values from `anyOf`, so list the keywords there. Its second element, `{}`, also allows a table.

@@ -61,7 +61,7 @@ fn hints_for_table(table_path: &str) -> KubernetesKeyHints {
 }
 
 /// Ignores case, `_` and `-`.
-fn keys_equal_ignoring_case_and_separators(one: &str, other: &str) -> bool {
+fn keys_match_loosely(one: &str, other: &str) -> bool {
     let letters = |key: &str| key.replace(['_', '-'], "").to_ascii_lowercase();
     letters(one) == letters(other)
 }
@@ -73,7 +73,7 @@ pub(crate) fn add_kubernetes_key_hint(problem: &mut Diagnostic) {
     }
     let mut quoted = problem.message.split('`').skip(1).step_by(2);
     let (key, place) = (quoted.next().unwrap_or_default(), quoted.next().unwrap_or_default());
-    let is_same_key = |theirs| keys_equal_ignoring_case_and_separators(theirs, key);
+    let is_same_key = |theirs| keys_match_loosely(theirs, key);
     if let Some((_, here)) = hints_for_table(place).iter().find(|(theirs, _)| is_same_key(theirs)) {
         problem.help = Some(format!("instead of `{key}`, write {here}"));
     }

@@ -11,15 +11,15 @@ const MUTUALLY_EXCLUSIVE_TOML_KEYS: &[&[&str]] =
 /// then have the same scenario hash.
 pub(crate) fn expand_preset_shorthands(root: &mut Table) {
     if let Some(plane) = root.child_table_mut("cluster").and_then(|cluster| cluster.child_table_mut("control_plane")) {
-        expand_preset_name_to_table(plane, "load_balancer");
-        expand_preset_name_to_table(plane, "machine");
+        expand_preset(plane, "load_balancer");
+        expand_preset(plane, "machine");
     }
     for pool in root.tables_in_array_mut("node_pool") {
-        expand_preset_name_to_table(pool, "machine");
+        expand_preset(pool, "machine");
     }
     let apps = root.child_table_mut("app").into_iter().flat_map(|apps| &mut apps.entries);
     for app in apps.filter_map(|(_, app)| app.as_table_mut()) {
-        expand_preset_name_to_table(app, "load_balancer");
+        expand_preset(app, "load_balancer");
     }
 }
 
@@ -29,14 +29,14 @@ pub(crate) fn apply_override(change: &Override, root: &mut Table, problems: &Dia
     let expand = |table: &mut Table, key: &str| {
         let is_off = table.get(key).and_then(|value| value.as_str()) == Some("none");
         if matches!(key, "group" | "router" | "l2_announcement") && !is_off {
-            expand_preset_name_to_table(table, key);
+            expand_preset(table, key);
         }
     };
     change.apply_expanding_shorthands(root, MUTUALLY_EXCLUSIVE_TOML_KEYS, expand, problems);
     expand_preset_shorthands(root);
 }
 
-fn expand_preset_name_to_table(table: &mut Table, key: &str) {
+fn expand_preset(table: &mut Table, key: &str) {
     let Some(value) = table.get_mut(key).filter(|value| value.as_str().is_some()) else { return };
     let place = value.place;
     let entries = vec![(Key { name: "preset".to_owned(), place }, value.clone())];

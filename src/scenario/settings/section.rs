@@ -157,12 +157,11 @@ impl TableValues {
 
     /// Reads the table in `item`, or returns the defaults if `item` is absent or not a table.
     pub(crate) fn read_or_defaults(section: &'static TomlTableDefinition, item: &Item<'_>) -> TableValues {
-        item.table()
-            .map_or_else(|| Self::defaults(section), |reader| Self::read_rejecting_unknown_keys(section, reader))
+        item.table().map_or_else(|| Self::defaults(section), |reader| Self::read_strict(section, reader))
     }
 
     /// Reads a table that has only the settings of `section`, and reports any other key.
-    pub(crate) fn read_rejecting_unknown_keys(section: &'static TomlTableDefinition, mut reader: Reader<'_>) -> Self {
+    pub(crate) fn read_strict(section: &'static TomlTableDefinition, mut reader: Reader<'_>) -> Self {
         let fields = Self::read(section, &mut reader);
         reader.finish();
         fields
@@ -170,7 +169,7 @@ impl TableValues {
 
     pub(crate) fn defaults(section: &'static TomlTableDefinition) -> TableValues {
         let (table, problems) = (Table::empty(InputLocation::Nowhere), Diagnostics::new());
-        TableValues::read_rejecting_unknown_keys(section, Reader::new(&table, &problems))
+        TableValues::read_strict(section, Reader::new(&table, &problems))
     }
 
     pub(crate) fn get<T: SettingType>(&self, handle: Handle<T>) -> T {
@@ -261,7 +260,7 @@ impl SettingPresetCatalog {
         let Some(mut reader) = item.table() else { return chosen(first, None, false) };
         let preset = reader.optional("preset");
         let section = if preset.is_given() { self.find_preset(&preset).unwrap_or(first) } else { first };
-        chosen(section, Some(TableValues::read_rejecting_unknown_keys(section, reader)), preset.is_given())
+        chosen(section, Some(TableValues::read_strict(section, reader)), preset.is_given())
     }
 
     fn find_preset(&self, item: &Item<'_>) -> Option<&'static TomlTableDefinition> {
@@ -284,7 +283,7 @@ impl SelectedPreset {
 }
 
 /// Returns the index of `name` in `known_names`, or reports an error that suggests the closest name.
-pub(crate) fn find_name_index_or_report<'n>(
+pub(crate) fn resolve_name<'n>(
     problems: &Diagnostics,
     item: &Item<'_>,
     name: &str,

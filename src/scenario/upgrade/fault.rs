@@ -24,7 +24,7 @@ pub(crate) struct Targets<'c> {
 
 impl Targets<'_> {
     /// Converts a node's own name, as given in a `nodes` list, to the form `POOL-N`, such as `workers-2`.
-    fn node_name_as_pool_and_number(self, name: &str) -> Option<String> {
+    fn numbered_node_name(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
             Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
@@ -36,7 +36,7 @@ impl Targets<'_> {
 pub(crate) struct ParsedFaults {
     pub(crate) specs: Vec<FaultSpec>,
     /// The faults that are injected once the upgrade reaches a percentage, as (index into `specs`, percentage). Adding
-    /// a [`Trigger`] variant would break the public API, so these use [`placeholder_upgrade_progress_trigger`].
+    /// a [`Trigger`] variant would break the public API, so these use [`percentage_trigger`].
     pub(crate) progress_triggers: Vec<(usize, Ratio)>,
 }
 
@@ -49,7 +49,7 @@ impl ParsedFaults {
 }
 
 /// A dummy trigger that never fires. It marks a fault that is injected when the runbook reaches its `fault` command.
-pub(crate) const RUNBOOK_FAULT_PLACEHOLDER_TRIGGER: Trigger =
+pub(crate) const RUNBOOK_TRIGGER: Trigger =
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Rebalancing, offset: Span::ZERO };
 
 #[derive(Clone, Copy)]
@@ -66,13 +66,13 @@ impl From<Trigger> for FaultTiming {
 
 /// Builds the dummy trigger that marks a fault as due `offset` after the upgrade reaches some percentage. `Trigger` has
 /// no variant for that, so this uses a cluster-wide upgrade phase that never occurs.
-const fn placeholder_upgrade_progress_trigger(offset: Span) -> Trigger {
+const fn percentage_trigger(offset: Span) -> Trigger {
     Trigger::Phase { unit: UpgradeUnitRef::Cluster, phase: StepPhase::Transition, offset }
 }
 
 /// Whether `trigger` is the dummy value that marks a fault as injected once the upgrade reaches some percentage.
-pub(crate) fn is_upgrade_percentage_trigger(trigger: Trigger) -> bool {
-    matches!(trigger, Trigger::Phase { offset, .. } if trigger == placeholder_upgrade_progress_trigger(offset))
+pub(crate) fn is_percentage_trigger(trigger: Trigger) -> bool {
+    matches!(trigger, Trigger::Phase { offset, .. } if trigger == percentage_trigger(offset))
 }
 
 pub(crate) fn read_faults(ctx: &mut ReadContext<'_>, item: &Item<'_>, cluster: Targets<'_>) -> ParsedFaults {
@@ -92,7 +92,7 @@ pub(crate) fn read_fault(
     cluster: Targets<'_>,
 ) -> Option<(Vec<FaultSpec>, Option<Ratio>)> {
     let kind_item = reader.required("kind");
-    let Some(kind) = kind_item.string().and_then(|name| find_fault_kind_or_report(ctx, &kind_item, name)) else {
+    let Some(kind) = kind_item.string().and_then(|name| resolve_fault_kind(ctx, &kind_item, name)) else {
         reader.abandon();
         return None;
     };
@@ -112,7 +112,7 @@ pub(crate) fn read_fault(
     Some((targets?.into_iter().map(one).collect_vec(), share))
 }
 
-fn find_fault_kind_or_report(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
+fn resolve_fault_kind(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str) -> Option<&'static FaultEntry> {
     let found = ctx.custom_catalog.find_fault(name);
     if let Err(unknown) = &found {
         let help =
@@ -138,7 +138,7 @@ fn read_fault_targets(
         return Some(FaultTarget::all(kind.aim, cluster.spec));
     }
     let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
-    let by_node_name = || cluster.node_name_as_pool_and_number(label).map(|label| resolve(&label));
+    let by_node_name = || cluster.numbered_node_name(label).map(|label| resolve(&label));
     match resolve(label).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
@@ -152,17 +152,13 @@ fn read_fault_targets(
 fn read_fault_timing(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, cluster: Targets<'_>) -> Option<FaultTiming> {
     let every = reader.optional("every");
     match every.is_given() {
-        false => read_one_time_fault_trigger(ctx, reader, cluster),
-        true => read_recurring_fault_trigger(ctx, reader, &every).map(FaultTiming::from),
+        false => read_one_time_trigger(ctx, reader, cluster),
+        true => read_recurring_trigger(ctx, reader, &every).map(FaultTiming::from),
     }
 }
 
 /// Reads a recurring fault's mean time between failures, such as `every = "30d"`.
-fn read_recurring_fault_trigger(
-    ctx: &mut ReadContext<'_>,
-    reader: &mut Reader<'_>,
-    every: &Item<'_>,
-) -> Option<Trigger> {
+fn read_recurring_trigger(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
             let message = "a recurring fault (`every`) cannot also set `at` or `offset`";
@@ -176,7 +172,7 @@ fn read_recurring_fault_trigger(
 }
 
 /// Reads `at = "5m"`, `at = "50%"` or `at = "master-2:transition"`, each with an optional `offset`.
-fn read_one_time_fault_trigger(
+fn read_one_time_trigger(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
     cluster: Targets<'_>,
@@ -189,16 +185,15 @@ fn read_one_time_fault_trigger(
     let offset = offset.unwrap_or(Span::ZERO);
     let text = at.is_string().then(|| at.string()).flatten();
     let trigger = match text {
-        Some(text) if text.trim_end().ends_with('%') => read_upgrade_progress_percentage(ctx, &at).map(|share| {
-            FaultTiming { trigger: placeholder_upgrade_progress_trigger(offset), upgrade_progress: Some(share) }
-        }),
+        Some(text) if text.trim_end().ends_with('%') => read_percentage(ctx, &at)
+            .map(|share| FaultTiming { trigger: percentage_trigger(offset), upgrade_progress: Some(share) }),
         // Parse `at` as an upgrade phase unless it starts like a number, so that a mistyped time gets an error about
         // times.
         Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {
                 let (node, phase) = text.split_once(':')?;
-                Some(resolve(&format!("{}:{phase}", cluster.node_name_as_pool_and_number(node)?)))
+                Some(resolve(&format!("{}:{phase}", cluster.numbered_node_name(node)?)))
             };
             match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger.into()),
@@ -217,7 +212,7 @@ fn read_one_time_fault_trigger(
 }
 
 /// Reads `at = "50%"`: a fraction of the worker nodes to upgrade, which must be above zero.
-fn read_upgrade_progress_percentage(ctx: &ReadContext<'_>, at_item: &Item<'_>) -> Option<Ratio> {
+fn read_percentage(ctx: &ReadContext<'_>, at_item: &Item<'_>) -> Option<Ratio> {
     let share = at_item.ratio()?;
     if share == Ratio::ZERO {
         let problem =

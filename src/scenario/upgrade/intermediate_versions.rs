@@ -54,7 +54,7 @@ impl IntermediateVersions {
     /// On a self-hosted control plane, a runbook may cross several minor versions without listing them in
     /// `strategy.hops`. On a managed one, `hops` is an error, because the provider upgrades the control plane only
     /// once, before the runbook starts.
-    pub(in crate::scenario) fn apply_runbook_version_path_rules(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
+    pub(in crate::scenario) fn adapt_to_runbook(&mut self, ctx: &ReadContext<'_>, is_managed: bool) {
         match (self.place, is_managed) {
             (None, false) => self.path = UpgradePath::EachMinor,
             (Some(place), true) => {

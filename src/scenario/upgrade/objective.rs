@@ -13,7 +13,7 @@ use crate::config::{Diagnostic, Item, SettingKind, code, settings};
 use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional};
-use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, find_name_index_or_report};
+use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, resolve_name};
 
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ fn law_schema() -> Json {
 }
 
 fn faults_schema() -> Json {
-    let counts = json!({ "pattern": format!("^[1-{MAX_FAULT_COUNT_IN_PASS_CRITERIA}]$") });
+    let counts = json!({ "pattern": format!("^[1-{MAX_OBJECTIVE_FAULTS}]$") });
     json!({ "type": "object", "propertyNames": counts, "additionalProperties": PASS_CRITERIA_TABLE.schema() })
 }
 
@@ -172,7 +172,7 @@ pub(crate) struct RiskBudget {
 
 /// If the upgrade runs only in recurring maintenance windows, the default limit on simulated time is extended to cover
 /// this many of them. Estimate: a week of daily windows.
-const MAINTENANCE_WINDOWS_TO_SIMULATE: u64 = 7;
+const SIMULATED_WINDOWS: u64 = 7;
 
 pub(crate) static SIMULATION_LIMITS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "limits",
@@ -241,12 +241,12 @@ impl LostShares {
 }
 
 /// The largest number of faults `N` for which `[objective.faults.N]` can set pass criteria.
-pub(crate) const MAX_FAULT_COUNT_IN_PASS_CRITERIA: u32 = 9;
+pub(crate) const MAX_OBJECTIVE_FAULTS: u32 = 9;
 
 /// Reads the upgrade's pass criteria: `[objective]`, and any `[objective.faults.N]` for runs with N faults.
 pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
     let Some(mut reader) = item.table() else {
-        let without_faults = build_fault_free_pass_criteria(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
+        let without_faults = build_base_objective(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
         let (by_fault_count, max_duration, max_lost_share, risk_budget) = Default::default();
         return PassCriteriaByFaultCount { without_faults, by_fault_count, max_duration, max_lost_share, risk_budget };
     };
@@ -256,7 +256,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     let risk = TableValues::read(&RISK_BUDGET_TABLE, &mut reader);
     let by_number = reader.get(FAULTS);
     reader.finish();
-    let plain = build_fault_free_pass_criteria(ctx, &fields, named);
+    let plain = build_base_objective(ctx, &fields, named);
     let max_duration = read_max_duration(ctx, &duration, &plain);
     let risk_budget = RiskBudget { max_chance: risk.optional(MAX_CHANCE), mtbf: risk.optional(MTBF) };
     if risk_budget.max_chance.is_some() || risk_budget.mtbf.is_some() {
@@ -264,13 +264,13 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
     }
     let (mut faults, mut shares) = (Vec::new(), BTreeMap::from([(0, fields.percentage(MAX_LOST.key))]));
     for (key, item) in by_number.entries() {
-        let number = key.name.parse().ok().filter(|number| (1..=MAX_FAULT_COUNT_IN_PASS_CRITERIA).contains(number));
+        let number = key.name.parse().ok().filter(|number| (1..=MAX_OBJECTIVE_FAULTS).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
             let message = format!(
                 "invalid entry `{}` in `objective.faults`: each entry must be a table named after a number of faults",
                 key.name
             );
-            let help = format!("use a number from 1 to {MAX_FAULT_COUNT_IN_PASS_CRITERIA}, as in [objective.faults.1]");
+            let help = format!("use a number from 1 to {MAX_OBJECTIVE_FAULTS}, as in [objective.faults.1]");
             ctx.problems.report(Diagnostic::error(code::VALUE, message, key.place).help(help));
             continue;
         };
@@ -278,7 +278,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         let named = read_invariant_names(ctx, &reader.get(LAWS));
         reader.finish();
         shares.insert(number, fields.percentage(MAX_LOST.key));
-        faults.push((number, build_pass_criteria_for_fault_count(ctx, number, &fields, named, &plain)));
+        faults.push((number, build_fault_objective(ctx, number, &fields, named, &plain)));
     }
     faults.dyn_sort_by_key(|(number, _)| *number);
     let max_lost_share = LostShares(shares);
@@ -309,7 +309,7 @@ pub fn default_with_faults(plain: &Objective) -> Objective {
 }
 
 /// Builds the objective of `[objective.faults.N]`. Omitted keys get defaults.
-fn build_pass_criteria_for_fault_count(
+fn build_fault_objective(
     ctx: &mut ReadContext<'_>,
     fault_count: u32,
     fields: &TableValues,
@@ -336,10 +336,9 @@ fn build_pass_criteria_for_fault_count(
     // default would count as explicit when parsed again, and replace the limit derived from a run with no upgrade.
     let lines = entries_with_share(&objective, fields.percentage(MAX_LOST.key))
         .filter(|(key, _)| *key != EXPOSED_KEY || given(MAX_EXPOSED.key));
-    let lines =
-        lines.map(|(key, value)| format!("{key} = {value}{}", toml_comment_if_defaulted(given(key)))).collect_vec();
+    let lines = lines.map(|(key, value)| format!("{key} = {value}{}", default_comment(given(key)))).collect_vec();
     ctx.resolved_toml.write_table(&format!("[objective.faults.{fault_count}]"), &lines);
-    write_invariant_names_to_toml(ctx, &objective, invariants.is_some());
+    write_invariants(ctx, &objective, invariants.is_some());
     objective
 }
 
@@ -394,7 +393,7 @@ fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&
 }
 
 /// Builds the objective for runs without faults, and writes it to the resolved scenario.
-fn build_fault_free_pass_criteria(
+fn build_base_objective(
     ctx: &mut ReadContext<'_>,
     fields: &TableValues,
     invariant_names: Option<Vec<&'static str>>,
@@ -408,18 +407,18 @@ fn build_fault_free_pass_criteria(
         Some(_) | None => line,
     });
     ctx.resolved_toml.write_table("[objective]", &lines.collect_vec());
-    write_invariant_names_to_toml(ctx, &objective, laws_given);
+    write_invariants(ctx, &objective, laws_given);
     objective
 }
 
-fn write_invariant_names_to_toml(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
+fn write_invariants(ctx: &mut ReadContext<'_>, objective: &Objective, is_set_in_scenario: bool) {
     let names = objective.laws.iter().map(|law| printed_string(law)).collect_vec();
-    let comment = toml_comment_if_defaulted(is_set_in_scenario);
+    let comment = default_comment(is_set_in_scenario);
     ctx.resolved_toml.write_line(&format!("laws = [{}]{comment}", names.join(", ")));
 }
 
 /// The `# default:` comment for a key of `[objective]`. Empty if the scenario sets the key.
-fn toml_comment_if_defaulted(is_set_in_scenario: bool) -> String {
+fn default_comment(is_set_in_scenario: bool) -> String {
     if is_set_in_scenario { String::new() } else { format!("  # default: {ZERO_DOWNTIME_DEFAULT_CITATION}") }
 }
 
@@ -427,7 +426,7 @@ fn toml_comment_if_defaulted(is_set_in_scenario: bool) -> String {
 fn read_invariant_names(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
     item.value()?;
     let known = laws::CATALOG.iter().map(laws::BuiltinInvariant::name);
-    let find = |law: &Item<'_>| find_name_index_or_report(ctx.problems, law, law.string()?, "invariant", known.clone());
+    let find = |law: &Item<'_>| resolve_name(ctx.problems, law, law.string()?, "invariant", known.clone());
     Some(item.items().iter().filter_map(find).map(|index| laws::CATALOG[index].name()).collect_vec())
 }
 
@@ -441,7 +440,7 @@ pub(crate) fn read_limits_table(
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
     let (mut horizon, mut lines) = (fields.get(HORIZON), fields.to_toml_lines());
     let window = strategy.actor().maintenance_window().filter(|window| window.lasts < window.every);
-    let windows = window.map(|window| window.opens + window.every * MAINTENANCE_WINDOWS_TO_SIMULATE);
+    let windows = window.map(|window| window.opens + window.every * SIMULATED_WINDOWS);
     let allowed = max_duration.map(|most| most + fields.get(TAIL) + Span::secs(1));
     let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
     if fields.location_if_set(HORIZON.key).is_none() && needed > horizon {

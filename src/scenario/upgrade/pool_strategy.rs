@@ -52,7 +52,7 @@ pub(crate) fn read_pool_strategy(
         return None;
     };
     let keys = tool.pool_keys;
-    let values = SettingValues::read_given_keys_and_default_the_rest(tool.strategy.entry, keys, &mut reader);
+    let values = SettingValues::read_subset(tool.strategy.entry, keys, &mut reader);
     reader.finish();
     if !is_upgraded {
         let message = format!("`{}` has no effect: the node pool has `upgrade = false`", item.path());
@@ -83,7 +83,7 @@ fn select_pool_upgrade_tool(ctx: &ReadContext<'_>, table: &Item<'_>, name: &Item
     let Some(cluster) = pool_tools().into_iter().find(|tool| std::ptr::eq(tool.strategy, strategy)) else {
         let message =
             format!("strategy `{}` cannot upgrade one node pool differently from the others", strategy.entry.name);
-        let tools = backticked_upgrade_tool_names(pool_tools().into_iter());
+        let tools = format_tool_names(pool_tools().into_iter());
         let help = format!("remove `{}`, or use one of these strategies: {tools}", table.path());
         ctx.problems.report(Diagnostic::error(code::VALUE, message, table.place()).help(help));
         return None;
@@ -97,7 +97,7 @@ fn select_pool_upgrade_tool(ctx: &ReadContext<'_>, table: &Item<'_>, name: &Item
         return Some(tool);
     }
     let cluster_tool = cluster.name();
-    let choices = format!("with `{cluster_tool}`, a node pool can use {}", backticked_upgrade_tool_names(accepted()));
+    let choices = format!("with `{cluster_tool}`, a node pool can use {}", format_tool_names(accepted()));
     let problem = if ctx.custom_catalog.find_strategy(given).is_ok() {
         let message =
             format!("a node pool upgraded by `{given}` cannot be simulated in a cluster upgraded by `{cluster_tool}`");
@@ -111,7 +111,7 @@ fn select_pool_upgrade_tool(ctx: &ReadContext<'_>, table: &Item<'_>, name: &Item
     None
 }
 
-fn backticked_upgrade_tool_names<'t>(tools: impl Iterator<Item = &'t Descriptor>) -> String {
+fn format_tool_names<'t>(tools: impl Iterator<Item = &'t Descriptor>) -> String {
     tools.map(|tool| format!("`{}`", tool.name())).collect_vec().join(", ")
 }
 
@@ -140,12 +140,10 @@ impl PoolStrategies {
 
 /// Adapts each node pool's `strategy` table when the cluster's strategy changes from `old` to `new`. A pool keeps its
 /// own upgrade tool if that works with `new`. Otherwise it loses, with a warning, the settings that `new` lacks.
-pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
+pub(crate) fn adapt_pools(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
     for pool in root.tables_in_array_mut("node_pool").filter(|_| old != Some(new)) {
         pool.entries.retain_mut(|(key, value)| match &mut value.kind {
-            ValueKind::Table(table) if key.name == "strategy" => {
-                drop_pool_keys_new_strategy_lacks(table, old, new, problems)
-            }
+            ValueKind::Table(table) if key.name == "strategy" => drop_unsupported_keys(table, old, new, problems),
             _ => true,
         });
     }
@@ -153,7 +151,7 @@ pub(crate) fn adapt_pools_to_new_strategy(root: &mut Table, old: Option<&str>, n
 
 /// Drops the keys of a pool's `strategy` table that do not work with `new_strategy`. Returns whether the table still
 /// has any keys.
-fn drop_pool_keys_new_strategy_lacks(
+fn drop_unsupported_keys(
     table: &mut Table,
     old_strategy: Option<&str>,
     new_strategy: &str,
@@ -195,7 +193,7 @@ pub(crate) fn pool_strategy_json_schema() -> Json {
                 continue;
             }
             let tools = pool_tools().into_iter().filter(|tool| tool.pool_keys.contains(&key.as_str()));
-            let tools = backticked_upgrade_tool_names(tools);
+            let tools = format_tool_names(tools);
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
                 let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);

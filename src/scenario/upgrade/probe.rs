@@ -20,11 +20,11 @@ pub(crate) static SYNTHETIC_PROBE_TABLE: TomlTableDefinition = TomlTableDefiniti
     "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
      simulation events and control-plane load.",
     SYNTHETIC_PROBE_SETTINGS,
-    &[SYNTHETIC_PROBE_DEFAULTS_CITATION],
+    &[PROBE_DEFAULTS_CITATION],
 ))
 .with_optional_keys(&[&IN_FLIGHT_MAX.setting, &UNTIL.setting])
 .with_keys(&[PROBE_KEYS]);
-const SYNTHETIC_PROBE_DEFAULTS_CITATION: &str =
+const PROBE_DEFAULTS_CITATION: &str =
     "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 keys! { static PROBE_KEYS = [
     NAME = required("name", Shape::Label),
@@ -40,20 +40,20 @@ settings! { static SYNTHETIC_PROBE_SETTINGS = [
         "interval",
         "\"50ms\"",
         "How long the synthetic probe sleeps between requests.",
-        SYNTHETIC_PROBE_DEFAULTS_CITATION,
+        PROBE_DEFAULTS_CITATION,
     ),
     OVERHEAD: Dist = dist_setting(
         "overhead",
         "\"0s\"",
         "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
          loop.",
-        SYNTHETIC_PROBE_DEFAULTS_CITATION,
+        PROBE_DEFAULTS_CITATION,
     ),
     REACTION: Dist = dist_setting(
         "reaction",
         "\"0s\"",
         "Delay between a response's arrival and the moment the synthetic probe records it.",
-        SYNTHETIC_PROBE_DEFAULTS_CITATION,
+        PROBE_DEFAULTS_CITATION,
     ),
     TIMEOUT: Span = interval_setting(
         "timeout",
@@ -65,7 +65,7 @@ settings! { static SYNTHETIC_PROBE_SETTINGS = [
         "from",
         "\"0s\"",
         "Time at which the synthetic probe starts, from the start of the run.",
-        SYNTHETIC_PROBE_DEFAULTS_CITATION,
+        PROBE_DEFAULTS_CITATION,
     ),
 ]}
 const IN_FLIGHT_MAX: Optional<u32> = count_setting(
@@ -74,14 +74,14 @@ const IN_FLIGHT_MAX: Optional<u32> = count_setting(
     1..=1_000_000,
     "100",
     "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
-    SYNTHETIC_PROBE_DEFAULTS_CITATION,
+    PROBE_DEFAULTS_CITATION,
 )
 .disabled_by_default("none");
 const UNTIL: Optional<Span> = duration_setting(
     "until",
     "\"1h\"",
     "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
-    SYNTHETIC_PROBE_DEFAULTS_CITATION,
+    PROBE_DEFAULTS_CITATION,
 )
 .disabled_by_default("end");
 
@@ -111,7 +111,7 @@ fn read_synthetic_probe(
 ) -> Option<ControlPlaneProbeSpec> {
     let (name_item, kind_item) = (reader.get(NAME), reader.get(KIND));
     let target_item = reader.get(TARGET);
-    let fields = TableValues::read_rejecting_unknown_keys(&SYNTHETIC_PROBE_TABLE, reader);
+    let fields = TableValues::read_strict(&SYNTHETIC_PROBE_TABLE, reader);
     let name = name_item.name()?.to_owned();
     if earlier_probes.iter().any(|probe| probe.name == name) {
         let message = format!("duplicate synthetic probe name `{name}`");

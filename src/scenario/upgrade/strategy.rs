@@ -9,7 +9,7 @@ use crate::config::{
 };
 use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
-use crate::scenario::infrastructure::keep_provider_implied_by_old_strategy;
+use crate::scenario::infrastructure::keep_implied_provider;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
 use crate::strategy::descriptor::Descriptor;
@@ -62,11 +62,11 @@ impl SelectedStrategy {
     /// Builds the simulated upgrade tool in its initial state. The result ignores the scenario's `[node_pool.strategy]`
     /// tables and `cluster.control_plane.managed`.
     pub fn actor(&self) -> Box<dyn Actor> {
-        self.repeat_for_each_version(self.build_tool_for_one_version_upgrade())
+        self.repeat_for_each_version(self.single_hop_actor())
     }
 
     /// Builds the tool that upgrades the cluster by one version.
-    pub(crate) fn build_tool_for_one_version_upgrade(&self) -> Box<dyn Actor> {
+    pub(crate) fn single_hop_actor(&self) -> Box<dyn Actor> {
         match &self.plan {
             Some(plan) => Box::new(PlanExecutor::new(plan.clone())),
             None => (self.entry.build)(&self.values),
@@ -90,7 +90,7 @@ pub(crate) fn read_strategy_table(
     let Some(mut reader) = item.table() else { return first() };
     let name_item = reader.required("name");
     let name = name_item.string();
-    let Some(entry) = name.and_then(|name| find_strategy_or_report(ctx, name_item.place(), name)) else {
+    let Some(entry) = name.and_then(|name| resolve_strategy(ctx, name_item.place(), name)) else {
         // Without a known strategy, the other keys of `[strategy]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return first();
@@ -116,7 +116,7 @@ pub(crate) fn read_strategy_table(
 
 const UPGRADE_PLAN_STAGES_KEY: &str = "stage";
 
-pub(crate) fn find_strategy_or_report(
+pub(crate) fn resolve_strategy(
     ctx: &ReadContext<'_>,
     place: InputLocation,
     name: &str,
@@ -143,13 +143,13 @@ pub(crate) fn replace_scenario_strategy(
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
     let old = crate::scenario::cloud::strategy_name(root).map(str::to_owned);
     if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
-        keep_provider_implied_by_old_strategy(root, old, custom_catalog);
+        keep_implied_provider(root, old, custom_catalog);
     }
-    super::pool_strategy::adapt_pools_to_new_strategy(root, old.as_deref(), name, problems);
+    super::pool_strategy::adapt_pools(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(table)) = (custom_catalog.find_strategy(name), root.child_table_mut("strategy")) {
         let all = custom_catalog.all_strategies().map(|strategy| strategy.entry).collect_vec();
         table.entries.retain(|(key, _)| {
-            let ignored = is_setting_of_other_strategy_only(&key.name, entry.entry, &all);
+            let ignored = is_foreign_setting(&key.name, entry.entry, &all);
             if ignored {
                 let message = format!("`strategy.{}` is ignored: strategy `{name}` has no such setting", key.name);
                 problems.report(Diagnostic::warning(code::UNKNOWN_KEY, message, key.place));
@@ -157,7 +157,7 @@ pub(crate) fn replace_scenario_strategy(
             !ignored
         });
         if old.as_deref() != Some(name) {
-            drop_values_invalid_for_new_strategy(table, entry.entry, problems);
+            drop_invalid_values(table, entry.entry, problems);
         }
     }
     change.apply(root, &[], problems);
@@ -166,11 +166,7 @@ pub(crate) fn replace_scenario_strategy(
 /// When switching strategies, removes from `[strategy]` the values that `new_strategy` would reject, with a warning.
 /// Values from a different input than `strategy.name`, such as a `--set` argument, are kept: the user meant them for
 /// the new strategy.
-fn drop_values_invalid_for_new_strategy(
-    table: &mut Table,
-    new_strategy: &'static CatalogEntry,
-    problems: &Diagnostics,
-) {
+fn drop_invalid_values(table: &mut Table, new_strategy: &'static CatalogEntry, problems: &Diagnostics) {
     let source = |place: InputLocation| if let InputLocation::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));
     let unreported = Diagnostics::new();
@@ -188,7 +184,7 @@ fn drop_values_invalid_for_new_strategy(
 }
 
 /// Whether `key` is a setting of some upgrade strategy, but not of `strategy`. False for an unknown key.
-fn is_setting_of_other_strategy_only(key: &str, strategy: &CatalogEntry, all_strategies: &[&CatalogEntry]) -> bool {
+fn is_foreign_setting(key: &str, strategy: &CatalogEntry, all_strategies: &[&CatalogEntry]) -> bool {
     let has = |entry: &CatalogEntry| entry.settings.iter().any(|setting| setting.key == key);
     let foreign = all_strategies.iter().any(|entry| has(entry)) || key == UPGRADE_PLAN_STAGES_KEY;
     let is_stages_of_plan = key == UPGRADE_PLAN_STAGES_KEY && strategy.name == own_plan::PLAN.entry.name;
@@ -210,12 +206,12 @@ mod tests {
     #[test]
     fn only_settings_of_other_strategies_are_ignored() {
         let all = [&TEST_STRATEGY_WITH_SURGE, &TEST_STRATEGY_WITHOUT_SURGE];
-        assert!(is_setting_of_other_strategy_only("surge", &TEST_STRATEGY_WITHOUT_SURGE, &all));
-        assert!(!is_setting_of_other_strategy_only("surge", &TEST_STRATEGY_WITH_SURGE, &all));
+        assert!(is_foreign_setting("surge", &TEST_STRATEGY_WITHOUT_SURGE, &all));
+        assert!(!is_foreign_setting("surge", &TEST_STRATEGY_WITH_SURGE, &all));
         assert!(
-            !is_setting_of_other_strategy_only("surgee", &TEST_STRATEGY_WITHOUT_SURGE, &all),
+            !is_foreign_setting("surgee", &TEST_STRATEGY_WITHOUT_SURGE, &all),
             "a misspelled key is not another strategy's setting"
         );
-        assert!(!is_setting_of_other_strategy_only("name", &TEST_STRATEGY_WITHOUT_SURGE, &all));
+        assert!(!is_foreign_setting("name", &TEST_STRATEGY_WITHOUT_SURGE, &all));
     }
 }

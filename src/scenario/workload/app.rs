@@ -1,6 +1,6 @@
 //! `[app.NAME]`: Deployments, StatefulSets and DaemonSets, and their Services.
 
-use super::app_records::{self as keys, OFF_UNLESS_IN_MANIFESTS_CITATION, WORKLOAD_TABLE};
+use super::app_records::{self as keys, OPT_IN_CITATION, WORKLOAD_TABLE};
 use super::network::KUBE_PROXY_REPLACING_CNI;
 use super::parsed::{ParsedAnnouncement, ParsedPdb, ParsedWorkload};
 use super::rollout_records::{
@@ -17,7 +17,7 @@ use crate::scenario::context::ReadContext;
 use crate::scenario::platform::layout::ParsedPodPlacement;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::key::{NONE, Nested, TableKey, is_off};
-use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, resolve_name};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{
     AppExtension, AppSpec, ContainerRole, ControlPlaneSpec, ExternalPolicy, HpaSpec, NewImage, OnDown, PodController,
@@ -26,7 +26,7 @@ use crate::world::spec::{
 };
 
 /// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
-const SYSTEM_CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
+const CLUSTER_CRITICAL_PRIORITY: u32 = 2_000_000_000;
 
 pub(crate) fn read_workloads<'a>(
     ctx: &mut ReadContext<'_>,
@@ -45,11 +45,11 @@ pub(crate) fn read_workloads<'a>(
             apps.push(read_workload_table(ctx, key, reader, pools, control_plane));
         }
     }
-    resolve_hpa_metrics_servers(ctx, &mut apps);
+    resolve_metrics_servers(ctx, &mut apps);
     apps
 }
 
-fn resolve_hpa_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedWorkload<'_>]) {
+fn resolve_metrics_servers(ctx: &ReadContext<'_>, apps: &mut [ParsedWorkload<'_>]) {
     let names = apps.iter().map(|app| app.spec.name.clone()).collect_vec();
     for app in apps {
         let Some((name, place)) = &app.hpa_metrics_provider else { continue };
@@ -109,7 +109,7 @@ fn read_workload_table<'a>(
     ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
     let object = super::objects::read_kubernetes_object_ref(ctx, &mut reader);
-    let limit = super::workload_limit::read_request_loss_risk_time_limit(ctx, &mut reader);
+    let limit = super::workload_limit::read_risk_limit(ctx, &mut reader);
     let mut ext = AppExtension::PLAIN;
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
     let probed = containers::read_application(ctx, &mut reader, &mut ext);
@@ -143,7 +143,7 @@ fn read_workload_table<'a>(
     spec.hpa = hpa;
     [spec.readiness, spec.liveness, spec.startup] = probes;
     spec.uses_apis = uses_apis;
-    let object = object.unwrap_or_else(|| crate::scenario::ObjectName::from_workload_kind_and_name(&spec));
+    let object = object.unwrap_or_else(|| crate::scenario::ObjectName::default_for(&spec));
     ParsedWorkload {
         spec,
         ext,
@@ -172,9 +172,7 @@ fn read_eligible_pools(
     let Some(names) = fields.stated(keys::POOL) else { return Vec::new() };
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let known = pools.iter().map(|pool| pool.spec.name.as_str());
-    let find = |(name, item): (&String, &Item<'_>)| {
-        find_name_index_or_report(ctx.problems, item, name, "node pool", known.clone())
-    };
+    let find = |(name, item): (&String, &Item<'_>)| resolve_name(ctx.problems, item, name, "node pool", known.clone());
     let mut found = names.iter().zip(&items).filter_map(find).map(PoolId::from_index).collect_vec();
     found.dyn_sort();
     found
@@ -187,10 +185,10 @@ fn read_inline_table(
     key: TableKey<Nested>,
     defaults: Option<&str>,
 ) -> Option<TableValues> {
-    if write_none_to_toml_if_disabled(ctx, key.name, item) {
+    if read_disabled(ctx, key.name, item) {
         return None;
     }
-    let fields = TableValues::read_rejecting_unknown_keys(key.of, item.table_or(NONE)?);
+    let fields = TableValues::read_strict(key.of, item.table_or(NONE)?);
     if let Some(source) = defaults {
         ctx.resolved_toml.write_line(&format!("# {}: omitted keys use the defaults of {source}", item.path()));
     }
@@ -212,18 +210,17 @@ fn read_container_probe(ctx: &mut ReadContext<'_>, key: TableKey<Nested>, item: 
 }
 
 /// Returns whether the workload's `key` is absent or `"none"`. If so, writes `key = "none"` to the resolved scenario.
-fn write_none_to_toml_if_disabled(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
+fn read_disabled(ctx: &mut ReadContext<'_>, key: &str, item: &Item<'_>) -> bool {
     if !is_off(item) {
         return false;
     }
-    let comment =
-        if item.is_given() { String::new() } else { format!("  # default: {OFF_UNLESS_IN_MANIFESTS_CITATION}") };
+    let comment = if item.is_given() { String::new() } else { format!("  # default: {OPT_IN_CITATION}") };
     ctx.resolved_toml.write_line(&format!("{key} = \"{NONE}\"{comment}"));
     true
 }
 
 fn read_pdb(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<ParsedPdb> {
-    if write_none_to_toml_if_disabled(ctx, keys::PDB.name, item) {
+    if read_disabled(ctx, keys::PDB.name, item) {
         return None;
     }
     let mut reader = item.table_or(NONE)?;
@@ -267,7 +264,7 @@ fn read_load_balancer(
     }
     let default = ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item)));
     let chosen = ctx.read_preset(header, item, keys::LOAD_BALANCER, default);
-    ctx.record_cloud_provider_default_if_used("load balancers for Services", &chosen);
+    ctx.record_cloud_default("load balancers for Services", &chosen);
     let spec = build_load_balancer_spec(&chosen.fields.values);
     if let Some(place) = chosen.fields.location_if_set(balancer::READINESS_GATE.key)
         && chosen.fields.get(balancer::READINESS_GATE) != spec.readiness_gate
@@ -460,7 +457,7 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         replicas: values.get(keys::REPLICAS),
         critical: values.get(keys::CRITICAL),
         priority: match values.get(keys::CRITICAL) {
-            true => (values.get(keys::PRIORITY)).max(SYSTEM_CLUSTER_CRITICAL_PRIORITY),
+            true => (values.get(keys::PRIORITY)).max(CLUSTER_CRITICAL_PRIORITY),
             false => values.get(keys::PRIORITY),
         },
         pool: None,

@@ -2,7 +2,7 @@
 
 use super::containers::{APPLICATION_TABLE, CONTAINER_TABLE};
 use super::network_records::{L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE, SERVICE_OPTIONS_TABLE};
-use super::operators::{APP_DATA_REPLICATION_TOML_TABLE, WORKLOAD_OPERATOR_TOML_TABLE};
+use super::operators::{REPLICATION_TOML_TABLE, WORKLOAD_OPERATOR_TOML_TABLE};
 use super::pdb::PDB_TABLE;
 use super::rollout_records::rollout_schema;
 use super::router_records::INGRESS_CONTROLLER_PRESETS;
@@ -10,8 +10,8 @@ use super::service_balancer_records::SERVICE_LOAD_BALANCER_PRESETS;
 use super::traffic_records::CLIENT_GROUP_TABLE;
 use crate::base::{Rate, Ratio, Span};
 use crate::config::constructors::{
-    UNITLESS_POD_REQUEST_WARN_BELOW, bool_setting, count_setting, define_table, dist_setting, duration_setting,
-    estimate, interval_setting, resource_setting, setting,
+    MIN_UNITLESS_REQUEST, bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate,
+    interval_setting, resource_setting, setting,
 };
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{Resource, SettingKind, settings};
@@ -68,7 +68,7 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
     ROUTER: Presets = preset_or_none("router", &INGRESS_CONTROLLER_PRESETS),
     FLAW: Nested = table("flaw", &BAD_APP_VERSION_TABLE),
     LOAD_BALANCER: Presets = preset("load_balancer", &SERVICE_LOAD_BALANCER_PRESETS),
-    REPLICATION: Nested = table("replication", &APP_DATA_REPLICATION_TOML_TABLE),
+    REPLICATION: Nested = table("replication", &REPLICATION_TOML_TABLE),
     OPERATOR: Nested = table("operator", &WORKLOAD_OPERATOR_TOML_TABLE),
     CONTAINER = optional("container", Shape::Map(&const { Shape::Table(&CONTAINER_TABLE) })),
     SIDECAR: Nested = table("sidecar", &SIDECAR_TABLE),
@@ -134,7 +134,7 @@ settings! { pub(crate) static WORKLOAD_SETTINGS = [
     CPU: u32 = resource_setting(
         "cpu",
         Resource::Cpu,
-        UNITLESS_POD_REQUEST_WARN_BELOW,
+        MIN_UNITLESS_REQUEST,
         0..=1_000_000,
         "100",
         "CPU request of each pod (resources.requests.cpu).",
@@ -143,7 +143,7 @@ settings! { pub(crate) static WORKLOAD_SETTINGS = [
     MEMORY: u32 = resource_setting(
         "memory",
         Resource::Memory,
-        UNITLESS_POD_REQUEST_WARN_BELOW,
+        MIN_UNITLESS_REQUEST,
         0..=100_000_000,
         "200",
         "Memory request of each pod (resources.requests.memory).",
@@ -360,8 +360,7 @@ settings! { pub(crate) static CONTAINER_PROBE_SETTINGS = [
         CORE_V1_API_DEFAULTS_CITATION,
     ),
 ]}
-pub(crate) const OFF_UNLESS_IN_MANIFESTS_CITATION: &str =
-    "kubernetes: a workload has this feature only if its manifests define it";
+pub(crate) const OPT_IN_CITATION: &str = "kubernetes: a workload has this feature only if its manifests define it";
 
 pub(crate) static VOLUME_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "volume",

@@ -11,7 +11,7 @@ use crate::base::Id;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{NONE, Nested, TableKey, is_off};
-use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, resolve_name};
 use crate::world::ids::{AppId, GroupId};
 use crate::world::spec::{
     AppExtension, ClientDnsUsage, ClientGroupSpec, ClientPlacement, Connections, DnsCacheRefresh, DnsCacheSettings,
@@ -128,7 +128,7 @@ fn read_table_unless_none(ctx: &mut ReadContext<'_>, key: TableKey<Nested>, item
     if is_off(item) {
         return None;
     }
-    let fields = TableValues::read_rejecting_unknown_keys(key.of, item.table_or(NONE)?);
+    let fields = TableValues::read_strict(key.of, item.table_or(NONE)?);
     ctx.resolved_toml.write_table(&format!("[{}]", item.path()), &fields.to_toml_lines());
     Some(fields)
 }
@@ -147,7 +147,7 @@ pub(crate) fn build_network_spec(
             DNS_ADDON_NAME => network.dns_apps.push(id),
             KUBE_PROXY_REPLACING_CNI => {
                 network.has_ebpf_proxy = true;
-                check_only_one_kube_proxy_workload(app, apps, problems);
+                check_single_kube_proxy(app, apps, problems);
             }
             _ => {}
         }
@@ -156,11 +156,7 @@ pub(crate) fn build_network_spec(
     network
 }
 
-fn check_only_one_kube_proxy_workload(
-    plugin: &ParsedWorkload<'_>,
-    apps: &[ParsedWorkload<'_>],
-    problems: &Diagnostics,
-) {
+fn check_single_kube_proxy(plugin: &ParsedWorkload<'_>, apps: &[ParsedWorkload<'_>], problems: &Diagnostics) {
     if let Some(other) = apps.iter().find(|app| app.spec.is_kube_proxy && app.spec.name != plugin.spec.name) {
         let message =
             format!("`{}` replaces kube-proxy, but `{}` also implements Services", plugin.spec.name, other.spec.name);
@@ -191,7 +187,7 @@ fn resolve_l2_announcement(
         return None;
     }
     let names = apps.iter().map(|app| app.spec.name.as_str());
-    let speaker = item.string().and_then(|name| find_name_index_or_report(problems, item, name, "workload", names));
+    let speaker = item.string().and_then(|name| resolve_name(problems, item, name, "workload", names));
     if let Some(speaker) = speaker.map(|index| &apps[index].spec).filter(|speaker| !speaker.is_daemon()) {
         let message = format!("`{}`: workload `{}` is not a DaemonSet", item.path(), speaker.name);
         report(item.place(), message, "name the DaemonSet that announces addresses, such as MetalLB's speaker");

@@ -34,7 +34,7 @@ impl ObjectName {
     }
 
     /// The default object for a workload without an `object` key: its kind and name, without a namespace.
-    pub(crate) fn from_workload_kind_and_name(app: &AppSpec) -> ObjectName {
+    pub(crate) fn default_for(app: &AppSpec) -> ObjectName {
         let kind = match (app.keeper, app.kind) {
             (PodController::Nobody, _) => "Pod",
             (PodController::Job, _) => "Job",

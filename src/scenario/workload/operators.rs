@@ -8,7 +8,7 @@ use crate::config::printed::printed_key;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, SettingValues, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional, required};
-use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, resolve_name};
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
     self, AppLeadershipSpec, ClusterLayout, Connections, CustomResource, EVICTION_WEBHOOK_SCHEMA, EvictionHook,
@@ -17,7 +17,7 @@ use crate::world::spec::{
     VolumeReplicaDrainPolicy, operator_keys as keys,
 };
 
-pub(crate) static APP_DATA_REPLICATION_TOML_TABLE: TomlTableDefinition =
+pub(crate) static REPLICATION_TOML_TABLE: TomlTableDefinition =
     TomlTableDefinition::new(&REPLICATION_SETTINGS_SCHEMA).with_keys(&[REPLICATION_KEYS]);
 pub(crate) static WORKLOAD_OPERATOR_TOML_TABLE: TomlTableDefinition =
     TomlTableDefinition::new(&OPERATOR_SETTINGS_SCHEMA).with_keys(&[OPERATOR_KEYS]);
@@ -50,7 +50,7 @@ pub(crate) fn read_operator_settings<'a>(
 ) -> ParsedOperatorAndReplication<'a> {
     let replication = app.get(app_records::REPLICATION).table().map(|mut reader| {
         let (lists, place) = ([WITH, VOTERS, USED_BY].map(|key| reader.get(key)), reader.place());
-        let fields = TableValues::read_rejecting_unknown_keys(&APP_DATA_REPLICATION_TOML_TABLE, reader);
+        let fields = TableValues::read_strict(&REPLICATION_TOML_TABLE, reader);
         ctx.resolved_toml.write_table(&format!("[{header}.replication]"), &fields.to_toml_lines());
         for (key, item) in [WITH, VOTERS, USED_BY].iter().zip(&lists) {
             ctx.resolved_toml.write_key_if_set(key.name, item);
@@ -68,7 +68,7 @@ pub(crate) fn read_operator_settings<'a>(
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
     let fields = entries.collect_map();
     keys.pdb_location = reader.place_of(keys::OPERATOR_PDB.key);
-    let own = TableValues::read_rejecting_unknown_keys(&WORKLOAD_OPERATOR_TOML_TABLE, reader);
+    let own = TableValues::read_strict(&WORKLOAD_OPERATOR_TOML_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());
     for (key, field) in &fields {
         ctx.resolved_toml.write_string(&format!("fields.{}", printed_key(key)), field);
@@ -95,7 +95,7 @@ fn read_operator_pdb_mode(values: &SettingValues) -> OperatorPdbPolicy {
 
 fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[ParsedWorkload<'_>]) -> Vec<AppId> {
     let known = apps.iter().map(|app| app.spec.name.as_str());
-    let id = |item: &Item<'_>| find_name_index_or_report(problems, item, item.string()?, "workload", known.clone());
+    let id = |item: &Item<'_>| resolve_name(problems, item, item.string()?, "workload", known.clone());
     let mut ids = list.items().iter().filter_map(id).map(AppId::from_index).collect_vec();
     ids.dyn_sort();
     ids.dedup();
@@ -103,7 +103,7 @@ fn resolve_workload_names(problems: &Diagnostics, list: &Item<'_>, apps: &[Parse
 }
 
 /// Reads `[webhook.evictions]`, which says how the admission webhook `spec` (with id `webhook`) handles pod evictions.
-pub(crate) fn read_webhook_evictions_table(
+pub(crate) fn read_eviction_hook(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
     webhook: WebhookId,
@@ -112,7 +112,7 @@ pub(crate) fn read_webhook_evictions_table(
 ) -> Option<EvictionHook> {
     let mut reader = item.table()?;
     let list = reader.get(OF);
-    let fields = TableValues::read_rejecting_unknown_keys(&EVICTION_WEBHOOK_TOML_TABLE, reader);
+    let fields = TableValues::read_strict(&EVICTION_WEBHOOK_TOML_TABLE, reader);
     ctx.resolved_toml.write_table("[webhook.evictions]", &fields.to_toml_lines());
     ctx.resolved_toml.write_key_if_set(OF.name, &list);
     if !spec.rules.iter().any(|rule| rule.matches("CREATE", "pods/eviction")) {
@@ -132,7 +132,7 @@ pub(crate) fn read_webhook_evictions_table(
 }
 
 /// Resolves and checks the `replication` and `operator` tables of all workloads, and stores them in `layout.operators`.
-pub(crate) fn resolve_operators_and_data_replication(
+pub(crate) fn resolve_operators(
     apps: &[ParsedWorkload<'_>],
     eviction_hooks: Vec<EvictionHook>,
     spec: &mut Spec,
@@ -150,12 +150,12 @@ pub(crate) fn resolve_operators_and_data_replication(
             }
             continue;
         };
-        let initial_node = replication.resolve_initial_leader_node(spec, layout, problems);
-        let application = replication.build_replicated_application(app, initial_node, apps, problems);
+        let initial_node = replication.resolve_leader_node(spec, layout, problems);
+        let application = replication.build_replicated_app(app, initial_node, apps, problems);
         let taken = application.workloads().find(|app| operators.application_index.contains_key(app));
         let taken =
             taken.map(|app| format!("workload `{}` already belongs to another application", spec.apps[app].name));
-        let conflicts = replication_setting_conflicts(&application, &replication.values, spec);
+        let conflicts = replication_conflicts(&application, &replication.values, spec);
         for conflict in conflicts.into_iter().map(str::to_owned).chain(taken) {
             let message = format!("`{}.replication`: {conflict}", parsed.table_header);
             problems.report(Diagnostic::error(code::VALUE, message, replication.place));
@@ -164,14 +164,14 @@ pub(crate) fn resolve_operators_and_data_replication(
         operators.application_index.extend(application.workloads().map(|app| (app, index)));
         operators.applications.push(application);
     }
-    use_new_connections_for_retrying_clients(&operators, spec);
+    simplify_retrying_clients(&operators, spec);
     operators
 }
 
 /// Simplifies in-cluster clients that call a replicated application directly and retry failed requests: simulates them
 /// as opening a new connection per request, unless they use streams. They lose no request when a connection closes, so
 /// their connection pools do not matter.
-fn use_new_connections_for_retrying_clients(operators: &OperatorManagedAppsSpec, spec: &mut Spec) {
+fn simplify_retrying_clients(operators: &OperatorManagedAppsSpec, spec: &mut Spec) {
     let groups = spec.groups.iter_mut();
     for group in groups.filter(|group| group.via.is_none() && group.place != spec::ClientPlacement::Outside) {
         let retries = operators.replicated_app_of(group.app).is_some_and(|it| it.client_retry_period > Span::ZERO);
@@ -182,7 +182,7 @@ fn use_new_connections_for_retrying_clients(operators: &OperatorManagedAppsSpec,
 }
 
 impl ParsedDataReplicationSettings<'_> {
-    fn build_replicated_application(
+    fn build_replicated_app(
         &self,
         app: AppId,
         initial_leader_node: Option<NodeId>,
@@ -216,12 +216,7 @@ impl ParsedDataReplicationSettings<'_> {
     }
 
     /// Resolves a replicated application's `leader_node`, where its leader starts, among the scenario's named nodes.
-    fn resolve_initial_leader_node(
-        &self,
-        spec: &Spec,
-        layout: &ClusterLayout,
-        problems: &Diagnostics,
-    ) -> Option<NodeId> {
+    fn resolve_leader_node(&self, spec: &Spec, layout: &ClusterLayout, problems: &Diagnostics) -> Option<NodeId> {
         let name = Some(self.values.get(keys::LEADER_NODE)).filter(|name| !name.is_empty())?;
         let groups = spec.pools.ids().map(Some).chain([None]);
         let mut sites = groups.flat_map(|pool| layout.initial_node_locations(spec, pool));
@@ -258,11 +253,7 @@ fn build_app_leadership_spec(values: &SettingValues, initial_node: Option<NodeId
 }
 
 /// Describes how the `replication` keys of a replicated application contradict each other or its workloads.
-fn replication_setting_conflicts(
-    application: &ReplicatedApp,
-    values: &SettingValues,
-    spec: &Spec,
-) -> Vec<&'static str> {
+fn replication_conflicts(application: &ReplicatedApp, values: &SettingValues, spec: &Spec) -> Vec<&'static str> {
     let (is_daemon, has_leader) = (application.node_storage.is_some(), application.leader.is_some());
     let mut others = application.workloads().skip(1);
     let is_about_leader = values.get(keys::SWITCHOVER) != "never"

@@ -8,7 +8,7 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional, required};
-use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, resolve_name};
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
@@ -71,7 +71,7 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let selected = reader.get(APPS);
         let known = apps.iter().map(|app| app.spec.name.as_str());
         let items = selected.items();
-        let find = |item, name| find_name_index_or_report(ctx.problems, item, name, "workload", known.clone());
+        let find = |item, name| resolve_name(ctx.problems, item, name, "workload", known.clone());
         let named = items.iter().filter_map(|item| Some((item, item.string()?)));
         let chosen = named.map(|(item, name)| (printed_string(name), find(item, name))).collect_vec();
         let pdb = read_pdb(&mut reader);

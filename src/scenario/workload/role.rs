@@ -13,7 +13,7 @@ pub(crate) fn read_workload_role(ctx: &mut ReadContext<'_>, reader: &mut Reader<
 
 impl Scenario {
     /// The workload's `role`, or else the inferred one.
-    pub(crate) fn configured_or_inferred_workload_role(&self, app: AppId) -> WorkloadRole {
+    pub(crate) fn workload_role(&self, app: AppId) -> WorkloadRole {
         self.roles.get(app).copied().flatten().unwrap_or_else(|| infer_workload_role(&self.spec, app))
     }
 }
@@ -62,7 +62,7 @@ mod tests {
             let scenario = scenario_with_app_keys(keys);
             let again = parse("resolved.toml", resolved(&scenario), &[], None).unwrap();
             assert_eq!(
-                [&scenario, &again].map(|scenario| scenario.configured_or_inferred_workload_role(AppId::from_index(0))),
+                [&scenario, &again].map(|scenario| scenario.workload_role(AppId::from_index(0))),
                 [role; 2],
                 "{keys}"
             );

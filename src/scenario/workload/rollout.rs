@@ -4,7 +4,7 @@ use super::parsed::ParsedWorkload;
 use crate::base::{Id, Time};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::scenario::context::{ReadContext, unknown_name_help};
-use crate::scenario::settings::section::find_name_index_or_report;
+use crate::scenario::settings::section::resolve_name;
 use crate::strategy::delivery::{CATALOG, Rollout, RolloutRequest, find};
 use crate::world::ids::AppId;
 use crate::world::spec::PodController;
@@ -32,7 +32,7 @@ fn read_rollout(
 ) -> Option<Rollout> {
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
-    let Some(entry) = tool.and_then(|name| find_rollout_tool_or_report_error(ctx, &tool_item, name)) else {
+    let Some(entry) = tool.and_then(|name| resolve_tool(ctx, &tool_item, name)) else {
         // Without a known `tool`, the other keys of `[[rollout]]` cannot be checked, so do not report them as unknown.
         reader.abandon();
         return None;
@@ -44,7 +44,7 @@ fn read_rollout(
     }
     let (name, at) = (app_item.string()?, at.span()?);
     let known = apps.iter().map(|app| app.spec.name.as_str());
-    let index = find_name_index_or_report(ctx.problems, &app_item, name, "workload", known)?;
+    let index = resolve_name(ctx.problems, &app_item, name, "workload", known)?;
     let app = AppId::from_index(index);
     if earlier_rollouts.iter().any(|rollout| rollout.asked.app == app) {
         let message = format!("workload `{name}` has two rollouts; only one `[[rollout]]` per workload is supported");
@@ -71,7 +71,7 @@ fn read_rollout(
     Some(Rollout { asked: RolloutRequest { app, name: name.to_owned(), at: Time::ZERO + at }, entry, values })
 }
 
-fn find_rollout_tool_or_report_error(
+fn resolve_tool(
     ctx: &ReadContext<'_>,
     item: &Item<'_>,
     name: &str,

@@ -7,13 +7,13 @@ use crate::config::constructors::{count_setting, define_table, duration_setting,
 use crate::config::{Setting, SettingKind, settings};
 use crate::scenario::settings::section::TomlTableDefinition;
 
-const APPS_V1_ROLLOUT_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
+const APPS_V1_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
 pub(crate) static DEPLOYMENT_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "rollout",
     "How the Deployment replaces its pods.",
     DEPLOYMENT_ROLLOUT_SETTINGS,
-    &[APPS_V1_ROLLOUT_DEFAULTS_CITATION],
+    &[APPS_V1_CITATION],
 ));
 settings! { pub(super) static DEPLOYMENT_ROLLOUT_SETTINGS = [
     TYPE: &str = setting(
@@ -22,21 +22,21 @@ settings! { pub(super) static DEPLOYMENT_ROLLOUT_SETTINGS = [
         "\"RollingUpdate\"",
         "The Deployment's strategy.type: `RollingUpdate` replaces a few pods at a time; `Recreate` creates new pods \
          only after all old pods are gone.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "\"25%\"",
         "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         "\"25%\"",
         "Pods that can be unavailable during a rolling update (maxUnavailable). A percentage is rounded down.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     MIN_READY: Span = MIN_READY_TIME_SETTING,
     PROGRESS_DEADLINE: Span = duration_setting(
@@ -44,7 +44,7 @@ settings! { pub(super) static DEPLOYMENT_ROLLOUT_SETTINGS = [
         "\"600s\"",
         "Time without progress after which the Deployment's Progressing condition becomes False \
          (progressDeadlineSeconds). Kubernetes does not roll back.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     IMAGE: &str = ROLLOUT_IMAGE_SETTING,
 ]}
@@ -53,7 +53,7 @@ pub(crate) static STATEFUL_SET_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDef
     "stateful-rollout",
     "How the StatefulSet replaces its pods.",
     STATEFUL_SET_ROLLOUT_SETTINGS,
-    &[APPS_V1_ROLLOUT_DEFAULTS_CITATION],
+    &[APPS_V1_CITATION],
 ));
 settings! { pub(super) static STATEFUL_SET_ROLLOUT_SETTINGS = [
     UPDATE_STRATEGY_TYPE_SETTING,
@@ -63,7 +63,7 @@ settings! { pub(super) static STATEFUL_SET_ROLLOUT_SETTINGS = [
         0..=1_000_000,
         "0",
         "StatefulSet pods with an ordinal below this value keep the old template, even when re-created (partition).",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     setting(
         MAX_UNAVAILABLE.key,
@@ -71,7 +71,7 @@ settings! { pub(super) static STATEFUL_SET_ROLLOUT_SETTINGS = [
         "1",
         "StatefulSet pods that can be unavailable during a rollout (maxUnavailable). A percentage is rounded down, to \
          at least one pod. Only Kubernetes 1.35.0 to 1.35.3, and 1.37 and later, honor it.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     MIN_READY_TIME_SETTING,
     ROLLOUT_IMAGE_SETTING,
@@ -81,7 +81,7 @@ pub(crate) static DAEMON_SET_ROLLOUT_TABLE: TomlTableDefinition = TomlTableDefin
     "daemon-rollout",
     "How the DaemonSet replaces its pods.",
     DAEMON_SET_ROLLOUT_SETTINGS,
-    &[APPS_V1_ROLLOUT_DEFAULTS_CITATION],
+    &[APPS_V1_CITATION],
 ));
 static DAEMON_SET_ROLLOUT_SETTINGS: &[Setting] = &[
     UPDATE_STRATEGY_TYPE_SETTING,
@@ -91,7 +91,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: &[Setting] = &[
         "1",
         "Nodes that can lack an available DaemonSet pod during a rollout (maxUnavailable). A percentage is rounded up. \
          Must be 0 if `max_surge` is set.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     setting(
         MAX_SURGE.key,
@@ -99,7 +99,7 @@ static DAEMON_SET_ROLLOUT_SETTINGS: &[Setting] = &[
         "0",
         "Nodes that can run an old and a new DaemonSet pod at once (maxSurge). A percentage is rounded up. Requires \
          `max_unavailable = 0`.",
-        APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+        APPS_V1_CITATION,
     ),
     MIN_READY_TIME_SETTING,
     ROLLOUT_IMAGE_SETTING,
@@ -111,13 +111,13 @@ const UPDATE_STRATEGY_TYPE_SETTING: Setting = setting(
     "\"RollingUpdate\"",
     "updateStrategy.type: with `RollingUpdate` the controller replaces old pods; with `OnDelete` a pod is updated \
      only when something else deletes it.",
-    APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+    APPS_V1_CITATION,
 );
 const MIN_READY_TIME_SETTING: Setting = duration_setting(
     "min_ready",
     "\"0s\"",
     "How long a new pod must be Ready to count as available (minReadySeconds). StatefulSets support it since 1.22.",
-    APPS_V1_ROLLOUT_DEFAULTS_CITATION,
+    APPS_V1_CITATION,
 );
 const ROLLOUT_IMAGE_SETTING: Setting = setting(
     "image",

@@ -34,7 +34,7 @@ const ENVOY_CITATION: &str =
     "Envoy docs: EDS updates are applied as they arrive; no retries unless a route configures them";
 const ENDPOINT_SYNC_INTERVAL_HELP: &str =
     "Minimum interval between the ingress controller's endpoint syncs; 0s means no limit.";
-const INGRESS_ENDPOINT_UPDATE_DELAY_HELP: &str =
+const ENDPOINT_DELAY_HELP: &str =
     "Time from the start of an endpoint sync until the ingress controller routes to the new endpoints.";
 const UPSTREAM_RETRY_COUNT_HELP: &str = "Number of other backend pods to try when a pod is unreachable.";
 const RESENDS_HELP: &str = "Whether `next_tries` also applies to an idempotent request whose pod fails mid-request.";
@@ -52,7 +52,7 @@ settings! { pub(super) static NGINX_SETTINGS = [
     APPLY: Dist = dist_setting(
         "apply",
         "{ uniform = [\"0s\", \"1s\"] }",
-        INGRESS_ENDPOINT_UPDATE_DELAY_HELP,
+        ENDPOINT_DELAY_HELP,
         NGINX_LUA_BALANCER_CITATION,
     ),
     NEXT_TRIES: u32 = count_setting(
@@ -80,7 +80,7 @@ settings! { pub(super) static NGINX_SETTINGS = [
 ]}
 static ENVOY_SETTINGS: &[Setting] = &[
     duration_setting(SYNC_GAP.key, "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
-    dist_setting(APPLY.key, "\"100ms\"", INGRESS_ENDPOINT_UPDATE_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
+    dist_setting(APPLY.key, "\"100ms\"", ENDPOINT_DELAY_HELP, "Istio: PILOT_DEBOUNCE_AFTER 100ms"),
     count_setting(NEXT_TRIES.key, "tries", 0..=100, "0", UPSTREAM_RETRY_COUNT_HELP, ENVOY_CITATION),
     bool_setting(RESENDS.key, "true", RESENDS_HELP, "rollproof's choice: a route with retries also retries resets"),
     interval_setting(CONNECT_TIMEOUT.key, "\"5s\"", INGRESS_CONNECT_TIMEOUT_HELP, "Envoy cluster.connect_timeout: 5s"),

@@ -23,7 +23,7 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingP
         &ALB_PRESET_TABLE,
         &ALB_IP_TARGETS_PRESET_TABLE,
         &GOOGLE_L4_LB_PRESET_TABLE,
-        &GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE,
+        &GOOGLE_L4_LOCAL_PRESET_TABLE,
         &GOOGLE_HTTP_LB_PRESET_TABLE,
         &AZURE_LB_PRESET_TABLE,
         &GENERIC_LB_PRESET_TABLE,
@@ -32,8 +32,7 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingP
 };
 
 /// The default value and its citation.
-const READINESS_GATE_OFF_VALUE_AND_CITATION: (&str, &str) =
-    ("false", "kubernetes: a pod has no readiness gates by default");
+const NO_READINESS_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
 static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "elb-classic",
@@ -43,7 +42,7 @@ static ELB_CLASSIC_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(
 ));
 const AWS_IN_TREE_PROVIDER_CITATION: &str =
     "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
-const ELB_CONNECTION_DRAINING_CITATION: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is \
+const ELB_DRAINING_CITATION: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is \
     off unless enabled by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not \
     completed";
 static ELB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
@@ -68,11 +67,11 @@ static ELB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults 
     retry: ELB_RETRY_DEFAULTS,
     fail_open: ("false", "AWS Classic Load Balancers user guide: returns 503 when no instance is healthy"),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"cut\"", ELB_CONNECTION_DRAINING_CITATION),
+        on_deregistered: ("\"cut\"", ELB_DRAINING_CITATION),
         draining_timeout: "\"0s\"",
-        on_unhealthy: ("\"cut\"", ELB_CONNECTION_DRAINING_CITATION),
+        on_unhealthy: ("\"cut\"", ELB_DRAINING_CITATION),
     },
-    readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
+    readiness_gate: NO_READINESS_GATE,
 });
 
 static NLB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -86,19 +85,18 @@ static NLB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition:
     "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
      health checks.",
     NLB_LOCAL_POLICY_SETTINGS,
-    &[NLB_LOCAL_HEALTH_CHECK_CITATION, NLB_PROPAGATION_DELAY_CITATION],
+    &[NLB_LOCAL_HEALTH_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
-const NLB_LOCAL_HEALTH_CHECK_CITATION: &str =
+const NLB_LOCAL_HEALTH_CITATION: &str =
     "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "nlb-ip",
     "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
      Controller.",
     NLB_IP_SETTINGS,
-    &[AWS_LB_CONTROLLER_SERVICE_CITATION, NLB_PROPAGATION_DELAY_CITATION],
+    &[AWS_SERVICE_CITATION, NLB_PROPAGATION_DELAY_CITATION],
 ));
-const AWS_LB_CONTROLLER_SERVICE_CITATION: &str =
-    "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
+const AWS_SERVICE_CITATION: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
 const NLB_PROPAGATION_DELAY_CITATION: &str =
     "aws/containers-roadmap issue 470 and kubernetes-sigs/aws-load-balancer-controller issue 1834";
 const NLB_TARGET_REMOVAL_CITATION: &str = "AWS Network Load Balancers user guide, target group attributes: by default, \
@@ -128,7 +126,7 @@ const fn nlb_settings(
             draining_timeout: "\"300s\"",
             on_unhealthy: ("\"cut\"", NLB_TARGET_REMOVAL_CITATION),
         },
-        readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
+        readiness_gate: NO_READINESS_GATE,
     })
 }
 static NLB_SETTINGS: &[Setting] = &nlb_settings(
@@ -138,13 +136,13 @@ static NLB_SETTINGS: &[Setting] = &nlb_settings(
     "false",
 );
 static NLB_LOCAL_POLICY_SETTINGS: &[Setting] = &nlb_settings(
-    NLB_LOCAL_HEALTH_CHECK_CITATION,
+    NLB_LOCAL_HEALTH_CITATION,
     "\"Local\"",
     LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "2", healthy_threshold: "2" },
     "false",
 );
 static NLB_IP_SETTINGS: &[Setting] = &nlb_settings(
-    AWS_LB_CONTROLLER_SERVICE_CITATION,
+    AWS_SERVICE_CITATION,
     "\"Cluster\"",
     LbHealthCheckDefaults { interval: "\"10s\"", timeout: "\"10s\"", unhealthy_threshold: "3", healthy_threshold: "3" },
     "true",
@@ -154,17 +152,16 @@ static ALB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_
     "alb",
     "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
     ALB_SETTINGS,
-    &[AWS_LB_CONTROLLER_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
+    &[AWS_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
 ));
 static ALB_IP_TARGETS_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "alb-ip",
     "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
      type `ip`.",
     ALB_IP_SETTINGS,
-    &[AWS_LB_CONTROLLER_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
+    &[AWS_INGRESS_CITATION, ALB_PROPAGATION_DELAY_CITATION],
 ));
-const AWS_LB_CONTROLLER_INGRESS_CITATION: &str =
-    "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
+const AWS_INGRESS_CITATION: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
 const ALB_PROPAGATION_DELAY_CITATION: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that \
     was deregistered after 2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new \
     target is healthy after one check";
@@ -172,7 +169,7 @@ const ALB_TARGET_REMOVAL_CITATION: &str =
     "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
 const fn alb_settings(targets_pods: &'static str) -> [Setting; 17] {
     load_balancer_settings(&LoadBalancerDefaults {
-        source: AWS_LB_CONTROLLER_INGRESS_CITATION,
+        source: AWS_INGRESS_CITATION,
         traffic_policy: "\"Cluster\"",
         health_checks: LbHealthCheckDefaults {
             interval: "\"15s\"",
@@ -213,26 +210,26 @@ static GOOGLE_L4_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new
     "google",
     "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
     GOOGLE_L4_LB_SETTINGS,
-    &[GOOGLE_L4_HEALTH_CHECK_CITATION],
+    &[GOOGLE_L4_HEALTH_CITATION],
 ));
-static GOOGLE_L4_LB_LOCAL_POLICY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
+static GOOGLE_L4_LOCAL_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-local",
     "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
      has more frequent health checks.",
-    GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS,
-    &[GOOGLE_L4_HEALTH_CHECK_CITATION],
+    GOOGLE_L4_LOCAL_SETTINGS,
+    &[GOOGLE_L4_HEALTH_CITATION],
 ));
-const GOOGLE_L4_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three \
+const GOOGLE_L4_HEALTH_CITATION: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three \
     failed checks 8 s apart (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
-const GOOGLE_CONNECTION_DRAINING_CITATION: &str =
+const GOOGLE_L4_DRAINING_CITATION: &str =
     "kubernetes/ingress-gce pkg/l4/backends/backends.go: connection draining for 30 s";
-const fn google_l4_balancer_settings(
+const fn google_l4_settings(
     traffic_policy: &'static str,
     interval: &'static str,
     unhealthy_threshold: &'static str,
 ) -> [Setting; 17] {
     load_balancer_settings(&LoadBalancerDefaults {
-        source: GOOGLE_L4_HEALTH_CHECK_CITATION,
+        source: GOOGLE_L4_HEALTH_CITATION,
         traffic_policy,
         health_checks: LbHealthCheckDefaults {
             interval,
@@ -261,33 +258,33 @@ const fn google_l4_balancer_settings(
              traffic",
         ),
         target_removal: LbTargetRemovalDefaults {
-            on_deregistered: ("\"cut\"", GOOGLE_CONNECTION_DRAINING_CITATION),
+            on_deregistered: ("\"cut\"", GOOGLE_L4_DRAINING_CITATION),
             draining_timeout: "\"30s\"",
             on_unhealthy: (
                 "\"keep\"",
                 "Google Cloud documentation, connection tracking: TCP connections persist on unhealthy backends",
             ),
         },
-        readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
+        readiness_gate: NO_READINESS_GATE,
     })
 }
-static GOOGLE_L4_LB_SETTINGS: &[Setting] = &google_l4_balancer_settings("\"Cluster\"", "\"8s\"", "3");
-static GOOGLE_L4_LB_LOCAL_POLICY_SETTINGS: &[Setting] = &google_l4_balancer_settings("\"Local\"", "\"3s\"", "2");
+static GOOGLE_L4_LB_SETTINGS: &[Setting] = &google_l4_settings("\"Cluster\"", "\"8s\"", "3");
+static GOOGLE_L4_LOCAL_SETTINGS: &[Setting] = &google_l4_settings("\"Local\"", "\"3s\"", "2");
 
 static GOOGLE_HTTP_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "google-http",
     "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
     GOOGLE_HTTP_LB_SETTINGS,
-    &[GOOGLE_INGRESS_HEALTH_CHECK_CITATION, GOOGLE_INGRESS_502_CITATION],
+    &[GOOGLE_HTTP_HEALTH_CITATION, GOOGLE_INGRESS_502_CITATION],
 ));
-const GOOGLE_INGRESS_HEALTH_CHECK_CITATION: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
+const GOOGLE_HTTP_HEALTH_CITATION: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy \
     after two failed checks 15 s apart; healthy after one success";
 const GOOGLE_INGRESS_502_CITATION: &str =
     "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
-const GOOGLE_INGRESS_NO_DRAINING_CITATION: &str =
+const GOOGLE_HTTP_DRAINING_CITATION: &str =
     "kubernetes/ingress-gce: no connection draining unless a BackendConfig enables it";
 static GOOGLE_HTTP_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
-    source: GOOGLE_INGRESS_HEALTH_CHECK_CITATION,
+    source: GOOGLE_HTTP_HEALTH_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
         interval: "\"15s\"",
@@ -308,7 +305,7 @@ static GOOGLE_HTTP_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalanc
     retry: RetryDefaults { max_retries_source: GOOGLE_INGRESS_502_CITATION, ..NLB_RETRY_DEFAULTS },
     fail_open: ("false", "kubernetes/ingress-gce issue 1718: returns 502 while no endpoint is healthy"),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"cut\"", GOOGLE_INGRESS_NO_DRAINING_CITATION),
+        on_deregistered: ("\"cut\"", GOOGLE_HTTP_DRAINING_CITATION),
         draining_timeout: "\"0s\"",
         on_unhealthy: (
             "\"keep\"",
@@ -326,11 +323,11 @@ static AZURE_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&de
     "azure",
     "An Azure Standard Load Balancer, as configured by AKS.",
     AZURE_LB_SETTINGS,
-    &[AZURE_HEALTH_PROBE_CITATION, AZURE_LB_KEEPS_OPEN_FLOWS_CITATION],
+    &[AZURE_HEALTH_PROBE_CITATION, AZURE_OPEN_FLOWS_CITATION],
 ));
 const AZURE_HEALTH_PROBE_CITATION: &str =
     "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
-const AZURE_LB_KEEPS_OPEN_FLOWS_CITATION: &str =
+const AZURE_OPEN_FLOWS_CITATION: &str =
     "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
 static AZURE_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
     source: AZURE_HEALTH_PROBE_CITATION,
@@ -359,11 +356,11 @@ static AZURE_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefa
         "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
     ),
     target_removal: LbTargetRemovalDefaults {
-        on_deregistered: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_CITATION),
+        on_deregistered: ("\"keep\"", AZURE_OPEN_FLOWS_CITATION),
         draining_timeout: "\"0s\"",
-        on_unhealthy: ("\"keep\"", AZURE_LB_KEEPS_OPEN_FLOWS_CITATION),
+        on_unhealthy: ("\"keep\"", AZURE_OPEN_FLOWS_CITATION),
     },
-    readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
+    readiness_gate: NO_READINESS_GATE,
 });
 
 /// The defaults for a load balancer of unknown type. It sends requests straight to ready endpoints, so it neither
@@ -400,5 +397,5 @@ static GENERIC_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDe
         draining_timeout: "\"0s\"",
         on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_CITATION),
     },
-    readiness_gate: READINESS_GATE_OFF_VALUE_AND_CITATION,
+    readiness_gate: NO_READINESS_GATE,
 });

@@ -13,7 +13,7 @@ use crate::config::{Diagnostic, Diagnostics, Item, Reader, SettingValues, code};
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::key::is_off;
-use crate::scenario::settings::section::{TableValues, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, resolve_name};
 use crate::world::ids::{AppId, GroupId, PoolId};
 use crate::world::spec::{
     AppSpec, Arrivals, ClientDnsUsage, ClientGroupSpec, ClientPlacement, Connections, RateStep, RequestModel,
@@ -68,7 +68,7 @@ impl ClientGroupReadContext<'_, '_> {
     fn resolve_workload_name(&self, name: &str, item: &Item<'_>, problems: &Diagnostics) -> Option<AppId> {
         let names = self.apps.iter().map(|app| app.spec.name.as_str());
         let id = self.app_ids_by_name.get(name).copied();
-        id.or_else(|| find_name_index_or_report(problems, item, name, "workload", names).map(AppId::from_index))
+        id.or_else(|| resolve_name(problems, item, name, "workload", names).map(AppId::from_index))
     }
 }
 
@@ -105,7 +105,7 @@ fn read_client_group(
         name,
         app: scope.app,
         via,
-        connections: effective_connection_mode(read_client_connection_mode(values), place, target_app),
+        connections: effective_connection_mode(read_connection_mode(values), place, target_app),
         place,
         rate: values.get(keys::RPS),
         steps,
@@ -126,7 +126,7 @@ fn read_client_group(
     }
 }
 
-fn read_client_connection_mode(values: &SettingValues) -> Connections {
+fn read_connection_mode(values: &SettingValues) -> Connections {
     match values.get(keys::CONNECTIONS) {
         "keep-alive" | "kept-alive" if values.get(keys::POOL) == "last-used" => Connections::LastUsed,
         "keep-alive" | "kept-alive" => Connections::KeptAlive { pool: values.get(keys::POOL_SIZE) },
@@ -174,7 +174,7 @@ fn read_client_location(
     match text.split_once(':') {
         Some(("pool", name)) => {
             let names = scope.pools.iter().map(|pool| pool.spec.name.as_str());
-            let pool = PoolId::from_index(find_name_index_or_report(problems, item, name, "node pool", names)?);
+            let pool = PoolId::from_index(resolve_name(problems, item, name, "node pool", names)?);
             let spec = &scope.pools[pool.index()].spec;
             if spec.upgrade {
                 let message = format!(

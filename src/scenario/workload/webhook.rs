@@ -6,7 +6,7 @@ use crate::config::constructors::{define_table, setting};
 use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional, required};
-use crate::scenario::settings::section::{TableValues, TomlTableDefinition, find_name_index_or_report};
+use crate::scenario::settings::section::{TableValues, TomlTableDefinition, resolve_name};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
 
@@ -84,7 +84,7 @@ pub(crate) fn read_webhooks(
         let evictions = reader.get(EVICTIONS);
         let Some(webhook) = read_webhook(ctx, reader, apps, &webhooks) else { continue };
         let id = WebhookId::from_index(webhooks.len());
-        eviction_hooks.extend(super::operators::read_webhook_evictions_table(ctx, &evictions, id, &webhook, apps));
+        eviction_hooks.extend(super::operators::read_eviction_hook(ctx, &evictions, id, &webhook, apps));
         webhooks.push(webhook);
     }
     (IdVec::from_iter(webhooks), eviction_hooks)
@@ -98,11 +98,11 @@ fn read_webhook(
 ) -> Option<WebhookSpec> {
     let (name_item, app_item) = (reader.get(NAME), reader.get(APP));
     let (rules_item, exempt_item) = (reader.get(RULES), reader.get(EXEMPT));
-    let fields = TableValues::read_rejecting_unknown_keys(&WEBHOOK_TABLE, reader);
+    let fields = TableValues::read_strict(&WEBHOOK_TABLE, reader);
     let rules = rules_item.items().iter().filter_map(|item| parse_webhook_rule(ctx, item)).collect_vec();
     let of = |ctx: &ReadContext<'_>, item: &Item<'_>| {
         let known = apps.iter().map(|app| app.spec.name.as_str());
-        find_name_index_or_report(ctx.problems, item, item.string()?, "workload", known).map(AppId::from_index)
+        resolve_name(ctx.problems, item, item.string()?, "workload", known).map(AppId::from_index)
     };
     let exempt = exempt_item.items().iter().filter_map(|item| of(ctx, item)).collect_vec();
     let name = name_item.name()?.to_owned();

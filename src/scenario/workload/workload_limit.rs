@@ -12,7 +12,7 @@ use crate::world::ids::AppId;
 
 const MAX_TIME_AT_RISK_TOML_KEY: &str = keys::MAX_EXPOSED.name;
 
-pub(crate) fn read_request_loss_risk_time_limit(
+pub(crate) fn read_risk_limit(
     ctx: &mut ReadContext<'_>,
     reader: &mut Reader<'_>,
 ) -> Option<MaxTimeAtRiskOfRequestLoss> {
@@ -23,7 +23,7 @@ pub(crate) fn read_request_loss_risk_time_limit(
 /// Collects each workload's own `max_exposed`. It is an error if `scenario_wide_limit` is higher or unlimited (`None`),
 /// because the value would have no effect: a workload that exceeds its own limit still passes if it stays within the
 /// scenario-wide one.
-pub(crate) fn loss_risk_limits_by_workload(
+pub(crate) fn collect_risk_limits(
     apps: &[ParsedWorkload<'_>],
     scenario_wide_limit: Option<Span>,
     problems: &Diagnostics,
@@ -49,7 +49,7 @@ pub(crate) fn loss_risk_limits_by_workload(
 }
 
 impl Scenario {
-    pub(crate) const fn request_loss_risk_time_limits(&self) -> &BTreeMap<AppId, Span> {
+    pub(crate) const fn time_at_risk_limits(&self) -> &BTreeMap<AppId, Span> {
         &self.time_at_risk_limits
     }
 }

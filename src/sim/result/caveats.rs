@@ -106,7 +106,7 @@ impl Caveats {
     /// Says in a few words why an upgrade without violations still cannot pass: some input could not be simulated or,
     /// with `--strict`, a guessed setting could hide a failure. `None` if neither applies.
     pub fn objection(&self) -> Option<String> {
-        match (self.open_gaps().count(), self.assumption_warnings_in_strict_mode().count()) {
+        match (self.open_gaps().count(), self.strict_warnings().count()) {
             (0, 0) => None,
             (0, 1) => Some("no violation found, but 1 assumption could hide one (--strict)".to_owned()),
             (0, count) => Some(format!("no violation found, but {count} assumptions could hide one (--strict)")),
@@ -121,11 +121,11 @@ impl Caveats {
     /// [`GAP`] for input that could not be simulated, and [`ASSUMPTION`] for an assumed value under `--strict`.
     pub(crate) fn caveats_preventing_a_pass(&self) -> impl Iterator<Item = (&'static str, String)> {
         let gaps = self.open_gaps().map(|gap| (GAP, gap.unsimulated_input_warning()));
-        gaps.chain(self.assumption_warnings_in_strict_mode().map(|warning| (ASSUMPTION, warning)))
+        gaps.chain(self.strict_warnings().map(|warning| (ASSUMPTION, warning)))
     }
 
     /// The warnings about assumptions. Empty unless in strict mode.
-    fn assumption_warnings_in_strict_mode(&self) -> impl Iterator<Item = String> {
+    fn strict_warnings(&self) -> impl Iterator<Item = String> {
         self.assumptions.iter().filter(|_| self.strict).filter_map(Assumption::warning)
     }
 }

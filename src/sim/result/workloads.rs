@@ -74,10 +74,9 @@ impl ObservedWorkloadProblems {
 
     /// Whether the scenario accepts the workload's failed requests: through `--accept`, or because they stay within the
     /// workload's own limit on time at risk.
-    pub(crate) fn scenario_accepts_failed_requests(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
+    pub(crate) fn is_loss_accepted(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
         let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
-        scenario.accepts_finding(app, severity)
-            || scenario.request_loss_risk_time_limits().get(&app).is_some_and(is_within)
+        scenario.accepts_finding(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
     }
 }
 
@@ -93,7 +92,7 @@ pub(crate) struct ClientDisruption {
 }
 
 impl ClientDisruption {
-    pub(crate) fn merge_keeping_longest_durations(&mut self, other: ClientDisruption) {
+    pub(crate) fn merge_max(&mut self, other: ClientDisruption) {
         self.time_at_risk = self.time_at_risk.max(other.time_at_risk);
         self.longest_outage = self.longest_outage.max(other.longest_outage);
     }

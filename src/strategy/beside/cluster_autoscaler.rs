@@ -2,7 +2,7 @@
 
 mod settings;
 
-use self::settings::CLUSTER_AUTOSCALER_CATALOG_ENTRY;
+use self::settings::AUTOSCALER_ENTRY;
 use super::entry::BackgroundActorEntry;
 use super::scheduling_snapshot::{SchedulingSnapshot, apps_of_pods_to_reschedule};
 use crate::base::{Collect, Id, Name, Ratio, Span, Time};
@@ -18,10 +18,8 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::NodeReady;
 
-pub(super) static CLUSTER_AUTOSCALER_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
-    entry: &CLUSTER_AUTOSCALER_CATALOG_ENTRY,
-    build: |values| Box::new(ClusterAutoscaler::new(values)),
-};
+pub(super) static CLUSTER_AUTOSCALER_ACTOR: BackgroundActorEntry =
+    BackgroundActorEntry { entry: &AUTOSCALER_ENTRY, build: |values| Box::new(ClusterAutoscaler::new(values)) };
 
 /// Maximum number of nodes removed concurrently; only one of them may be non-empty. Source:
 /// --max-scale-down-parallelism, --max-empty-bulk-delete.
@@ -32,7 +30,7 @@ const NODE_DELETE_DELAY_AFTER_TAINT: Span = Span::secs(5);
 const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 /// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
 /// PodEvictionHeadroom.
-const EXTRA_WAIT_AFTER_POD_TERMINATION_GRACE: Span = Span::secs(30);
+const EVICTION_HEADROOM: Span = Span::secs(30);
 /// Backoff of a node group after its first failed scale-up. Source: --initial-node-group-backoff-duration.
 const INITIAL_SCALE_UP_BACKOFF: Span = Span::mins(5);
 /// Longest backoff of a node group after failed scale-ups. Source: --max-node-group-backoff-duration.
@@ -121,7 +119,7 @@ impl ClusterAutoscaler {
     }
 
     /// Counts a node pool's instances, including those requested but not launched yet.
-    fn pool_size_including_pending_launches(&self, pool: PoolId, cluster_view: &ReportedState<'_>) -> u32 {
+    fn target_size(&self, pool: PoolId, cluster_view: &ReportedState<'_>) -> u32 {
         let own = |machine: &Instance| machine.running && !machine.detached && machine.pool == Some(pool);
         let launched = cluster_view.instances().filter(|(_, machine)| own(machine)).count();
         let requests = self.requested_nodes.iter().filter(|request| request.pool == pool);
@@ -167,7 +165,7 @@ impl ClusterAutoscaler {
     }
 
     /// Returns a scheduling snapshot of the current nodes plus those being provisioned in autoscaled pools.
-    fn snapshot_with_upcoming_nodes(&self, cluster_view: &ReportedState<'_>) -> SchedulingSnapshot {
+    fn upcoming_snapshot(&self, cluster_view: &ReportedState<'_>) -> SchedulingSnapshot {
         let (now, mut snapshot) = (cluster_view.now, SchedulingSnapshot::capture(cluster_view));
         for (node, machine) in cluster_view.instances() {
             let Some(pool) = machine.pool.filter(|pool| cluster_view.spec.pools[*pool].size.is_some()) else {
@@ -185,7 +183,7 @@ impl ClusterAutoscaler {
             }
         }
         for request in self.requested_nodes.iter().filter(|request| request.launched_instance(cluster_view).is_none()) {
-            let zone = zone_for_node_index_in_pool(request.pool, request.slot, cluster_view);
+            let zone = slot_zone(request.pool, request.slot, cluster_view);
             snapshot.add_upcoming_node(request.pool, zone, cluster_view);
         }
         snapshot
@@ -215,7 +213,7 @@ impl ClusterAutoscaler {
         let mut candidates: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
         for (pool, asked) in seen.spec.pools.entries() {
             let Some((_, most)) = asked.size.filter(|_| !self.is_backed_off(pool, now)) else { continue };
-            let mut free = most.saturating_sub(self.pool_size_including_pending_launches(pool, seen));
+            let mut free = most.saturating_sub(self.target_size(pool, seen));
             let (mut tried, mut slots, mut placed) = (snapshot.clone(), Vec::new(), Vec::new());
             for app in pending {
                 if tried.try_place_pod(*app, seen) {
@@ -225,9 +223,9 @@ impl ClusterAutoscaler {
                 if free == 0 {
                     continue;
                 }
-                let slot = self.first_unused_node_index_in_pool(pool, &slots, seen);
+                let slot = self.free_slot(pool, &slots, seen);
                 let mut grown = tried.clone();
-                grown.add_upcoming_node(pool, zone_for_node_index_in_pool(pool, slot, seen), seen);
+                grown.add_upcoming_node(pool, slot_zone(pool, slot, seen), seen);
                 if grown.try_place_pod(*app, seen) {
                     (tried, free) = (grown, free - 1);
                     slots.push(slot);
@@ -263,12 +261,7 @@ impl ClusterAutoscaler {
         true
     }
 
-    fn first_unused_node_index_in_pool(
-        &self,
-        pool: PoolId,
-        claimed_slots: &[u32],
-        cluster_view: &ReportedState<'_>,
-    ) -> u32 {
+    fn free_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
         let taken = |slot: u32| {
             claimed_slots.contains(&slot)
                 || self.requested_nodes.iter().any(|request| request.pool == pool && request.slot == slot)
@@ -282,7 +275,7 @@ impl ClusterAutoscaler {
         let (now, seen) = (turn.now(), turn.seen);
         let mut snapshot = snapshot.clone();
         let pools = seen.spec.pools.ids();
-        let mut left = pools.map(|pool| (pool, self.pool_size_including_pending_launches(pool, seen))).collect_vec();
+        let mut left = pools.map(|pool| (pool, self.target_size(pool, seen))).collect_vec();
         let mut unneeded = Vec::new();
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|_| machine.running && !machine.detached) else { continue };
@@ -361,7 +354,7 @@ impl ClusterAutoscaler {
             let grace = longest_grace.min(self.max_graceful_termination);
             let how = DrainSettings {
                 retry: EVICTION_RETRY_INTERVAL,
-                timeout: Some(self.max_pod_eviction_time + grace + EXTRA_WAIT_AFTER_POD_TERMINATION_GRACE),
+                timeout: Some(self.max_pod_eviction_time + grace + EVICTION_HEADROOM),
                 // Override the pods' termination grace period only if the longest one exceeds the autoscaler's maximum.
                 grace: (longest_grace > self.max_graceful_termination).then_some(self.max_graceful_termination),
                 ..DrainSettings::new()
@@ -439,7 +432,7 @@ impl ClusterAutoscaler {
         if Self::is_cluster_unhealthy(turn.seen) {
             return;
         }
-        let mut snapshot = self.snapshot_with_upcoming_nodes(turn.seen);
+        let mut snapshot = self.upcoming_snapshot(turn.seen);
         let pending = self.apps_of_unschedulable_pods(&mut snapshot, turn.seen);
         if !pending.is_empty() && self.scale_up(&snapshot, &pending, turn) {
             self.unneeded_since.clear();
@@ -498,7 +491,7 @@ fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluste
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
 }
 
-fn zone_for_node_index_in_pool(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
+fn slot_zone(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {
     cluster_view.store().layout().zone_for_node_group_index(cluster_view.spec, Some(pool), slot)
 }
 

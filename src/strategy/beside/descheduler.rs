@@ -116,21 +116,21 @@ impl Descheduler {
             apps.ids().for_each(|app| select_duplicate_pods(app, cluster_view, &mut victims));
         }
         if self.low_node_utilization {
-            self.select_pods_on_overutilized_nodes(cluster_view, &mut victims);
+            self.select_by_utilization(cluster_view, &mut victims);
         }
         if self.topology_spread {
-            apps.ids().for_each(|app| select_pods_violating_topology_spread(app, cluster_view, &mut victims));
+            apps.ids().for_each(|app| select_by_spread(app, cluster_view, &mut victims));
         }
         victims
     }
 
     /// The LowNodeUtilization plugin: selects pods from overutilized nodes, fullest first, until each is below the
     /// target or the underutilized nodes would reach it. Source: plugins/nodeutilization.
-    fn select_pods_on_overutilized_nodes(&self, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
+    fn select_by_utilization(&self, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
         let snapshot = SchedulingSnapshot::capture(cluster_view);
         let shares = |node: NodeId| {
             let room = snapshot.nodes.iter().find(|room| room.node == Some(node));
-            room.map_or([0; 3], |room| room.cpu_memory_pods_utilization_percent())
+            room.map_or([0; 3], |room| room.utilization_percent())
         };
         let pools = |node: &NodeId| cluster_view.instance(*node).pool.is_some();
         let open =
@@ -162,7 +162,7 @@ impl Descheduler {
                 if !over || spare_capacity.iter().any(|spare_capacity| *spare_capacity <= 0) {
                     break;
                 }
-                let requested = pod_requests_as_permille_of_node(pod, node, cluster_view);
+                let requested = requests_permille(pod, node, cluster_view);
                 used.iter_mut().zip(requested).for_each(|(used, requested)| *used -= requested);
                 spare_capacity.iter_mut().zip(requested).for_each(|(spare, requested)| *spare -= requested);
                 victims.push(pod);
@@ -172,7 +172,7 @@ impl Descheduler {
 }
 
 /// Returns the share of a node's CPU, memory and pod capacity that `pod` requests, in thousandths.
-fn pod_requests_as_permille_of_node(pod: PodId, node: NodeId, cluster_view: &ReportedState<'_>) -> [i64; 3] {
+fn requests_permille(pod: PodId, node: NodeId, cluster_view: &ReportedState<'_>) -> [i64; 3] {
     let app = &cluster_view.spec.apps[cluster_view.store().pods().app(pod)];
     let Some(pool) = cluster_view.instance(node).pool else { return [0; 3] };
     let pool = &cluster_view.spec.pools[pool];
@@ -219,7 +219,7 @@ fn select_duplicate_pods(app: AppId, cluster_view: &ReportedState<'_>, victims: 
 
 /// The RemovePodsViolatingTopologySpreadConstraint plugin: selects pods to move from the largest topology domain to the
 /// smallest until maxSkew is met. Source: plugins/removepodsviolatingtopologyspreadconstraint.
-fn select_pods_violating_topology_spread(app: AppId, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
+fn select_by_spread(app: AppId, cluster_view: &ReportedState<'_>, victims: &mut Vec<PodId>) {
     let (skew, by_zone) = match cluster_view.spec.apps[app].spread {
         Spread::Zones(skew) => (skew as usize, true),
         Spread::Hosts(skew) => (skew as usize, false),

@@ -7,11 +7,11 @@ use crate::config::constructors::setting;
 use crate::config::{CatalogEntry, SettingKind, settings};
 
 pub(super) static MACHINE_HEALTH_CHECK_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
-    entry: &MACHINE_HEALTH_CHECK_CATALOG_ENTRY,
+    entry: &HEALTH_CHECK_ENTRY,
     build: |values| Box::new(NodeRepairController::capi_machine_health_check(values)),
 };
 
-static MACHINE_HEALTH_CHECK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static HEALTH_CHECK_ENTRY: CatalogEntry = CatalogEntry {
     name: "machine-health-check",
     about: "Cluster API MachineHealthCheck: replaces a Machine whose node is NotReady for 5 minutes or never joins.",
     details: "A MachineHealthCheck first drains an unhealthy node, with no time limit unless `node_drain_timeout` is \

@@ -74,8 +74,7 @@ const UNHEALTHY_AFTER_SETTING_HELP: &str =
 const DRAIN_TIME_LIMIT_SETTING_HELP: &str =
     "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
 const MAX_UNHEALTHY_NODES_HELP: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
-const REPAIR_ACTION_DELAY_SETTING_HELP: &str =
-    "How long to wait for a repair action to take effect before trying the next one.";
+const ACTION_DELAY_HELP: &str = "How long to wait for a repair action to take effect before trying the next one.";
 /// Maximum number of times that AKS runs its repair sequence on a node that stays unhealthy. Source: AKS documentation,
 /// node-auto-repair.
 const AKS_MAX_REPAIR_ROUNDS: usize = 3;
@@ -89,7 +88,7 @@ const REPAIR_ACTION_DELAY_SETTING: Setting = setting(
     "between",
     DURATION_SETTING_KIND,
     "\"15m\"",
-    REPAIR_ACTION_DELAY_SETTING_HELP,
+    ACTION_DELAY_HELP,
     "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
 );
 
@@ -134,7 +133,7 @@ static AKS_AUTO_REPAIR_SETTINGS: &[Setting] = &[
         BETWEEN.key,
         DURATION_SETTING_KIND,
         "\"10m\"",
-        REPAIR_ACTION_DELAY_SETTING_HELP,
+        ACTION_DELAY_HELP,
         "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
          first one",
     ),
@@ -274,7 +273,7 @@ impl NodeRepairController {
         cluster_view.instances().filter(move |(_, machine)| watches(machine)).map(|(node, _)| node)
     }
 
-    fn track_unregistered_instances(&mut self, cluster_view: &ReportedState<'_>) {
+    fn track_unregistered(&mut self, cluster_view: &ReportedState<'_>) {
         if self.node_startup_timeout.is_none() {
             return;
         }
@@ -289,7 +288,7 @@ impl NodeRepairController {
         }
     }
 
-    fn too_many_unhealthy_to_repair(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
+    fn too_many_unhealthy(&self, node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
         let pool = cluster_view.instance(node).pool;
         let in_same_pool = |other: &NodeId| cluster_view.instance(*other).pool == pool;
         let group = self.auto_repairable_nodes(cluster_view).filter(in_same_pool).collect_vec();
@@ -301,7 +300,7 @@ impl NodeRepairController {
     /// Whether a control-plane node may be replaced: no other one is under repair, and a majority of the remaining etcd
     /// members are healthy. Source: cluster-api `controlplane/kubeadm`, `canSafelyRemoveEtcdMember`,
     /// `checkRetryLimits`.
-    fn can_replace_control_plane_node(&self, master: MasterId, cluster_view: &ReportedState<'_>) -> bool {
+    fn can_replace(&self, master: MasterId, cluster_view: &ReportedState<'_>) -> bool {
         let others = || cluster_view.members.members().filter(|member| *member != master);
         let healthy =
             others().filter(|member| cluster_view.static_pod(*member, ControlPlaneProcess::Etcd).ready).count();
@@ -313,19 +312,19 @@ impl NodeRepairController {
         let (now, seen) = (turn.now(), turn.seen);
         let watched = self.auto_repairable_nodes(seen).collect_vec();
         for node in watched {
-            let slot = node_pool_and_index_in_pool(node, seen);
+            let slot = pool_slot(node, seen);
             if seen.node(node).is_some_and(|object| object.ready == NodeReady::True) {
                 self.slots_awaiting_replacement.retain(|other| *other != slot);
             }
             let given_up = self.slots_awaiting_replacement.iter().filter(|other| **other == slot).count()
                 >= self.max_repair_rounds;
             let known = self.repairs.iter().any(|repair| repair.node == node);
-            if seen.instance(node).master.is_some_and(|master| !self.can_replace_control_plane_node(master, seen)) {
+            if seen.instance(node).master.is_some_and(|master| !self.can_replace(master, seen)) {
                 continue;
             }
             let due = self.repair_due_at(node, seen).is_some_and(|due| now >= due);
             let is_full = self.repairs.len() >= self.max_concurrent_repairs;
-            if known || given_up || !due || is_full || self.too_many_unhealthy_to_repair(node, seen) {
+            if known || given_up || !due || is_full || self.too_many_unhealthy(node, seen) {
                 continue;
             }
             turn.remark(format!("repairing unhealthy node {}", seen.instance(node).label));
@@ -375,7 +374,7 @@ impl NodeRepairController {
                 RepairAction::Reboot => Command::Reboot(node),
                 RepairAction::Reimage => Command::Reimage(node),
                 RepairAction::Replace => {
-                    self.slots_awaiting_replacement.push(node_pool_and_index_in_pool(node, turn.seen));
+                    self.slots_awaiting_replacement.push(pool_slot(node, turn.seen));
                     Command::Terminate(node)
                 }
             };
@@ -406,7 +405,7 @@ impl NodeRepairController {
 }
 
 /// Returns an instance's node pool and its position in that pool, which its replacement inherits.
-fn node_pool_and_index_in_pool(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
+fn pool_slot(node: NodeId, cluster_view: &ReportedState<'_>) -> (Option<PoolId>, u32) {
     let machine = cluster_view.instance(node);
     (machine.pool, machine.slot)
 }
@@ -416,7 +415,7 @@ impl Actor for NodeRepairController {
         let mut command_ids = self.command_ids;
         let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
         if seen.api.is_ok() {
-            self.track_unregistered_instances(seen);
+            self.track_unregistered(seen);
             self.advance_repairs(&mut turn);
             if Self::poll_schedule().ticks_at(seen.now) {
                 self.start_due_repairs(&mut turn);

@@ -10,13 +10,11 @@ use crate::world::messages::{Command, CommandResponse, ReportedState, WatchedSta
 use crate::world::store::{NodeObject, NodeReady};
 
 /// The background controller that applies the out-of-service taint to dead nodes, described in
-/// [`OUT_OF_SERVICE_TAINT_CATALOG_ENTRY`].
-pub(super) static OUT_OF_SERVICE_ACTOR: BackgroundActorEntry = BackgroundActorEntry {
-    entry: &OUT_OF_SERVICE_TAINT_CATALOG_ENTRY,
-    build: |values| Box::new(OutOfServiceTainter::new(values)),
-};
+/// [`OUT_OF_SERVICE_ENTRY`].
+pub(super) static OUT_OF_SERVICE_ACTOR: BackgroundActorEntry =
+    BackgroundActorEntry { entry: &OUT_OF_SERVICE_ENTRY, build: |values| Box::new(OutOfServiceTainter::new(values)) };
 
-static OUT_OF_SERVICE_TAINT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static OUT_OF_SERVICE_ENTRY: CatalogEntry = CatalogEntry {
     name: "out-of-service",
     about: "Applies the out-of-service taint to a node that is down, so its pods and volumes can move elsewhere.",
     details: "From Kubernetes 1.26, pods on a node with the out-of-service taint are force-deleted and its volumes are \

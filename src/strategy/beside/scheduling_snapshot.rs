@@ -88,7 +88,7 @@ impl NodeFreeCapacity {
     }
 
     /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
-    pub(super) fn cpu_memory_pods_utilization_percent(&self) -> [u32; 3] {
+    pub(super) fn utilization_percent(&self) -> [u32; 3] {
         let NodeCapacity { cpu, memory, pods } = self.capacity;
         [
             scaled_used_fraction(self.free_millicores, cpu, 100),

@@ -71,7 +71,7 @@ static AZURE_SPOT_SETTINGS: &[Setting] =
 
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 const INTERVAL_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-const SPOT_INTERRUPTION_TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during \
+const TIMING_CITATION: &str = "rollproof's choice: spot interruptions are timed to occur during \
     an upgrade, because real ones are unpredictable";
 
 settings! { const fn spot_interruption_settings(
@@ -84,14 +84,14 @@ settings! { const fn spot_interruption_settings(
         DURATION_SETTING_KIND,
         "\"5m\"",
         "Time from the start of the run to the first spot interruption notice.",
-        SPOT_INTERRUPTION_TIMING_CITATION,
+        TIMING_CITATION,
     ),
     EVERY: Span = setting(
         "every",
         INTERVAL_SETTING_KIND,
         "\"30m\"",
         "Time between spot interruption notices.",
-        SPOT_INTERRUPTION_TIMING_CITATION,
+        TIMING_CITATION,
     ),
     NOTICE: Span = setting(
         "notice",
@@ -164,7 +164,7 @@ impl SpotInterruptionSimulator {
     }
 
     /// Advances the drains, and terminates each instance whose notice period has ended.
-    fn advance_spot_node_terminations(&mut self, turn: &mut ActorTurn<'_, '_>) {
+    fn advance_terminations(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
         for mut taken in std::mem::take(&mut self.interrupted_nodes) {
             if now >= taken.terminate_at {
@@ -186,7 +186,7 @@ impl Actor for SpotInterruptionSimulator {
         if turn.now() >= self.next_notice_at {
             self.send_interruption_notice(&mut turn);
         }
-        self.advance_spot_node_terminations(&mut turn);
+        self.advance_terminations(&mut turn);
         turn.until(self.next_notice_at);
         for taken in &self.interrupted_nodes {
             turn.until(taken.terminate_at);

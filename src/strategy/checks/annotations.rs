@@ -12,7 +12,7 @@ use DisruptionProtectedObject::*;
 
 /// How long GKE Autopilot keeps a pod with `safe-to-evict: "false"`. Source: GKE documentation, "Extend the run time of
 /// Autopilot Pods".
-const AUTOPILOT_EXTENDED_POD_RUN_TIME: Span = Span::mins(7 * 24 * 60);
+const AUTOPILOT_RUN_TIME: Span = Span::mins(7 * 24 * 60);
 
 /// Which `do-not-disrupt` or `safe-to-evict` annotations an upgrade tool honors, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,19 +47,18 @@ enum DisruptionProtectedObject {
 
 impl DoNotDisruptAnnotationPolicy {
     /// Whether the tool honors Karpenter's `do-not-disrupt` annotation.
-    pub(crate) const fn honors_karpenter_do_not_disrupt(self) -> bool {
+    pub(crate) const fn is_karpenter(self) -> bool {
         matches!(self, Self::KarpenterDrift | Self::KarpenterDriftWithGrace | Self::KarpenterExpiration)
     }
 
     /// Whether the tool never evicts `pod`, which then stops with its node.
     pub(crate) fn ignores(self, pod: PodId, cluster_view: &ReportedState<'_>) -> bool {
         let store = cluster_view.store();
-        self.honors_karpenter_do_not_disrupt()
-            && store.layout().workload_layout(store.pods().app(pod)).tolerates_karpenter
+        self.is_karpenter() && store.layout().workload_layout(store.pods().app(pod)).tolerates_karpenter
     }
 
     /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
-    pub(crate) fn annotation_blocking_node_replacement(
+    pub(crate) fn replacement_blocker(
         self,
         node: NodeId,
         cluster_view: &ReportedState<'_>,
@@ -67,15 +66,16 @@ impl DoNotDisruptAnnotationPolicy {
         let mut pods = cluster_view.pods_on(node).iter();
         match self {
             Self::Nothing | Self::KarpenterExpiration => None,
-            Self::KarpenterDrift => node_do_not_disrupt_protection(node, cluster_view)
-                .or_else(|| pods.find_map(|pod| pod_do_not_disrupt_protection(*pod, cluster_view))),
-            Self::KarpenterDriftWithGrace => node_do_not_disrupt_protection(node, cluster_view),
-            Self::GkeAutopilot => pods.find_map(|pod| extended_duration_protection(*pod, cluster_view)),
+            Self::KarpenterDrift => {
+                node_protection(node, cluster_view).or_else(|| pods.find_map(|pod| pod_protection(*pod, cluster_view)))
+            }
+            Self::KarpenterDriftWithGrace => node_protection(node, cluster_view),
+            Self::GkeAutopilot => pods.find_map(|pod| autopilot_protection(*pod, cluster_view)),
         }
     }
 
     /// Returns the annotation, if any, that keeps the tool's drain from evicting `pod` now.
-    pub(crate) fn annotation_blocking_eviction(
+    pub(crate) fn eviction_blocker(
         self,
         pod: PodId,
         cluster_view: &ReportedState<'_>,
@@ -83,7 +83,7 @@ impl DoNotDisruptAnnotationPolicy {
         match self {
             Self::Nothing | Self::GkeAutopilot => None,
             Self::KarpenterDrift | Self::KarpenterDriftWithGrace | Self::KarpenterExpiration => {
-                pod_do_not_disrupt_protection(pod, cluster_view)
+                pod_protection(pod, cluster_view)
             }
         }
     }
@@ -113,16 +113,13 @@ impl ActiveDoNotDisruptAnnotation {
     }
 }
 
-fn node_do_not_disrupt_protection(
-    node: NodeId,
-    cluster_view: &ReportedState<'_>,
-) -> Option<ActiveDoNotDisruptAnnotation> {
+fn node_protection(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let listed = cluster_view.store().layout().initial_node_by_id(cluster_view.instance(node).pool, node)?;
     let annotation = ActiveDoNotDisruptAnnotation { expires_at: Time::NEVER, annotated_object: Node(node) };
     listed.do_not_disrupt.then_some(annotation)
 }
 
-fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
+fn pod_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let store = cluster_view.store();
     let lasts = match store.layout().workload_layout(store.pods().app(pod)).do_not_disrupt? {
         DoNotDisrupt::Always => None,
@@ -132,13 +129,13 @@ fn pod_do_not_disrupt_protection(pod: PodId, cluster_view: &ReportedState<'_>) -
     Some(ActiveDoNotDisruptAnnotation { expires_at, annotated_object: DoNotDisruptPod(pod) })
 }
 
-fn extended_duration_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
+fn autopilot_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let store = cluster_view.store();
     let is_annotated = store.layout().workload_layout(store.pods().app(pod)).safe_to_evict == Some(false);
     if !is_annotated || cluster_view.is_of_daemon_set(pod) {
         return None;
     }
-    let expires_at = pod_protected_until(pod, Some(AUTOPILOT_EXTENDED_POD_RUN_TIME), cluster_view)?;
+    let expires_at = pod_protected_until(pod, Some(AUTOPILOT_RUN_TIME), cluster_view)?;
     Some(ActiveDoNotDisruptAnnotation { expires_at, annotated_object: ExtendedDurationPod(pod) })
 }
 

@@ -7,7 +7,7 @@ use crate::config::{Diagnostic, Handle, InputLocation, SettingValues, Severity, 
 
 /// The shortest maintenance window that GKE considers and AKS recommends. Sources: GKE documentation, "Configure
 /// maintenance windows and exclusions"; AKS documentation, planned-maintenance.
-const MIN_MAINTENANCE_WINDOW_DURATION: Span = Span::mins(4 * 60);
+const MIN_MAINTENANCE_WINDOW: Span = Span::mins(4 * 60);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ToolSettingProblem {
@@ -68,12 +68,11 @@ pub(crate) fn warn_progress(
 pub(crate) fn check_window(values: &SettingValues, length: Handle<Span>) -> Option<ToolSettingProblem> {
     let (key, lasts) = (length.key, values.get(length));
     let message = format!(
-        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW_DURATION}, but `{key}` is \
+        "the provider expects a maintenance window of at least {MIN_MAINTENANCE_WINDOW}, but `{key}` is \
          {lasts}"
     );
     let help = "the shorter window is simulated, but you may not be able to configure it";
-    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW_DURATION)
-        .then(|| ToolSettingProblem::warning(key, message, help))
+    (!lasts.is_zero() && lasts < MIN_MAINTENANCE_WINDOW).then(|| ToolSettingProblem::warning(key, message, help))
 }
 
 /// Whether `amount` is 0 or 0%.

@@ -9,7 +9,7 @@ use crate::world::behaviour::Behaviour;
 const GKE_MAX_MINOR_SKEW: u16 = 2;
 /// Before this Kubernetes minor version, kubeadm lets a kubelet lag by only one minor version. Source: Kubernetes
 /// documentation for 1.28 and 1.29, "Creating a cluster with kubeadm", "kubeadm's skew against the kubelet".
-const FIRST_KUBEADM_MINOR_WITH_SKEW_OF_THREE: u16 = 29;
+const KUBEADM_WIDE_SKEW_MINOR: u16 = 29;
 
 /// The version skew policy that applies to an upgrade.
 ///
@@ -47,7 +47,7 @@ impl SkewPolicy {
         let upstream = Behaviour::of(kubelet).kubelet_skew;
         match self {
             SkewPolicy::Gke => upstream.min(GKE_MAX_MINOR_SKEW),
-            SkewPolicy::Kubeadm if server.minor < FIRST_KUBEADM_MINOR_WITH_SKEW_OF_THREE => 1,
+            SkewPolicy::Kubeadm if server.minor < KUBEADM_WIDE_SKEW_MINOR => 1,
             SkewPolicy::Kubernetes | SkewPolicy::Kubeadm => upstream,
             // Even-numbered OpenShift releases (odd Kubernetes minor versions) allow a skew of two minor versions;
             // odd-numbered releases allow one. Source: openshift/cluster-kube-apiserver-operator,

@@ -103,7 +103,7 @@ pub(crate) struct KopsValidationCache {
 impl KopsValidationCache {
     /// Returns a kOps validation failure in `scope`, preferring the cached one while it persists, to avoid a full
     /// check.
-    pub(crate) fn find_failure_checking_last_one_first(
+    pub(crate) fn find_failure(
         &mut self,
         cluster_view: &ReportedState<'_>,
         scope: ValidatedInstanceGroups,
@@ -139,7 +139,7 @@ impl KopsValidationCache {
         let machines = match (self.cached_result, cluster_view.mark) {
             (Some((at, found)), Some(mark)) if at == mark => found,
             (_, mark) => {
-                let found = first_instance_group_failure(cluster_view, scope);
+                let found = first_group_failure(cluster_view, scope);
                 self.instance_change_count = cluster_view.fleet;
                 self.cached_result = mark.map(|mark| (mark, found));
                 found
@@ -160,10 +160,10 @@ pub(crate) fn first_validation_failure(
     if cluster_view.flattered {
         return None;
     }
-    first_instance_group_failure(cluster_view, scope).or_else(|| critical_pod_failure(cluster_view))
+    first_group_failure(cluster_view, scope).or_else(|| critical_pod_failure(cluster_view))
 }
 
-fn first_instance_group_failure(
+fn first_group_failure(
     cluster_view: &ReportedState<'_>,
     scope: ValidatedInstanceGroups,
 ) -> Option<KopsValidationFailure> {

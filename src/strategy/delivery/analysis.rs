@@ -191,12 +191,12 @@ impl RunningAnalysis {
         turn: &ActorTurn<'_, '_>,
     ) -> AnalysisStatus {
         let target = RolloutAnalysisTarget { workload: app, rollout_name: name, replica_set: set };
-        self.take_measurement_if_due(series, endless, target, ordinal, turn)
+        self.poll(series, endless, target, ordinal, turn)
     }
 
     /// Takes a metric measurement if one is due, and returns the status of the rollout analysis.
     /// [`RunningAnalysis::look`] is the public wrapper.
-    pub(super) fn take_measurement_if_due(
+    pub(super) fn poll(
         &mut self,
         analysis_config: &AnalysisConfig,
         runs_indefinitely: bool,

@@ -8,8 +8,8 @@ use super::analysis::{
 };
 use super::argo_settings::{
     self as keys, ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
-    ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
-    PROGRESS_DEADLINE_ABORT_SETTING, PROGRESS_DEADLINE_SETTING, read_metric_analysis_config,
+    ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING, DEADLINE_ABORT_SETTING,
+    PROGRESS_DEADLINE_SETTING, analysis_config,
 };
 use super::counts::{ReplicaSetCounts, count};
 use super::hand::SerialWrites;
@@ -65,7 +65,7 @@ pub(super) const AUTO_PROMOTION_DELAY_SETTING: Setting = Setting {
     unit: "",
     source: ARGO_BLUE_GREEN_CITATION,
 };
-pub(super) const POST_PROMOTION_ANALYSIS_SETTING: Setting = Setting {
+pub(super) const POST_ANALYSIS_SETTING: Setting = Setting {
     key: "post_analysis",
     about: "Whether to analyze the new version after the switch, and switch back if the analysis fails \
             (postPromotionAnalysis).",
@@ -78,7 +78,7 @@ pub(super) const POST_PROMOTION_ANALYSIS_SETTING: Setting = Setting {
 settings! { static ARGO_BLUE_GREEN_SETTINGS = [
     AUTO_PROMOTION: bool = AUTO_PROMOTION_SETTING,
     AUTO_PROMOTION_AFTER: Span = AUTO_PROMOTION_DELAY_SETTING,
-    POST_ANALYSIS: bool = POST_PROMOTION_ANALYSIS_SETTING,
+    POST_ANALYSIS: bool = POST_ANALYSIS_SETTING,
     ANALYSIS_INTERVAL_SETTING,
     ANALYSIS_MEASUREMENTS_SETTING,
     ANALYSIS_FAILURE_LIMIT_SETTING,
@@ -89,7 +89,7 @@ settings! { static ARGO_BLUE_GREEN_SETTINGS = [
     ARGO_SCALE_DOWN_DELAY_SETTING,
     ABORT_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE_SETTING,
-    PROGRESS_DEADLINE_ABORT_SETTING,
+    DEADLINE_ABORT_SETTING,
 ]}
 
 #[derive(Clone, Debug)]
@@ -143,7 +143,7 @@ impl BlueGreenController {
             auto_promotion: values.get(AUTO_PROMOTION),
             auto_promotion_delay: values.get(AUTO_PROMOTION_AFTER),
             post_promotion_analysis: values.get(POST_ANALYSIS),
-            analysis: read_metric_analysis_config(values),
+            analysis: analysis_config(values),
             scale_down_delay: values.get(keys::SCALE_DOWN_DELAY),
             abort_scale_down_delay: values.get(keys::ABORT_SCALE_DOWN_DELAY),
             progress_deadline: values.get(keys::PROGRESS_DEADLINE),
@@ -186,7 +186,7 @@ impl BlueGreenController {
             }
             RolloutState::ScalingUp(seen, since) => self.await_green_available(seen, since, turn),
             RolloutState::AwaitingPromotion(since) => self.await_promotion(since, turn),
-            RolloutState::ServiceSwitched(at) => self.reconcile_after_traffic_switch(at, turn),
+            RolloutState::ServiceSwitched(at) => self.reconcile_switched(at, turn),
             RolloutState::Aborted(at) => {
                 let due = at + self.settings.abort_scale_down_delay;
                 if !self.settings.abort_scale_down_delay.is_zero() && turn.now() < due {
@@ -261,13 +261,13 @@ impl BlueGreenController {
         true
     }
 
-    fn reconcile_after_traffic_switch(&mut self, switched_at: Time, turn: &mut ActorTurn<'_, '_>) -> bool {
+    fn reconcile_switched(&mut self, switched_at: Time, turn: &mut ActorTurn<'_, '_>) -> bool {
         if self.settings.post_promotion_analysis && !self.analysis_passed {
             let config = &self.settings.analysis;
             let running = self.analysis.get_or_insert_with(|| RunningAnalysis::new(turn.now() + config.bounds.window));
             let subject =
                 RolloutAnalysisTarget { workload: self.request.app, rollout_name: self.name, replica_set: self.green };
-            match running.take_measurement_if_due(config, false, subject, &mut self.measurement_count, turn) {
+            match running.poll(config, false, subject, &mut self.measurement_count, turn) {
                 AnalysisStatus::Open(next) => {
                     turn.until(next);
                     return false;

@@ -1,7 +1,7 @@
 //! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
 use super::analysis::{AnalysisConfig, AnalysisStatus, RolloutAnalysisTarget, RunningAnalysis, series_check};
-use super::argo_settings::{self as keys, ARGO_CANARY_CATALOG_ENTRY, read_metric_analysis_config};
+use super::argo_settings::{self as keys, ARGO_CANARY_CATALOG_ENTRY, analysis_config};
 use super::counts::{ReplicaSetCounts, RolloutScalingLimits, TargetReplicas, count, split};
 use super::hand::SerialWrites;
 use super::steps::{CanaryStep, steps};
@@ -108,7 +108,7 @@ impl CanaryController {
             max_unavailable: values.get(keys::MAX_UNAVAILABLE),
             dynamic_stable_scale: values.get(keys::DYNAMIC_STABLE_SCALE),
             has_background_analysis: values.get(keys::BACKGROUND),
-            analysis: read_metric_analysis_config(values),
+            analysis: analysis_config(values),
             scale_down_delay: values.get(keys::SCALE_DOWN_DELAY),
             abort_delay: values.get(keys::ABORT_SCALE_DOWN_DELAY),
             progress_deadline: values.get(keys::PROGRESS_DEADLINE),
@@ -142,7 +142,7 @@ impl CanaryController {
         turn.seen.store().deployments().now(self.request.app).replicas
     }
     /// Returns `(canary, stable)`.
-    fn canary_and_stable_counts(&self, turn: &mut ActorTurn<'_, '_>) -> (ReplicaSetCounts, ReplicaSetCounts) {
+    fn replica_counts(&self, turn: &mut ActorTurn<'_, '_>) -> (ReplicaSetCounts, ReplicaSetCounts) {
         let (canary, at) = count(self.request.app, self.canary, self.settings.min_ready, turn.seen);
         let (stable, then) = count(self.request.app, self.stable, self.settings.min_ready, turn.seen);
         turn.until(at.min(then));
@@ -174,7 +174,7 @@ impl CanaryController {
     /// canary's pods are available.
     fn scale_replica_sets_towards(&mut self, target: TargetReplicas, turn: &mut ActorTurn<'_, '_>) -> bool {
         let replicas = self.deployment_replica_count(turn);
-        let (canary, stable) = self.canary_and_stable_counts(turn);
+        let (canary, stable) = self.replica_counts(turn);
         if canary.available > self.progress.available_canary_pods || stable.spec < self.progress.stable_pods {
             self.progress.last_progress_at = turn.now();
         }
@@ -228,7 +228,7 @@ impl CanaryController {
             }
             CanaryState::TrafficSwitched(_) => {
                 let replicas = self.deployment_replica_count(turn);
-                self.scale_and_finish_rollout(TargetReplicas { canary: replicas, stable: 0 }, Ok(()), turn)
+                self.finish_rollout(TargetReplicas { canary: replicas, stable: 0 }, Ok(()), turn)
             }
             CanaryState::Aborted(at) => self.reconcile_aborted_rollout(at, turn),
             CanaryState::Done => ReconcileResult::Wait,
@@ -270,7 +270,7 @@ impl CanaryController {
             CanaryStep::Analysis => {
                 let mut running = self.step_analysis.take().unwrap_or_else(|| RunningAnalysis::new(turn.now()));
                 let (config, subject) = (&self.settings.analysis, self.analysis_target());
-                match running.take_measurement_if_due(config, false, subject, &mut self.measurement_count, turn) {
+                match running.poll(config, false, subject, &mut self.measurement_count, turn) {
                     AnalysisStatus::Open(at) => {
                         self.step_analysis = Some(running);
                         turn.until(at);
@@ -306,7 +306,7 @@ impl CanaryController {
         }
         let (config, subject) = (&self.settings.analysis, self.analysis_target());
         let running = self.background_analysis.get_or_insert_with(|| RunningAnalysis::new(turn.now()));
-        match running.take_measurement_if_due(config, true, subject, &mut self.measurement_count, turn) {
+        match running.poll(config, true, subject, &mut self.measurement_count, turn) {
             AnalysisStatus::Open(at) => turn.until(at),
             AnalysisStatus::Failed => return Some(self.abort_rollout("its background analysis failed", turn)),
             AnalysisStatus::Passed => {}
@@ -346,14 +346,14 @@ impl CanaryController {
             self.state = CanaryState::TrafficSwitched(turn.now());
             return ReconcileResult::RequeueNow;
         }
-        self.scale_and_finish_rollout(TargetReplicas { canary: replicas, stable: 0 }, Ok(()), turn)
+        self.finish_rollout(TargetReplicas { canary: replicas, stable: 0 }, Ok(()), turn)
     }
 
     fn abort_rollout(&mut self, reason: &str, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         turn.remark(format!("the rollout of {} was aborted: {reason}", self.request.name));
         turn.orders.rollouts.push((self.request.app, RolloutStage::Aborted, 0));
         self.canary_replica_override = None;
-        if self.needs_gradual_traffic_shift_on_abort() {
+        if self.aborts_gradually() {
             self.desired_weight = 0;
         } else {
             (self.desired_weight, self.applied_weight) = (0, 0);
@@ -366,39 +366,37 @@ impl CanaryController {
     }
 
     fn reconcile_aborted_rollout(&mut self, aborted_at: Time, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
-        if self.needs_gradual_traffic_shift_on_abort() {
-            return self.shift_traffic_back_to_stable(turn);
+        if self.aborts_gradually() {
+            return self.shift_traffic_back(turn);
         }
         let replicas = self.deployment_replica_count(turn);
         let failed = || Err(format!("the rollout of {} is Degraded", self.request.name));
         match (self.settings.has_traffic_router, self.settings.abort_delay) {
             (true, Span::ZERO) => {
-                let canary = self.canary_and_stable_counts(turn).0.spec;
-                self.scale_and_finish_rollout(TargetReplicas { canary, stable: replicas }, failed(), turn)
+                let canary = self.replica_counts(turn).0.spec;
+                self.finish_rollout(TargetReplicas { canary, stable: replicas }, failed(), turn)
             }
             (true, delay) if turn.now() < aborted_at + delay => {
-                let canary = self.canary_and_stable_counts(turn).0.spec;
+                let canary = self.replica_counts(turn).0.spec;
                 let _ = self.scale_replica_sets_towards(TargetReplicas { canary, stable: replicas }, turn);
                 turn.until(aborted_at + delay);
                 ReconcileResult::Wait
             }
-            (true | false, _) => {
-                self.scale_and_finish_rollout(TargetReplicas { canary: 0, stable: replicas }, failed(), turn)
-            }
+            (true | false, _) => self.finish_rollout(TargetReplicas { canary: 0, stable: replicas }, failed(), turn),
         }
     }
 
     /// Whether an abort must return traffic gradually, because `dynamicStableScale` shrinks the stable ReplicaSet.
-    fn needs_gradual_traffic_shift_on_abort(&self) -> bool {
+    fn aborts_gradually(&self) -> bool {
         self.settings.has_traffic_router && self.settings.dynamic_stable_scale
     }
 
     /// After an abort, shifts traffic back as stable pods become available, and scales the canary down with its weight.
     /// Source: argo-rollouts `rollout/trafficrouting.go`, `reconcileTrafficRouting`;
     /// docs/features/scaledown-aborted-rs.md.
-    fn shift_traffic_back_to_stable(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
+    fn shift_traffic_back(&mut self, turn: &mut ActorTurn<'_, '_>) -> ReconcileResult {
         let replicas = self.deployment_replica_count(turn).max(1);
-        let available = self.canary_and_stable_counts(turn).1.available.min(replicas);
+        let available = self.replica_counts(turn).1.available.min(replicas);
         let missing = 100 - u64::from(available) * 100 / u64::from(replicas);
         let percent = self.applied_weight.min(missing as u32);
         if percent < self.applied_weight {
@@ -406,7 +404,7 @@ impl CanaryController {
         }
         if percent == 0 {
             let error = format!("the rollout of {} is Degraded", self.request.name);
-            return self.scale_and_finish_rollout(TargetReplicas { canary: 0, stable: replicas }, Err(error), turn);
+            return self.finish_rollout(TargetReplicas { canary: 0, stable: replicas }, Err(error), turn);
         }
         let canary = (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
         let _ = self.scale_replica_sets_towards(TargetReplicas { canary, stable: replicas }, turn);
@@ -414,7 +412,7 @@ impl CanaryController {
     }
 
     /// Scales the canary and stable ReplicaSets to their final counts, then ends the rollout with `result`.
-    fn scale_and_finish_rollout(
+    fn finish_rollout(
         &mut self,
         target: TargetReplicas,
         result: Result<(), String>,

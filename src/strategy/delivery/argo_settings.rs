@@ -79,7 +79,7 @@ pub(super) const PROGRESS_DEADLINE_SETTING: Setting = duration_setting(
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
     ARGO_ROLLOUT_SPEC_CITATION,
 );
-pub(super) const PROGRESS_DEADLINE_ABORT_SETTING: Setting = bool_setting(
+pub(super) const DEADLINE_ABORT_SETTING: Setting = bool_setting(
     "progress_deadline_abort",
     "false",
     "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
@@ -142,7 +142,7 @@ settings! { pub(super) static ARGO_CANARY_SETTINGS = [
     SCALE_DOWN_DELAY: Span = ARGO_SCALE_DOWN_DELAY_SETTING,
     ABORT_SCALE_DOWN_DELAY: Span = ABORT_SCALE_DOWN_DELAY_SETTING,
     PROGRESS_DEADLINE: Span = PROGRESS_DEADLINE_SETTING,
-    PROGRESS_DEADLINE_ABORT: bool = PROGRESS_DEADLINE_ABORT_SETTING,
+    PROGRESS_DEADLINE_ABORT: bool = DEADLINE_ABORT_SETTING,
     MIN_READY: Span = duration_setting(
         "min_ready",
         "\"0s\"",
@@ -151,7 +151,7 @@ settings! { pub(super) static ARGO_CANARY_SETTINGS = [
     ),
 ]}
 
-pub(super) fn read_metric_analysis_config(values: &SettingValues) -> AnalysisConfig {
+pub(super) fn analysis_config(values: &SettingValues) -> AnalysisConfig {
     AnalysisConfig {
         bounds: AnalysisThresholds::of(values),
         count: values.get(COUNT),

@@ -3,12 +3,12 @@
 use super::DeliveryEntry;
 use super::analysis::{MAX_ERRORS, MAX_P99, WINDOW, series_check};
 use super::argo_blue_green::{
-    AUTO_PROMOTION_DELAY_SETTING, AUTO_PROMOTION_SETTING, BlueGreenController, POST_PROMOTION_ANALYSIS_SETTING,
+    AUTO_PROMOTION_DELAY_SETTING, AUTO_PROMOTION_SETTING, BlueGreenController, POST_ANALYSIS_SETTING,
 };
 use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY_SETTING, ANALYSIS_ERROR_LIMIT_SETTING, ANALYSIS_FAILURE_LIMIT_SETTING,
-    ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING,
-    PROGRESS_DEADLINE_ABORT_SETTING, PROGRESS_DEADLINE_SETTING,
+    ANALYSIS_INTERVAL_SETTING, ANALYSIS_MEASUREMENTS_SETTING, ARGO_SCALE_DOWN_DELAY_SETTING, DEADLINE_ABORT_SETTING,
+    PROGRESS_DEADLINE_SETTING,
 };
 use crate::config::{CatalogEntry, Setting};
 
@@ -20,7 +20,7 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-const EXAMPLE_RUNBOOK_DEFAULTS_CITATION: &str =
+const EXAMPLE_CITATION: &str =
     "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 
 static SERVICE_SWITCH_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
@@ -30,23 +30,23 @@ static SERVICE_SWITCH_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          runbook: the new version is observed before the switch, its error rate is monitored afterwards, and the old \
          Deployment is kept for an hour for rollback. The endpoints change atomically, but each proxy applies the \
          change with its own delay. Open connections stay on the old pods until those terminate.",
-    settings: SERVICE_SELECTOR_BLUE_GREEN_SETTINGS,
+    settings: SERVICE_SWITCH_SETTINGS,
     sources: &["kubernetes docs/concepts/workloads/management.md, canary deployments and label selectors"],
 };
 
-static SERVICE_SELECTOR_BLUE_GREEN_SETTINGS: &[Setting] = &[
+static SERVICE_SWITCH_SETTINGS: &[Setting] = &[
     AUTO_PROMOTION_SETTING,
-    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..AUTO_PROMOTION_DELAY_SETTING },
-    Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..POST_PROMOTION_ANALYSIS_SETTING },
-    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ANALYSIS_INTERVAL_SETTING },
-    Setting { default: "5", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ANALYSIS_MEASUREMENTS_SETTING },
+    Setting { default: "\"1m\"", source: EXAMPLE_CITATION, ..AUTO_PROMOTION_DELAY_SETTING },
+    Setting { default: "true", source: EXAMPLE_CITATION, ..POST_ANALYSIS_SETTING },
+    Setting { default: "\"1m\"", source: EXAMPLE_CITATION, ..ANALYSIS_INTERVAL_SETTING },
+    Setting { default: "5", source: EXAMPLE_CITATION, ..ANALYSIS_MEASUREMENTS_SETTING },
     ANALYSIS_FAILURE_LIMIT_SETTING,
     ANALYSIS_ERROR_LIMIT_SETTING,
     WINDOW,
     MAX_ERRORS,
     MAX_P99,
-    Setting { default: "\"1h\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ARGO_SCALE_DOWN_DELAY_SETTING },
-    Setting { default: "\"1m\"", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..ABORT_SCALE_DOWN_DELAY_SETTING },
+    Setting { default: "\"1h\"", source: EXAMPLE_CITATION, ..ARGO_SCALE_DOWN_DELAY_SETTING },
+    Setting { default: "\"1m\"", source: EXAMPLE_CITATION, ..ABORT_SCALE_DOWN_DELAY_SETTING },
     PROGRESS_DEADLINE_SETTING,
-    Setting { default: "true", source: EXAMPLE_RUNBOOK_DEFAULTS_CITATION, ..PROGRESS_DEADLINE_ABORT_SETTING },
+    Setting { default: "true", source: EXAMPLE_CITATION, ..DEADLINE_ABORT_SETTING },
 ];

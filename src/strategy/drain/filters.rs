@@ -24,7 +24,7 @@ pub(super) fn pods_to_evict(
     let on_node = cluster_view.pods_on(node);
     let mut refused =
         on_node.iter().filter_map(|pod| drain_filter_rejection(*pod, settings, cluster_view)).collect::<Vec<_>>();
-    refused.dyn_sort_by_key(|error| error.kubectl_cannot_delete_reason_and_pod().map(|(why, _)| why));
+    refused.dyn_sort_by_key(|error| error.rejected_pod().map(|(why, _)| why));
     if refused.is_empty() {
         Ok(on_node.iter().copied().filter(|pod| !cluster_view.is_of_daemon_set(*pod)).collect::<Vec<_>>())
     } else {

@@ -63,7 +63,7 @@ pub enum DrainError {
 
 impl DrainError {
     /// For an error from a drain filter, returns kubectl's description of the rejected kind of pod, and the pod.
-    pub(super) fn kubectl_cannot_delete_reason_and_pod(&self) -> Option<(&'static str, PodId)> {
+    pub(super) fn rejected_pod(&self) -> Option<(&'static str, PodId)> {
         match self {
             Self::DaemonSet(pod) => Some(("DaemonSet-managed Pods (use --ignore-daemonsets to ignore)", *pod)),
             Self::Unmanaged(pod) => Some(("Pods that declare no controller (use --force to override)", *pod)),
@@ -79,7 +79,7 @@ impl DrainError {
 
     /// Whether a drain filter rejected a pod, in which case a retry would fail the same way.
     pub(super) fn is_filter_rejection(&self) -> bool {
-        self.kubectl_cannot_delete_reason_and_pod().is_some()
+        self.rejected_pod().is_some()
     }
 
     /// Formats the error as kubectl does.
@@ -88,7 +88,7 @@ impl DrainError {
         match self {
             Self::Cordon(error) => format!("error cordoning node: {}", error.name()),
             Self::DaemonSet(pod) | Self::Unmanaged(pod) | Self::LocalData(pod) => {
-                let why = self.kubectl_cannot_delete_reason_and_pod().map_or("", |(why, _)| why);
+                let why = self.rejected_pod().map_or("", |(why, _)| why);
                 format!("cannot delete {why}: {}", name(pod))
             }
             Self::List(error) => format!("error listing pods: {}", error.name()),
@@ -132,7 +132,7 @@ impl DrainResult {
         let mut text = String::new();
         let mut last = None;
         for error in &self.errors {
-            let refusal = error.kubectl_cannot_delete_reason_and_pod();
+            let refusal = error.rejected_pod();
             text.push_str(if text.is_empty() { "" } else { ", " });
             match refusal {
                 Some((why, pod)) if last == Some(why) => {
@@ -227,18 +227,18 @@ impl Drain {
             return self.advance_drain(turn);
         };
         let answered = cache.pending_eviction_id_range.is_some_and(|(from, to)| turn.answers_any(from, to));
-        if !answered || self.try_handle_pdb_denial_without_rescan(turn) { None } else { self.advance_drain(turn) }
+        if !answered || self.try_handle_denial(turn) { None } else { self.advance_drain(turn) }
     }
 
     /// Fast path for a response that says a PodDisruptionBudget blocked an eviction: updates only that pod's task.
     /// Returns false if the drain must recheck all its pods instead. That is the case for the first blocked eviction,
     /// which sets the retry time, and for the last, which updates the list of blocked pods.
-    fn try_handle_pdb_denial_without_rescan(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
+    fn try_handle_denial(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let (DrainState::RemovingPods { deadline, tasks, .. }, Some(cache)) = (&mut self.stage, &self.cached_wakeups)
         else {
             return false;
         };
-        let Some(order) = turn.request_id_if_only_response_is_429() else { return false };
+        let Some(order) = turn.sole_denied_request() else { return false };
         if cache.pending_eviction_id_range.is_none_or(|(_, last)| order >= last) {
             return false;
         }
@@ -249,7 +249,7 @@ impl Drain {
         let is_awaited = cache.eviction_retry_schedules.contains(&poll)
             && cache.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
         if is_awaited {
-            task.advance_eviction_and_update_poll_times(self.node, &self.settings, *deadline, turn);
+            task.advance(self.node, &self.settings, *deadline, turn);
         }
         is_awaited
     }
@@ -257,7 +257,7 @@ impl Drain {
     fn advance_drain(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<DrainResult> {
         self.advance_cordon(turn);
         self.list_pods_to_evict(turn);
-        let pods_now = || self.node_pod_count_and_newest_pod(turn.seen);
+        let pods_now = || self.pods_fingerprint(turn.seen);
         let pods_changed = self.cached_wakeups.as_ref().is_some_and(|cache| cache.pod_count_and_last_pod != pods_now());
         let drained = match &mut self.stage {
             DrainState::Cordoning(_) | DrainState::ListingPods => None,
@@ -273,11 +273,11 @@ impl Drain {
                 }
                 for task in tasks.iter_mut() {
                     if task.has_work_due(turn) {
-                        task.advance_eviction_and_update_poll_times(self.node, &self.settings, *deadline, turn);
+                        task.advance(self.node, &self.settings, *deadline, turn);
                     }
                 }
-                evict_critical_pods_after_others(tasks, &self.settings, turn);
-                drain_result_if_finished(tasks).filter(|_| turn.now() >= *earliest_finish)
+                evict_critical_pods(tasks, &self.settings, turn);
+                drain_result(tasks).filter(|_| turn.now() >= *earliest_finish)
             }
         };
         match (self.build_wakeup_cache(turn.seen), &mut self.cached_wakeups) {
@@ -304,7 +304,7 @@ impl Drain {
         let now = turn.now();
         now < cache.recheck_at
             && turn.seen.api.is_ok()
-            && cache.pod_count_and_last_pod == self.node_pod_count_and_newest_pod(turn.seen)
+            && cache.pod_count_and_last_pod == self.pods_fingerprint(turn.seen)
             && !cache.eviction_retry_schedules.iter().any(|poll| poll.ticks_at(now))
     }
 
@@ -315,7 +315,7 @@ impl Drain {
         let (mut wakeups, mut pending_ids, mut retries) =
             (TaskWakeupConditions::with_capacity(tasks.len()), None, Vec::new());
         wakeups.wake_no_later_than(*slow_drain_alert_at);
-        if cluster_view.now < *earliest_finish && drain_result_if_finished(tasks).is_some() {
+        if cluster_view.now < *earliest_finish && drain_result(tasks).is_some() {
             wakeups.wake_no_later_than(*earliest_finish);
             wakeups.add_wait_reason(WaitReason::Pause);
         }
@@ -348,12 +348,12 @@ impl Drain {
             pending_eviction_id_range: pending_ids,
             eviction_retry_schedules: retries,
             seen_revision: cluster_view.store().revision(),
-            pod_count_and_last_pod: self.node_pod_count_and_newest_pod(cluster_view),
+            pod_count_and_last_pod: self.pods_fingerprint(cluster_view),
         })
     }
 
     /// The number of pods on the node, and the newest of them.
-    fn node_pod_count_and_newest_pod(&self, cluster_view: &ReportedState<'_>) -> (usize, Option<PodId>) {
+    fn pods_fingerprint(&self, cluster_view: &ReportedState<'_>) -> (usize, Option<PodId>) {
         let pods = cluster_view.pods_on(self.node);
         (pods.len(), pods.last().copied())
     }
@@ -398,7 +398,7 @@ impl Drain {
                 }
                 Some(PdbBypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
-            let state = match self.honored_annotations.annotation_blocking_eviction(*pod, turn.seen) {
+            let state = match self.honored_annotations.eviction_blocker(*pod, turn.seen) {
                 Some(protection) => ProtectedByAnnotation(protection),
                 None if self.settings.critical_last && app.critical => AwaitingNonCriticalPods,
                 None => StartingCommand { send_at: first },
@@ -433,11 +433,7 @@ fn mark_tasks_of_gone_pods(tasks: &mut [EvictionTask], remaining_pods: &[PodId])
 }
 
 /// Evicts the critical pods once all other pods are gone. If any other task failed, the critical pods are left alone.
-fn evict_critical_pods_after_others(
-    tasks: &mut [EvictionTask],
-    settings: &DrainSettings,
-    turn: &mut ActorTurn<'_, '_>,
-) {
+fn evict_critical_pods(tasks: &mut [EvictionTask], settings: &DrainSettings, turn: &mut ActorTurn<'_, '_>) {
     let held = |task: &EvictionTask| matches!(task.state, AwaitingNonCriticalPods);
     let others = tasks.iter().filter(|task| !held(task));
     let others_finished = || others.clone().all(|task| matches!(task.state, Finished(_)));
@@ -453,7 +449,7 @@ fn evict_critical_pods_after_others(
 }
 
 /// `None` until every task has finished.
-fn drain_result_if_finished(tasks: &[EvictionTask]) -> Option<DrainResult> {
+fn drain_result(tasks: &[EvictionTask]) -> Option<DrainResult> {
     let mut errors = Vec::new();
     for task in tasks {
         let Finished(error) = task.state else { return None };

@@ -76,7 +76,7 @@ impl EvictionTask {
 
     /// Returns the first poll time at or after `poll_time` that falls within a drain attempt. Attempts start at poll
     /// times.
-    fn skip_pause_between_drain_attempts(&self, settings: &DrainSettings, poll_time: Time) -> Time {
+    fn skip_pause(&self, settings: &DrainSettings, poll_time: Time) -> Time {
         settings.attempts.map_or(poll_time, |attempts| attempts.open_from(self.first_attempt_at, poll_time))
     }
 
@@ -95,7 +95,7 @@ impl EvictionTask {
     }
 
     /// Advances the eviction and updates its poll times.
-    pub(super) fn advance_eviction_and_update_poll_times(
+    pub(super) fn advance(
         &mut self,
         node: NodeId,
         settings: &DrainSettings,
@@ -155,7 +155,7 @@ impl EvictionTask {
                     if now >= deadline {
                         self.retries = self.retries.saturating_sub(1);
                         self.state = Finished(Some(DrainError::Refused(self.pod)));
-                    } else if eviction_response_may_differ(turn.seen, seen_revision) {
+                    } else if response_may_differ(turn.seen, seen_revision) {
                         let script = turn.command_time(settings.retry_time);
                         self.state = match turn.command_time(settings.command_time) + script {
                             Span::ZERO => evict_or_delete_pod(self.pod, settings.past_budgets, settings, turn),
@@ -169,7 +169,7 @@ impl EvictionTask {
                     && self.is_drain_attempt_active_at(settings, now) =>
             {
                 let skipped = self.pod_deletion_wait_deadline(node, settings, turn.seen) <= now;
-                self.state = match self.finished_state_if_pod_gone_or_api_down(turn.seen) {
+                self.state = match self.poll_result(turn.seen) {
                     Some(state) => state,
                     None if skipped => Finished(None),
                     None if now >= deadline => Finished(Some(DrainError::Terminating(self.pod))),
@@ -220,7 +220,7 @@ impl EvictionTask {
 
     /// Returns how the pod's eviction would end if the pod were checked now: success if it is gone, an error if the API
     /// server is down. `None` if the drain must keep waiting.
-    fn finished_state_if_pod_gone_or_api_down(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
+    fn poll_result(&self, cluster_view: &ReportedState<'_>) -> Option<EvictionState> {
         match cluster_view.api {
             Err(error) => Some(Finished(Some(DrainError::Poll(self.pod, error)))),
             Ok(()) => self.is_pod_gone.then_some(Finished(None)),
@@ -255,7 +255,7 @@ impl EvictionTask {
                 wakeups.add_wait_reason(WaitReason::BudgetSpent { pod: self.pod });
                 wakeups.wake_no_later_than(self.bypass_pdb_at);
                 wakeups.wake_on_change(self.retry_schedule(settings), WatchedState::Anything);
-                (self.retry_schedule(settings), eviction_response_may_differ(cluster_view, seen_revision))
+                (self.retry_schedule(settings), response_may_differ(cluster_view, seen_revision))
             }
             Terminating { since } => {
                 let poll = deletion_poll_schedule(since, settings);
@@ -268,7 +268,7 @@ impl EvictionTask {
                         wakeups.wake_on_change(poll, WatchedState::Machines);
                     }
                 }
-                (poll, self.finished_state_if_pod_gone_or_api_down(cluster_view).is_some())
+                (poll, self.poll_result(cluster_view).is_some())
             }
         };
         let cached_poll = self.poll_times.next_poll_at;
@@ -276,7 +276,7 @@ impl EvictionTask {
         let timeout_poll = if deadline > cluster_view.now { self.poll_times.first_poll_from_deadline } else { next() };
         wakeups.wake_no_later_than(timeout_poll);
         if has_changed {
-            wakeups.wake_no_later_than(self.skip_pause_between_drain_attempts(settings, next()));
+            wakeups.wake_no_later_than(self.skip_pause(settings, next()));
         }
     }
 }
@@ -301,6 +301,6 @@ fn deletion_poll_schedule(since: Time, settings: &DrainSettings) -> Poll {
 }
 
 /// Whether retrying a rejected eviction could get another response: the API is failing or an object has changed.
-fn eviction_response_may_differ(cluster_view: &ReportedState<'_>, rejected_at_revision: Revision) -> bool {
+fn response_may_differ(cluster_view: &ReportedState<'_>, rejected_at_revision: Revision) -> bool {
     cluster_view.api.is_err() || cluster_view.store().revision() != rejected_at_revision
 }

@@ -161,10 +161,7 @@ impl InstanceRef {
                     let machine = seen.instance(*node);
                     machine.running && place.is_occupied_by(machine)
                 };
-                seen.instance_index
-                    .instances_with_node_group_index(place.slot)
-                    .take_while(|node| node.index() >= from)
-                    .find(takes)
+                seen.instance_index.at_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
             }
         }
     }
@@ -199,15 +196,12 @@ impl InstanceRef {
 
 /// Returns the terminated instances of `pool` (`None` for the control plane) whose replacements have not been launched
 /// yet.
-pub(super) fn instances_awaiting_replacement<'a>(
+pub(super) fn awaiting_replacement<'a>(
     pool: Option<PoolId>,
     cluster_view: &'a ReportedState<'_>,
 ) -> impl Iterator<Item = NodeId> + 'a {
     let later = move |node: NodeId, slot: u32| {
-        cluster_view
-            .instance_index
-            .instances_with_node_group_index(slot)
-            .any(|other| other > node && cluster_view.instance(other).pool == pool)
+        cluster_view.instance_index.at_slot(slot).any(|other| other > node && cluster_view.instance(other).pool == pool)
     };
     let gone = cluster_view
         .instances()

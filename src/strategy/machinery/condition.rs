@@ -1,6 +1,6 @@
 //! The conditions that a health check (`Gate`) evaluates, and the messages for unmet ones.
 
-use super::arrival::{BootProgress, InstanceRef, UpgradeGroup, instances_awaiting_replacement};
+use super::arrival::{BootProgress, InstanceRef, UpgradeGroup, awaiting_replacement};
 use crate::base::{Collect, Id};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
@@ -118,10 +118,10 @@ pub(super) fn unmet_condition_reason(
             let node = scope.instance.and_then(|machine| machine.node(cluster_view))?;
             cluster_view.instance(node).master.and_then(|master| static_pod_unready_reason(master, false, cluster_view))
         }
-        Condition::ControlPlane => control_plane_unhealthy_reason(None, cluster_view),
+        Condition::ControlPlane => control_plane_problem(None, cluster_view),
         Condition::OtherMasters => {
             let own = scope.instance.and_then(|machine| machine.node(cluster_view));
-            control_plane_unhealthy_reason(own, cluster_view)
+            control_plane_problem(own, cluster_view)
         }
         Condition::EtcdSpare if cluster_view.spec.control_plane.replicas == 2 => {
             Some("etcd has only two members, so taking one down would lose quorum".to_owned())
@@ -138,7 +138,7 @@ pub(super) fn unmet_condition_reason(
         Condition::ExtrasReady => {
             scope.surge_nodes.iter().find_map(|machine| instance_not_ready_reason(*machine, cluster_view))
         }
-        Condition::ExtrasInEachZone => zone_without_ready_new_node(scope, cluster_view),
+        Condition::ExtrasInEachZone => unready_zone(scope, cluster_view),
         Condition::GroupReady => node_group_unready_reason(scope.group, cluster_view),
         Condition::Apps => workload_unready_reason(cluster_view),
         Condition::Validation => first_validation_failure(cluster_view, ValidatedInstanceGroups::All)
@@ -149,11 +149,11 @@ pub(super) fn unmet_condition_reason(
 
 fn instance_not_ready_reason(machine: InstanceRef, cluster_view: &ReportedState<'_>) -> Option<String> {
     let standing = machine.standing(cluster_view);
-    let Some(node) = machine.node(cluster_view) else { return instance_not_launched_reason(machine, cluster_view) };
+    let Some(node) = machine.node(cluster_view) else { return not_launched_reason(machine, cluster_view) };
     let label = &cluster_view.instance(node).label;
     match standing {
         BootProgress::Ready => None,
-        BootProgress::Awaited => instance_not_launched_reason(machine, cluster_view),
+        BootProgress::Awaited => not_launched_reason(machine, cluster_view),
         BootProgress::Booting => Some(format!("instance {label} has not joined the cluster")),
         BootProgress::Joining => Some(format!("node {label} is not ready")),
     }
@@ -161,7 +161,7 @@ fn instance_not_ready_reason(machine: InstanceRef, cluster_view: &ReportedState<
 
 /// Describes an instance that has not been launched yet, including the cloud provider's reason if it refused the
 /// launch.
-pub(super) fn instance_not_launched_reason(machine: InstanceRef, cluster_view: &ReportedState<'_>) -> Option<String> {
+pub(super) fn not_launched_reason(machine: InstanceRef, cluster_view: &ReportedState<'_>) -> Option<String> {
     let InstanceRef::Coming(..) = machine else { return None };
     Some(match machine.refused(cluster_view) {
         Some(refused) => {
@@ -190,7 +190,7 @@ fn static_pod_unready_reason(master: MasterId, with_etcd: bool, cluster_view: &R
 }
 
 /// Returns the first problem with the control-plane nodes, ignoring `ignored_node`, which is about to be removed.
-fn control_plane_unhealthy_reason(ignored_node: Option<NodeId>, cluster_view: &ReportedState<'_>) -> Option<String> {
+fn control_plane_problem(ignored_node: Option<NodeId>, cluster_view: &ReportedState<'_>) -> Option<String> {
     let machines = || UpgradeGroup::Masters.machines(cluster_view).filter(|(node, _)| Some(*node) != ignored_node);
     if let Some(why) = machines().find_map(|(node, _)| node_unready_reason(node, cluster_view)) {
         return Some(why);
@@ -226,8 +226,8 @@ fn etcd_removal_unsafe_reason(master: MasterId, cluster_view: &ReportedState<'_>
 
 fn node_group_unready_reason(group: UpgradeGroup, cluster_view: &ReportedState<'_>) -> Option<String> {
     let next = match group {
-        UpgradeGroup::Workers(pool) => instances_awaiting_replacement(Some(pool), cluster_view).next(),
-        UpgradeGroup::Masters => instances_awaiting_replacement(None, cluster_view).next(),
+        UpgradeGroup::Workers(pool) => awaiting_replacement(Some(pool), cluster_view).next(),
+        UpgradeGroup::Masters => awaiting_replacement(None, cluster_view).next(),
         UpgradeGroup::AllWorkers | UpgradeGroup::Everything => None,
     };
     let launched = |node: NodeId| {
@@ -238,7 +238,7 @@ fn node_group_unready_reason(group: UpgradeGroup, cluster_view: &ReportedState<'
 }
 
 /// Describes a zone that has no Ready node at the target version.
-fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &ReportedState<'_>) -> Option<String> {
+fn unready_zone(scope: HealthCheckScope<'_>, cluster_view: &ReportedState<'_>) -> Option<String> {
     // Count every instance at the target version as a new node, whether or not this upgrade tool launched it.
     let upgraded =
         scope.group.machines(cluster_view).filter(|(_, machine)| machine.version == cluster_view.target(machine.pool));
@@ -248,8 +248,7 @@ fn zone_without_ready_new_node(scope: HealthCheckScope<'_>, cluster_view: &Repor
     let wanted = scope.group.machines(cluster_view).map(|(_, machine)| machine.zone);
     for zone in wanted {
         if !nodes.iter().any(|node| zone_of(*node) == zone && ready(node)) {
-            let refused =
-                scope.surge_nodes.iter().find_map(|machine| instance_not_launched_reason(*machine, cluster_view));
+            let refused = scope.surge_nodes.iter().find_map(|machine| not_launched_reason(*machine, cluster_view));
             let why = refused.map_or(String::new(), |why| format!(": {why}"));
             return Some(format!("no new node is ready in zone {}{why}", zone.0 + 1));
         }
@@ -277,7 +276,7 @@ pub(super) fn count_unready_nodes(
 
 /// Picks the zero-based position in the node group for a new instance. Positions map to zones round-robin. Returns the
 /// lowest one in the zone of `same_zone_ordinal` that no running instance holds and that is not in `reserved_ordinals`.
-pub(super) fn lowest_free_node_ordinal_in_zone(
+pub(super) fn free_ordinal(
     group: UpgradeGroup,
     same_zone_ordinal: u32,
     reserved_ordinals: &[u32],

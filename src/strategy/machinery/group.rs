@@ -153,7 +153,7 @@ impl NodeGroupUpgrade {
 
     /// Sets when the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's
     /// start.
-    pub(super) fn with_cluster_upgrade_start_time(self, since: Time) -> NodeGroupUpgrade {
+    pub(super) fn with_upgrade_start(self, since: Time) -> NodeGroupUpgrade {
         NodeGroupUpgrade { waiting_since: since, ..self }
     }
 
@@ -181,7 +181,7 @@ impl NodeGroupUpgrade {
 
     fn advance_node_upgrades(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let on_error = if let RollbackRemoveNewNodes = self.state {
-            rollback_steps::error_policy_during_rollback(self.group)
+            rollback_steps::rollback_error_policy(self.group)
         } else {
             stage.on_error
         };
@@ -190,7 +190,7 @@ impl NodeGroupUpgrade {
             unfinished.map(NodeUpgrade::step_index).min().filter(|_| stage.in_step)
         };
         let steps = self.current_node_steps(stage);
-        let (running, mut context) = self.split_borrow_node_upgrades_and_context(stage, &on_error);
+        let (running, mut context) = self.split_borrow(stage, &on_error);
         context.surge_replacement_count = running.iter().filter(|upgrade| upgrade.has_surge_node()).count();
         context.is_quorum_guard_held =
             running.iter().any(|upgrade| upgrade.passed_etcd_quorum_check() && upgrade.result().is_none());
@@ -212,7 +212,7 @@ impl NodeGroupUpgrade {
     }
 
     /// Borrows the node upgrades in progress together with the state that they share.
-    fn split_borrow_node_upgrades_and_context<'a>(
+    fn split_borrow<'a>(
         &'a mut self,
         stage: &'a Stage,
         on_error: &'a OnError,
@@ -238,7 +238,7 @@ impl NodeGroupUpgrade {
     /// Returns the steps that each node runs now: those of its upgrade, of a surge node's removal or of a rollback.
     fn current_node_steps<'s>(&self, stage: &'s Stage) -> Cow<'s, [Step]> {
         if let RollbackRemoveNewNodes = self.state {
-            return rollback_steps::rollback_steps_to_remove_new_node(self.group, stage).into();
+            return rollback_steps::removal_steps(self.group, stage).into();
         }
         let RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
         Cow::Borrowed(match stage.finish.get(step_index) {
@@ -248,7 +248,7 @@ impl NodeGroupUpgrade {
     }
 
     fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
-        if self.scheduled_manual_rollback_time(stage).is_some_and(|at| turn.now() >= at) {
+        if self.manual_rollback_time(stage).is_some_and(|at| turn.now() >= at) {
             return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
         }
         match &mut self.state {
@@ -262,9 +262,9 @@ impl NodeGroupUpgrade {
                     format!("failed to taint or cordon the old nodes before replacing them: {}", error.name())
                 });
                 let failed = why.map(|why| self.fail_group(ErrorClass::Api, why, stage, turn));
-                Some(failed.unwrap_or_else(|| self.next_state_after_tainting_or_cordoning(stage, turn)))
+                Some(failed.unwrap_or_else(|| self.after_marking(stage, turn)))
             }
-            Rolling => self.reap_and_start_node_upgrades(stage, window_open, turn),
+            Rolling => self.roll_nodes(stage, window_open, turn),
             BatchSoak(until) => (turn.now() >= *until).then_some(Rolling),
             &mut StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
             &mut FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
@@ -289,7 +289,7 @@ impl NodeGroupUpgrade {
     }
 
     /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
-    fn scheduled_manual_rollback_time(&self, stage: &Stage) -> Option<Time> {
+    fn manual_rollback_time(&self, stage: &Stage) -> Option<Time> {
         let after = stage.rollback.after.filter(|_| !self.old_nodes_deleted)?;
         self.start_time.filter(|_| self.state.is_upgrading()).map(|began| began + after)
     }
@@ -304,7 +304,7 @@ impl NodeGroupUpgrade {
         let result = check.evaluate_if_due(gate, self.health_check_scope(), turn);
         self.state = PreUpgradeCheck(check);
         let failed = self.state_after_health_check(result?, gate.class, stage, turn);
-        failed.or_else(|| Some(self.start_surge_or_taint_or_cordon(stage, turn)))
+        failed.or_else(|| Some(self.start_preparing(stage, turn)))
     }
 
     fn run_post_upgrade_check(
@@ -353,26 +353,25 @@ impl NodeGroupUpgrade {
         // blue-green upgrade puts them in a second group, and Karpenter launches them without one.
         if let UpgradeGroup::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
-            && (stage.finish.contains(&FinalStep::RetireOld)
-                || self.drain_options.honored_annotations.honors_karpenter_do_not_disrupt())
+            && (stage.finish.contains(&FinalStep::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
         {
             turn.give(Command::SeparateGroup(pool));
         }
         match &stage.before {
             Some(gate) => PreUpgradeCheck(RunningHealthCheck::begin(gate, turn.now())),
-            None => self.start_surge_or_taint_or_cordon(stage, turn),
+            None => self.start_preparing(stage, turn),
         }
     }
 
     /// Collects the finished node upgrades and starts the next ones.
-    fn reap_and_start_node_upgrades(
+    fn roll_nodes(
         &mut self,
         stage: &Stage,
         is_maintenance_window_open: bool,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<NodeGroupState> {
         let before = self.running_node_upgrades.len();
-        if let Some(next_state) = self.collect_finished_node_upgrades(stage, turn) {
+        if let Some(next_state) = self.collect_finished(stage, turn) {
             return Some(next_state);
         }
         let finished_count = before - self.running_node_upgrades.len();
@@ -386,8 +385,7 @@ impl NodeGroupUpgrade {
         {
             return Some(BatchSoak(turn.now() + soak));
         }
-        let startable_count =
-            if is_maintenance_window_open { self.startable_node_upgrade_count(stage, turn) } else { 0 };
+        let startable_count = if is_maintenance_window_open { self.startable_count(stage, turn) } else { 0 };
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
         let since = if waited { self.waiting_since } else { turn.now() };
         let running_count = self.running_node_upgrades.len();
@@ -403,11 +401,7 @@ impl NodeGroupUpgrade {
 
     /// Removes finished node upgrades from `running_node_upgrades` and handles their failures. Returns the next state
     /// if a failure ends the group's upgrade.
-    fn collect_finished_node_upgrades(
-        &mut self,
-        stage: &Stage,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> Option<NodeGroupState> {
+    fn collect_finished(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
         let mut failed: Vec<(NodeId, NodeUpgradeFailure)> = Vec::new();
         for upgrade in &self.running_node_upgrades {
             if let Some(Err(failure)) = upgrade.result() {
@@ -495,7 +489,7 @@ impl NodeGroupUpgrade {
         stage: &Stage,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<NodeGroupState> {
-        if let Some(next_state) = self.collect_finished_node_upgrades(stage, turn) {
+        if let Some(next_state) = self.collect_finished(stage, turn) {
             return Some(next_state);
         }
         if !self.running_node_upgrades.is_empty() {
@@ -527,11 +521,11 @@ impl NodeGroupUpgrade {
     }
 
     pub(super) fn register_wakeups(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) {
-        if let Some(at) = self.scheduled_manual_rollback_time(stage) {
+        if let Some(at) = self.manual_rollback_time(stage) {
             turn.until(at);
         }
         let steps = self.current_node_steps(stage);
-        let (running, context) = self.split_borrow_node_upgrades_and_context(stage, &stage.on_error);
+        let (running, context) = self.split_borrow(stage, &stage.on_error);
         for upgrade in running {
             upgrade.register_wakeups(&steps, &context, turn);
         }
@@ -542,7 +536,7 @@ impl NodeGroupUpgrade {
                 stage.surge.iter().for_each(|surge| check.register_wakeups(&surge.until, scope, turn))
             }
             MarkingOldNodes(batch) | RollbackUncordon(batch) => batch.register_wakeups(turn),
-            Rolling if window_open => self.register_pending_node_wakeups(stage, turn),
+            Rolling if window_open => self.register_pending_wakeups(stage, turn),
             BatchSoak(until) | FinishSoak { until, .. } => turn.pause_until(*until),
             PostUpgradeCheck(at, check) => {
                 if let Some(FinalStep::Gate(gate)) = stage.finish.get(*at) {

@@ -3,7 +3,7 @@
 mod wakeups;
 
 use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
-use super::condition::{HealthCheckScope, launched_instance_count, lowest_free_node_ordinal_in_zone};
+use super::condition::{HealthCheckScope, free_ordinal, launched_instance_count};
 use super::draining::RunningNodeDrain;
 use super::health_check::RunningHealthCheck;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
@@ -131,7 +131,7 @@ impl NodeUpgrade {
         self.node
     }
     /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
-    pub(super) fn original_and_replacement_nodes(&self, turn: &ActorTurn<'_, '_>) -> impl Iterator<Item = NodeId> {
+    pub(super) fn own_nodes(&self, turn: &ActorTurn<'_, '_>) -> impl Iterator<Item = NodeId> {
         let own = [Some(self.instance), self.replacement].into_iter().flatten();
         let own = own.filter_map(|machine| machine.node(turn.seen)).collect_vec();
         std::iter::once(self.node).chain(own)
@@ -154,8 +154,8 @@ impl NodeUpgrade {
                 return;
             }
             let Some(step) = steps.get(self.current_step) else { return self.finish(Ok(()), turn) };
-            if self.was_instance_deleted_externally(turn) {
-                self.on_instance_deleted_externally(ctx, turn);
+            if self.was_deleted_externally(turn) {
+                self.on_external_deletion(ctx, turn);
                 continue;
             }
             match self.advance_current_step(step, ctx, turn) {
@@ -175,7 +175,7 @@ impl NodeUpgrade {
     ) -> Option<Result<(), NodeUpgradeFailure>> {
         let now = turn.now();
         if let NodeStepState::Begin = self.step_state {
-            if self.current_step == 0 && self.remaining_node_upgrade_time(ctx, now) == Some(Span::ZERO) {
+            if self.current_step == 0 && self.time_left(ctx, now) == Some(Span::ZERO) {
                 let text =
                     format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
                 return Some(Err(NodeUpgradeFailure::new(ErrorClass::Gate, text)));
@@ -291,12 +291,12 @@ impl NodeUpgrade {
                 Some(NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(config, master, turn)))
             }
             Step::Transition(how) => {
-                self.replace_or_restart_instance(*how, current, ctx, turn);
+                self.start_transition(*how, current, ctx, turn);
                 None
             }
             Step::Gate(gate) => {
                 self.report_health_check_phase(step, gate, turn);
-                let deadline = gate.deadline.into_iter().chain(self.remaining_node_upgrade_time(ctx, now)).min();
+                let deadline = gate.deadline.into_iter().chain(self.time_left(ctx, now)).min();
                 Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(&Gate { deadline, ..gate.clone() }, now)))
             }
         }
@@ -311,7 +311,7 @@ impl NodeUpgrade {
             turn.give(Command::MoveLeader { from: master, to: pick_next_etcd_leader(master, turn) });
             return Some(NodeStepState::Retrying {
                 failed_at: turn.now(),
-                interval: ETCD_LEADER_TRANSFER_POLL_INTERVAL,
+                interval: LEADER_POLL_INTERVAL,
                 awaits_cluster_change: false,
                 reason: String::new(),
             });
@@ -324,7 +324,7 @@ impl NodeUpgrade {
     fn cap_drain_timeout(&self, drain_config: Drain, ctx: &NodeGroupUpgradeContext<'_>, now: Time) -> Drain {
         let used = ctx.group_drain_timeout_start.map_or(Span::ZERO, |since| now.since(since));
         let drain_time_left = drain_config.how.timeout.map(|timeout| timeout.saturating_sub(used));
-        let timeout = drain_time_left.into_iter().chain(self.remaining_node_upgrade_time(ctx, now)).min();
+        let timeout = drain_time_left.into_iter().chain(self.time_left(ctx, now)).min();
         Drain { how: DrainSettings { timeout, ..drain_config.how }, ..drain_config }
     }
 
@@ -352,8 +352,8 @@ impl NodeUpgrade {
         if self.replacement.is_some() {
             return;
         }
-        let slot_in_zone = turn.seen.node_group_index_in_same_zone_as(self.node);
-        let slot = lowest_free_node_ordinal_in_zone(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
+        let slot_in_zone = turn.seen.slot_in_zone_of(self.node);
+        let slot = free_ordinal(ctx.group, slot_in_zone, ctx.claimed_slots, turn.seen);
         let (place, order) = match ctx.group {
             UpgradeGroup::Workers(pool) => {
                 ctx.claimed_slots.push(slot);
@@ -389,7 +389,7 @@ impl NodeUpgrade {
     }
 
     /// Replaces or restarts the instance.
-    fn replace_or_restart_instance(
+    fn start_transition(
         &mut self,
         transition: Transition,
         node: NodeId,
@@ -524,12 +524,12 @@ impl NodeUpgrade {
     }
 
     /// Returns how much of the time limit for the node's whole upgrade is left, if the upgrade plan sets one.
-    fn remaining_node_upgrade_time(&self, ctx: &NodeGroupUpgradeContext<'_>, now: Time) -> Option<Span> {
+    fn time_left(&self, ctx: &NodeGroupUpgradeContext<'_>, now: Time) -> Option<Span> {
         ctx.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.start_time)))
     }
 
     /// Whether the instance was deleted by something other than this upgrade, and the deletion is not handled yet.
-    fn was_instance_deleted_externally(&self, turn: &ActorTurn<'_, '_>) -> bool {
+    fn was_deleted_externally(&self, turn: &ActorTurn<'_, '_>) -> bool {
         let own = match self.instance {
             InstanceRef::Here(node) | InstanceRef::Restarted(node, _) => Some(node),
             InstanceRef::Coming(..) => None,
@@ -537,7 +537,7 @@ impl NodeUpgrade {
         !self.is_instance_deleted && own.is_some_and(|node| !turn.seen.instance(node).running)
     }
 
-    fn on_instance_deleted_externally(&mut self, ctx: &NodeGroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
+    fn on_external_deletion(&mut self, ctx: &NodeGroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
         self.is_instance_deleted = true;
         let label = &turn.seen.instance(self.node).label;
         let message = format!("instance {label} was deleted by something other than the upgrade tool");
@@ -559,7 +559,7 @@ impl NodeUpgrade {
 
 /// Polling interval while waiting for an etcd leadership transfer. Estimate: the real controller reconciles
 /// immediately.
-const ETCD_LEADER_TRANSFER_POLL_INTERVAL: Span = Span::secs(1);
+const LEADER_POLL_INTERVAL: Span = Span::secs(1);
 
 /// Picks the next etcd leader: the newest control-plane node at the target version (the old version during a rollback)
 /// whose member is a healthy voter. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.

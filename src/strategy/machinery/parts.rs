@@ -150,9 +150,9 @@ pub fn single_binary_swap() -> StaticPodSwap {
 pub fn managed_control_plane() -> Stage {
     let steps = vec![
         Step::Deregister,
-        Step::Wait(StepPhase::Detaching, MANAGED_API_SERVER_LB_DEREGISTER_DELAY),
+        Step::Wait(StepPhase::Detaching, MANAGED_DEREGISTER_DELAY),
         Step::Transition(Transition::Terminate),
-        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_CONTROL_PLANE_POLL_INTERVAL)),
+        Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_POLL_INTERVAL)),
     ];
     Stage { order: Order::Random, ..Stage::of("control plane", Groups::Masters, steps) }
 }
@@ -164,7 +164,7 @@ pub fn reverting_control_plane(deadline: Span) -> Stage {
     let on_error = OnError {
         gate: ErrorAction::RollBack,
         provision: ErrorAction::RollBack,
-        ..OnError::retries(MANAGED_CONTROL_PLANE_POLL_INTERVAL)
+        ..OnError::retries(MANAGED_POLL_INTERVAL)
     };
     Stage { order: Order::Random, on_error, ..Stage::of("control plane", Groups::Masters, steps) }
 }
@@ -172,22 +172,22 @@ pub fn reverting_control_plane(deadline: Span) -> Stage {
 /// Returns the steps that launch a new control-plane node, wait until it serves, and then remove the old one from the
 /// load balancer and etcd and terminate it.
 pub fn launch_then_remove_steps(deadline: Option<Span>) -> Vec<Step> {
-    let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_CONTROL_PLANE_POLL_INTERVAL);
+    let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_POLL_INTERVAL);
     vec![
         Step::Surge { most: Amount::count(1), until: Gate { deadline, ..serves } },
         Step::MoveLeader,
         Step::Deregister,
-        Step::Wait(StepPhase::Detaching, MANAGED_API_SERVER_LB_DEREGISTER_DELAY),
-        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_CONTROL_PLANE_POLL_INTERVAL)),
+        Step::Wait(StepPhase::Detaching, MANAGED_DEREGISTER_DELAY),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MANAGED_POLL_INTERVAL)),
         Step::RemoveMember,
         Step::Transition(Transition::Replace),
     ]
 }
 
 /// Time for a provider's load balancer to deregister an API server. Estimate: longer than a typical deregistration.
-const MANAGED_API_SERVER_LB_DEREGISTER_DELAY: Span = Span::secs(30);
+const MANAGED_DEREGISTER_DELAY: Span = Span::secs(30);
 /// Polling interval of health checks on a managed control plane. Estimate.
-const MANAGED_CONTROL_PLANE_POLL_INTERVAL: Span = Span::secs(10);
+const MANAGED_POLL_INTERVAL: Span = Span::secs(10);
 
 /// Returns an upgrade step that launches a node's replacement and waits for the health check `ready`. A node skips the
 /// step if `surge` other nodes already have a replacement.

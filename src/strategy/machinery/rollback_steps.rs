@@ -15,7 +15,7 @@ use crate::world::messages::{Command, StepPhase};
 const API_LB_DEREGISTRATION_DELAY: Span = Span::secs(30);
 
 /// Returns the error policy during a rollback: errors are ignored for workers and retried for control-plane nodes.
-pub(super) fn error_policy_during_rollback(group: UpgradeGroup) -> OnError {
+pub(super) fn rollback_error_policy(group: UpgradeGroup) -> OnError {
     match group {
         UpgradeGroup::Masters => OnError::retries(WATCH_POLL),
         UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {
@@ -25,11 +25,7 @@ pub(super) fn error_policy_during_rollback(group: UpgradeGroup) -> OnError {
 }
 
 /// Returns the commands that put the old nodes back into service and cordon the new ones, to be sent all at once.
-pub(super) fn commands_to_restore_old_nodes(
-    old_nodes: &[NodeId],
-    new_nodes: &[NodeId],
-    turn: &ActorTurn<'_, '_>,
-) -> Vec<Command> {
+pub(super) fn restore_commands(old_nodes: &[NodeId], new_nodes: &[NodeId], turn: &ActorTurn<'_, '_>) -> Vec<Command> {
     let running = |node: &&NodeId| turn.seen.instance(**node).running;
     let both = |node: &NodeId| [Command::Uncordon(*node), Command::IncludeInBalancers(*node)];
     let old = old_nodes.iter().filter(running).flat_map(both);
@@ -38,7 +34,7 @@ pub(super) fn commands_to_restore_old_nodes(
 
 /// Reverts the control-plane template to the old version and returns the already upgraded nodes, which must be replaced
 /// again.
-pub(super) fn revert_control_plane_template(turn: &mut ActorTurn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn revert_control_plane(turn: &mut ActorTurn<'_, '_>) -> Vec<NodeId> {
     let (goal, leaving) = (turn.seen.goal, just_terminated_instances(turn));
     turn.give(Command::SetTemplate { pool: None, version: goal.before });
     let stays = |node: NodeId| leaving.binary_search(&node).is_err();
@@ -49,7 +45,7 @@ pub(super) fn revert_control_plane_template(turn: &mut ActorTurn<'_, '_>) -> Vec
 
 /// Returns the steps that remove a new node during a rollback. A worker is drained and terminated. A control-plane node
 /// is replaced, with the replacement launched first only if the upgrade did that too.
-pub(super) fn rollback_steps_to_remove_new_node(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
+pub(super) fn removal_steps(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
     let surges = stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     match group {
         UpgradeGroup::Workers(_) | UpgradeGroup::AllWorkers | UpgradeGroup::Everything => {

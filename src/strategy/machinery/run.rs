@@ -52,7 +52,7 @@ struct PlanRunConfig {
 impl PlanRunConfig {
     /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must be a
     /// reference to one of this plan's own stages, because it is compared by address.
-    fn effective_stage_and_drain_options<'p>(
+    fn effective_stage<'p>(
         &'p self,
         stage: &'p Stage,
         node_group: UpgradeGroup,
@@ -120,7 +120,7 @@ impl PlanExecutor {
     }
 
     /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
-    pub(in crate::strategy) fn with_node_group_drain_timeout(mut self) -> Self {
+    pub(in crate::strategy) fn with_group_drain_timeout(mut self) -> Self {
         Arc::make_mut(&mut self.config).drain_options.timeout_spans_node_group = true;
         self
     }
@@ -132,7 +132,7 @@ impl PlanExecutor {
     }
 
     /// Makes `pool` use the node upgrade steps and drain options of another upgrade tool, `pool_executor`.
-    pub(in crate::strategy) fn with_executor_for_node_pool(mut self, pool: PoolId, pool_executor: &Self) -> Self {
+    pub(in crate::strategy) fn with_pool_executor(mut self, pool: PoolId, pool_executor: &Self) -> Self {
         let config = &pool_executor.config;
         let group_stage = config.plan.stages.last().map(|stage| (pool, (stage.clone(), config.drain_options)));
         Arc::make_mut(&mut self.config).pool_overrides.extend(group_stage);
@@ -167,7 +167,7 @@ impl PlanExecutor {
                 rollout.register_wakeups(turn);
             }
             for group in &mut self.running_groups {
-                let (group_stage, _) = config.effective_stage_and_drain_options(stage, group.group());
+                let (group_stage, _) = config.effective_stage(stage, group.group());
                 group.register_wakeups(group_stage, finishes || stage.any_time || closed_until.is_none(), turn);
             }
             if let Some(opens) = closed_until.filter(|_| !stage.any_time) {
@@ -194,7 +194,7 @@ impl PlanExecutor {
         let finishes = plan.window.is_some_and(|window| window.finishes);
         let window_open = window_open || stage.any_time;
         for group in &mut self.running_groups {
-            let (group_stage, _) = config.effective_stage_and_drain_options(stage, group.group());
+            let (group_stage, _) = config.effective_stage(stage, group.group());
             group.advance_upgrade(group_stage, window_open || finishes, turn);
         }
         let (mut stops, mut rolled_back) = (false, false);
@@ -208,7 +208,7 @@ impl PlanExecutor {
             false
         });
         if stops {
-            return self.finish_rollbacks_then_fail_upgrade(rolled_back, turn);
+            return self.fail_after_rollbacks(rolled_back, turn);
         }
         if turn.now() < self.first_group_start_at {
             return false;
@@ -227,11 +227,10 @@ impl PlanExecutor {
         while window_open && let Some(next) = self.next_startable_group_index(config, stage) {
             let (group, start) = (self.pending_groups.remove(next), Time::ZERO + plan.start);
             let since = *self.started_at.get_or_insert(turn.now());
-            let (group_stage, drain_options) = config.effective_stage_and_drain_options(stage, group);
+            let (group_stage, drain_options) = config.effective_stage(stage, group);
             let group = NodeGroupUpgrade::new(group, group_stage, start, &mut self.leftover_surge_nodes, turn);
-            self.running_groups.extend(
-                group.map(|group| group.with_cluster_upgrade_start_time(since).with_drain_options(drain_options)),
-            );
+            self.running_groups
+                .extend(group.map(|group| group.with_upgrade_start(since).with_drain_options(drain_options)));
             began = true;
         }
         if self.running_groups.is_empty() && self.pending_groups.is_empty() {
@@ -248,14 +247,10 @@ impl PlanExecutor {
     /// Fails the upgrade after a node group has failed, once no group is rolling back any more. Returns true while a
     /// rollback is still in progress. If the failed group rolled back (`failed_group_rolled_back`), the other running
     /// groups are rolled back too where possible.
-    fn finish_rollbacks_then_fail_upgrade(
-        &mut self,
-        failed_group_rolled_back: bool,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> bool {
+    fn fail_after_rollbacks(&mut self, failed_group_rolled_back: bool, turn: &mut ActorTurn<'_, '_>) -> bool {
         self.pending_groups.clear();
         if failed_group_rolled_back {
-            self.running_groups.iter_mut().for_each(|group| group.roll_back_after_other_group_rolled_back(turn));
+            self.running_groups.iter_mut().for_each(|group| group.join_rollback(turn));
         }
         self.running_groups.retain(NodeGroupUpgrade::is_rolling_back);
         if self.running_groups.is_empty() {
@@ -267,7 +262,7 @@ impl PlanExecutor {
     /// Returns the index in `pending_groups` of the first node group whose upgrade may start now. Node groups are
     /// upgraded one at a time, unless their upgrade stage sets `together`.
     fn next_startable_group_index(&self, config: &PlanRunConfig, stage: &Stage) -> Option<usize> {
-        let takes_turns = |group: UpgradeGroup| !config.effective_stage_and_drain_options(stage, group).0.together;
+        let takes_turns = |group: UpgradeGroup| !config.effective_stage(stage, group).0.together;
         let is_busy = self.running_groups.iter().any(|running| takes_turns(running.group()));
         self.pending_groups.iter().position(|group| !is_busy || !takes_turns(*group))
     }

@@ -1,7 +1,7 @@
 //! Selects the nodes to upgrade and detects what an interrupted run of the same plan left behind. Upgrade tools keep no
 //! state between runs, so this is inferred from the cluster: an old version, a cordoned node or a surplus instance.
 
-use super::arrival::{UpgradeGroup, instances_awaiting_replacement};
+use super::arrival::{UpgradeGroup, awaiting_replacement};
 use super::order::sort_for_upgrade;
 use super::plan::{NodeSelection, Stage, Step};
 use crate::base::{Collect, Time};
@@ -44,7 +44,7 @@ pub(super) fn select_nodes_to_upgrade(
     if let NodeSelection::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }
-    let next = resume_step_index_for_cordoned_node(&stage.steps);
+    let next = resume_index(&stage.steps);
     let mut partly_upgraded: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect_vec()
     });
@@ -79,7 +79,7 @@ fn is_at_target_minor_version(instance: &Instance, cluster_view: &ReportedState<
 
 /// Returns the step at which to resume a node that was upgraded in place but is still cordoned: the one after the last
 /// install or reboot (`Step::Transition`). `None` if there is no install or reboot, or no uncordon follows it.
-fn resume_step_index_for_cordoned_node(steps: &[Step]) -> Option<usize> {
+fn resume_index(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)
 }
@@ -91,7 +91,7 @@ pub(super) fn surplus_instance_count(group: UpgradeGroup, cluster_view: &Reporte
         UpgradeGroup::Masters => (None, cluster_view.spec.control_plane.replicas),
         UpgradeGroup::AllWorkers | UpgradeGroup::Everything => return 0,
     };
-    (group.machines(cluster_view).count() + instances_awaiting_replacement(pool, cluster_view).count())
+    (group.machines(cluster_view).count() + awaiting_replacement(pool, cluster_view).count())
         .saturating_sub(size as usize)
 }
 

@@ -22,7 +22,7 @@ impl StaticPodSwap {
     /// etcd".
     ///
     /// This is not a variant of [`Step`](super::plan::Step), because adding one would break callers that match on it.
-    pub(in crate::strategy) const fn for_api_server_restart_only() -> StaticPodSwap {
+    pub(in crate::strategy) const fn api_server_restart() -> StaticPodSwap {
         StaticPodSwap {
             processes: Vec::new(),
             together: false,
@@ -66,7 +66,7 @@ impl StaticPodUpgrade {
         config: &StaticPodSwap,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), String>> {
-        if *config == StaticPodSwap::for_api_server_restart_only() {
+        if *config == StaticPodSwap::api_server_restart() {
             let (master, process) = (self.control_plane_id, ControlPlaneProcess::ApiServer);
             let version = turn.seen.static_pod(master, process).version;
             turn.give(Command::SwapStaticPod { master, process, version });

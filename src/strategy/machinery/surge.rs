@@ -1,7 +1,7 @@
 //! Surge nodes, which are launched before a group's first node is upgraded.
 
 use super::arrival::{InstanceRef, NodeSlot, UpgradeGroup};
-use super::condition::{launched_instance_count, lowest_free_node_ordinal_in_zone};
+use super::condition::{free_ordinal, launched_instance_count};
 use super::plan::SurgeBy;
 use crate::strategy::turn::ActorTurn;
 use crate::world::messages::Command;
@@ -26,7 +26,7 @@ pub(super) fn launch_surge_nodes(
     let zones = group.zones(turn.seen);
     let mut machines = Vec::new();
     for (_, zone) in (0..count).zip((0..zones).cycle()) {
-        let slot = lowest_free_node_ordinal_in_zone(group, zone, claimed_slots, turn.seen);
+        let slot = free_ordinal(group, zone, claimed_slots, turn.seen);
         claimed_slots.push(slot);
         machines.push(InstanceRef::Coming(NodeSlot::in_pool(pool, slot), launched_instance_count(turn.seen)));
         turn.give(Command::Grow { pool, slot });

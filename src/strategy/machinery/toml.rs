@@ -11,9 +11,9 @@ use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
-const MAX_INTEGER_VALUE_IN_CUSTOM_PLAN: u32 = 1_000_000;
+const MAX_COUNT: u32 = 1_000_000;
 /// Retry interval of a custom upgrade plan whose `on_error` setting is "retry".
-const CUSTOM_PLAN_ON_ERROR_RETRY_DELAY: Span = Span::secs(10);
+const RETRY_DELAY: Span = Span::secs(10);
 
 settings! { pub(in crate::strategy) static CUSTOM_PLAN_SETTINGS = [
     START,
@@ -22,21 +22,21 @@ settings! { pub(in crate::strategy) static CUSTOM_PLAN_SETTINGS = [
         SPAN,
         "\"0s\"",
         "Time from the start of the simulation until the maintenance window first opens.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+        WINDOW_CITATION,
     ),
     WINDOW_DURATION: Span = setting(
         "window_duration",
         SPAN,
         "\"0s\"",
         "Length of the maintenance window. 0s allows upgrades at any time.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+        WINDOW_CITATION,
     ),
     WINDOW_EVERY: Span = setting(
         "window_every",
         PERIOD,
         "\"24h\"",
         "Interval between the starts of consecutive maintenance windows.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+        WINDOW_CITATION,
     ),
     WINDOW_FINISHES: bool = setting(
         "window_finishes",
@@ -44,11 +44,11 @@ settings! { pub(in crate::strategy) static CUSTOM_PLAN_SETTINGS = [
         "false",
         "Whether a node group that is being upgraded is finished after the maintenance window closes. If false, its \
          remaining nodes wait for the next window.",
-        DEFAULT_MAINTENANCE_WINDOW_CITATION,
+        WINDOW_CITATION,
     ),
 ]}
 
-const DEFAULT_MAINTENANCE_WINDOW_CITATION: &str = "rollproof's choice: this maintenance window default is only a \
+const WINDOW_CITATION: &str = "rollproof's choice: this maintenance window default is only a \
                     placeholder, so set the value that your cluster uses";
 
 /// Builds a custom upgrade plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the
@@ -83,8 +83,8 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
     }
     let groups = parse_target_node_groups(&reader.required("groups"), pools);
     let steps_item = reader.required("steps");
-    let steps = parse_list(&steps_item, |item| parse_upgrade_step_and_check_node_role(item, &groups));
-    let mut stage = Stage { template: needs_new_instance_template(&steps), ..Stage::of(&name, groups, steps) };
+    let steps = parse_list(&steps_item, |item| parse_step_for(item, &groups));
+    let mut stage = Stage { template: needs_new_template(&steps), ..Stage::of(&name, groups, steps) };
     let orders = [
         ("list", Order::List),
         ("reverse", Order::Reverse),
@@ -109,12 +109,12 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
     stage.before = before.table().map(|reader| parse_health_check_table(reader, &before));
     let surge = reader.optional("surge");
     if surge.is_given() && !stage.groups.are_workers() {
-        surge.error(code::VALUE, WORKER_STEP_ON_CONTROL_PLANE_ERROR);
+        surge.error(code::VALUE, WORKERS_ONLY_ERROR);
     }
     stage.surge = parse_surge_setting(&surge);
-    warn_if_surge_spans_node_pools(&stage, if surge.is_given() { &surge } else { &steps_item }, &reader);
+    check_surge(&stage, if surge.is_given() { &surge } else { &steps_item }, &reader);
     let finish_item = reader.optional("finish");
-    stage.finish = parse_list(&finish_item, parse_node_group_post_upgrade_step);
+    stage.finish = parse_list(&finish_item, parse_final_step);
     let errors = reader.optional("on_error");
     if let Some(reader) = errors.table() {
         stage.on_error = parse_error_policy(reader);
@@ -125,7 +125,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
         stage.rollback.drain = how;
     }
     for (item, needs) in [
-        (&finish_item, stage.finish.iter().any(final_step_needs_surge_nodes)),
+        (&finish_item, stage.finish.iter().any(needs_surge)),
         (&errors, stage.groups.are_workers() && stage.on_error.rolls_back()),
         (&cancel, stage.rollback.after.is_some()),
     ] {
@@ -141,7 +141,7 @@ fn parse_upgrade_stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> 
 }
 
 /// Warns about a surge that would span node pools.
-fn warn_if_surge_spans_node_pools(stage: &Stage, item: &Item<'_>, reader: &Reader<'_>) {
+fn check_surge(stage: &Stage, item: &Item<'_>, reader: &Reader<'_>) {
     let surges = stage.surge.is_some() || stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     if surges && matches!(stage.groups, Groups::WorkersAsOne) {
         let text =
@@ -152,12 +152,12 @@ fn warn_if_surge_spans_node_pools(stage: &Stage, item: &Item<'_>, reader: &Reade
 }
 
 /// Error message for a workers-only upgrade step or setting that a custom plan applies to control-plane nodes.
-const WORKER_STEP_ON_CONTROL_PLANE_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to \
+const WORKERS_ONLY_ERROR: &str = "only worker node groups can be surged, shrunk or reimaged: to \
     replace a control-plane node, use the `terminate` step, preceded by `remove-member` to also remove its etcd \
     member";
 
 /// Whether a step that runs at the end of a node group's upgrade requires surge nodes.
-fn final_step_needs_surge_nodes(finish_step: &FinalStep) -> bool {
+fn needs_surge(finish_step: &FinalStep) -> bool {
     match finish_step {
         FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_) | FinalStep::RetireOld => true,
         FinalStep::Soak { rollback_after, .. } => rollback_after.is_some(),
@@ -172,7 +172,7 @@ fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
         return item.int_or_percent().map(|by| Surge { by: SurgeBy::Amount(Amount::up(by)), until });
     }
     let mut reader = item.table()?;
-    let each = reader.required("per_zone").u32(0..=MAX_INTEGER_VALUE_IN_CUSTOM_PLAN);
+    let each = reader.required("per_zone").u32(0..=MAX_COUNT);
     let least = reader.optional("least").int_or_percent().unwrap_or(IntOrPercent::Int(0));
     reader.finish();
     let until = Gate::of(vec![Condition::ExtrasInEachZone], WATCH_POLL).provisions();
@@ -181,11 +181,11 @@ fn parse_surge_setting(item: &Item<'_>) -> Option<Surge> {
 
 /// Parses a node upgrade step. Reports an error for a workers-only step if `target_node_groups` has control-plane
 /// nodes, and for a control-plane-only step if `target_node_groups` has only workers.
-fn parse_upgrade_step_and_check_node_role(item: &Item<'_>, target_node_groups: &Groups) -> Option<Step> {
+fn parse_step_for(item: &Item<'_>, target_node_groups: &Groups) -> Option<Step> {
     let step = parse_upgrade_step(item)?;
     let wrong = match &step {
         Step::Surge { .. } | Step::Transition(Transition::Replace | Transition::Retire | Transition::Reimage) => {
-            (!target_node_groups.are_workers()).then_some(WORKER_STEP_ON_CONTROL_PLANE_ERROR)
+            (!target_node_groups.are_workers()).then_some(WORKERS_ONLY_ERROR)
         }
         Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => {
             target_node_groups.are_workers().then_some(
@@ -201,7 +201,7 @@ fn parse_upgrade_step_and_check_node_role(item: &Item<'_>, target_node_groups: &
 
 /// Whether a node group's instance template must get the target version before `steps` run. False only if the steps
 /// upgrade nodes in place, without creating any from the template.
-fn needs_new_instance_template(steps: &[Step]) -> bool {
+fn needs_new_template(steps: &[Step]) -> bool {
     let new_machine =
         |how: &Transition| matches!(how, Transition::Terminate | Transition::Replace | Transition::Reimage);
     steps
@@ -296,7 +296,7 @@ fn parse_upgrade_step(item: &Item<'_>) -> Option<Step> {
             ("move-leader", Step::MoveLeader),
             ("quorum-guard", Step::QuorumGuard),
             ("drain", Step::Drain(untimed_drain())),
-            ("restart-api-server", Step::Swap(StaticPodSwap::for_api_server_restart_only())),
+            ("restart-api-server", Step::Swap(StaticPodSwap::api_server_restart())),
             ("remove-member", Step::RemoveMember),
             ("etcd-snapshot", Step::Snapshot),
             ("etcd-restore", Step::Restore),
@@ -381,7 +381,7 @@ fn parse_health_check_table(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let gate = Gate {
         conditions,
         every: reader.optional("every").span_within(period).unwrap_or(SCRIPT_POLL),
-        times: reader.optional("times").u32(1..=MAX_INTEGER_VALUE_IN_CUSTOM_PLAN).unwrap_or(1),
+        times: reader.optional("times").u32(1..=MAX_COUNT).unwrap_or(1),
         again: reader.optional("again").span().unwrap_or(SCRIPT_POLL),
         deadline: reader.optional("deadline").span().filter(|deadline| !deadline.is_zero()),
         class: ErrorClass::Gate,
@@ -390,7 +390,7 @@ fn parse_health_check_table(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     gate
 }
 
-fn parse_node_group_post_upgrade_step(item: &Item<'_>) -> Option<FinalStep> {
+fn parse_final_step(item: &Item<'_>) -> Option<FinalStep> {
     if item.is_string() {
         let leaves = vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Transition(Transition::Retire)];
         return item
@@ -417,7 +417,7 @@ fn parse_error_policy(mut reader: Reader<'_>) -> OnError {
         ("stop-run", ErrorAction::StopRun),
         ("stop-group", ErrorAction::StopGroup),
         ("quarantine", ErrorAction::Quarantine(Amount::count(u32::MAX))),
-        ("retry", ErrorAction::Retry(CUSTOM_PLAN_ON_ERROR_RETRY_DELAY)),
+        ("retry", ErrorAction::Retry(RETRY_DELAY)),
         ("put-back", ErrorAction::PutBack),
         ("hold", ErrorAction::Hold),
         ("ignore", ErrorAction::Ignore),

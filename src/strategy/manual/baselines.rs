@@ -12,9 +12,8 @@ use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, 
 use crate::strategy::start::{START, START_DELAY};
 
 /// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
-pub static IN_PLACE_NO_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&IN_PLACE_NO_DRAIN_CATALOG_ENTRY, |values| {
-    Box::new(PlanExecutor::new(in_place_no_drain_plan(values)))
-});
+pub static IN_PLACE_NO_DRAIN: StrategyEntry =
+    baseline_entry(&NO_DRAIN_ENTRY, |values| Box::new(PlanExecutor::new(in_place_no_drain_plan(values))));
 
 pub(crate) static NO_DRAIN: Descriptor = Descriptor {
     platform: Platform::Any,
@@ -24,25 +23,21 @@ pub(crate) static NO_DRAIN: Descriptor = Descriptor {
 };
 
 /// The `big-bang` strategy: terminates all nodes of a group at once.
-pub static BIG_BANG: StrategyEntry = anti_pattern_strategy_entry(&ALL_NODES_AT_ONCE_CATALOG_ENTRY, |values| {
-    Box::new(PlanExecutor::new(all_nodes_at_once_plan(values)))
-});
+pub static BIG_BANG: StrategyEntry =
+    baseline_entry(&BIG_BANG_ENTRY, |values| Box::new(PlanExecutor::new(all_nodes_at_once_plan(values))));
 
 pub(crate) static ALL_AT_ONCE: Descriptor = Descriptor { platform: Platform::Any, ..Descriptor::new(&BIG_BANG) };
 
 /// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
 pub static MASTERS_PARALLEL: StrategyEntry =
-    anti_pattern_strategy_entry(&PARALLEL_CONTROL_PLANE_CATALOG_ENTRY, |values| {
-        Box::new(PlanExecutor::new(parallel_control_plane_plan(values)))
-    });
+    baseline_entry(&PARALLEL_ENTRY, |values| Box::new(PlanExecutor::new(parallel_plan(values))));
 
 pub(crate) static PARALLEL: Descriptor =
     Descriptor { roles: &[(Role::ControlPlane, MASTERS_AT_ONCE.key)], ..Descriptor::new(&MASTERS_PARALLEL) };
 
 /// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
-pub static DELETE_DRAIN: StrategyEntry = anti_pattern_strategy_entry(&DRAIN_BY_DELETION_CATALOG_ENTRY, |values| {
-    Box::new(PlanExecutor::new(drain_by_pod_deletion_plan(values)))
-});
+pub static DELETE_DRAIN: StrategyEntry =
+    baseline_entry(&DELETE_DRAIN_ENTRY, |values| Box::new(PlanExecutor::new(drain_by_pod_deletion_plan(values))));
 
 pub(crate) static DELETING: Descriptor = Descriptor {
     platform: Platform::Any,
@@ -50,19 +45,18 @@ pub(crate) static DELETING: Descriptor = Descriptor {
     ..Descriptor::new(&DELETE_DRAIN)
 };
 
-const fn anti_pattern_strategy_entry(
+const fn baseline_entry(
     entry: &'static CatalogEntry,
     build: fn(&SettingValues) -> Box<dyn crate::strategy::Actor>,
 ) -> StrategyEntry {
     StrategyEntry { entry, build, target: TargetVersionUse::Needed, hides_etcd: false }
 }
 
-const UNSAFE_EXAMPLE_DEFAULTS_CITATION: &str =
-    "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
+const EXAMPLE_CITATION: &str = "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
 const SKEW_POLICY_CITATION: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
-static IN_PLACE_NO_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static NO_DRAIN_ENTRY: CatalogEntry = CatalogEntry {
     name: "in-place-no-drain",
     about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
     details: "The in-place-no-drain strategy upgrades the control-plane nodes, then the workers, without draining \
@@ -82,7 +76,7 @@ settings! { static IN_PLACE_NO_DRAIN_SETTINGS = [
         SettingKind::Choice(&["reboot", "kubelet"]),
         "\"reboot\"",
         "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
-        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
+        EXAMPLE_CITATION,
     ),
     AT_ONCE: u32 = count(
         "at_once",
@@ -90,11 +84,11 @@ settings! { static IN_PLACE_NO_DRAIN_SETTINGS = [
         "1",
         "nodes",
         "Number of worker nodes upgraded at a time.",
-        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
+        EXAMPLE_CITATION,
     ),
 ]}
 
-static ALL_NODES_AT_ONCE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static BIG_BANG_ENTRY: CatalogEntry = CatalogEntry {
     name: "big-bang",
     about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
     details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
@@ -111,11 +105,11 @@ settings! { static ALL_NODES_AT_ONCE_SETTINGS = [
         SettingKind::Bool,
         "true",
         "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
-        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
+        EXAMPLE_CITATION,
     ),
 ]}
 
-static PARALLEL_CONTROL_PLANE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static PARALLEL_ENTRY: CatalogEntry = CatalogEntry {
     name: "masters-parallel",
     about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
     details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
@@ -133,11 +127,11 @@ settings! { static PARALLEL_CONTROL_PLANE_SETTINGS = [
         "2",
         "nodes",
         "Number of control-plane nodes replaced at a time.",
-        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
+        EXAMPLE_CITATION,
     ),
 ]}
 
-static DRAIN_BY_DELETION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static DELETE_DRAIN_ENTRY: CatalogEntry = CatalogEntry {
     name: "delete-drain",
     about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
             PodDisruptionBudgets.",
@@ -156,7 +150,7 @@ settings! { static DRAIN_BY_DELETION_SETTINGS = [
         SPAN,
         "\"5s\"",
         "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
-        UNSAFE_EXAMPLE_DEFAULTS_CITATION,
+        EXAMPLE_CITATION,
     ),
 ]}
 
@@ -188,7 +182,7 @@ fn all_nodes_at_once_plan(values: &SettingValues) -> Plan {
     Plan::of(values.get(START_DELAY), stages)
 }
 
-fn parallel_control_plane_plan(values: &SettingValues) -> Plan {
+fn parallel_plan(values: &SettingValues) -> Plan {
     let at_once = Amount::count(values.get(MASTERS_AT_ONCE));
     let workers = replacement_steps(drain_within(Span::mins(15)), Span::secs(5));
     let workers = Stage::of("workers", Groups::Workers, workers);

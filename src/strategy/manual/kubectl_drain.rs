@@ -10,8 +10,8 @@ use crate::strategy::drain::DrainSettings;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    COMMAND_TIME, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
-    DRAIN_TIMEOUT, EXTRA_EVICTION_RETRY_DELAY_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
+    COMMAND_TIME, COMMAND_TIME_SETTING, CommandStartupDelay, DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING,
+    DRAIN_METHOD_SETTING, DRAIN_TIMEOUT, RETRY_TIME_SETTING, manual_drain_settings,
 };
 use crate::strategy::start::{START, START_DELAY, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -54,9 +54,9 @@ static KUBECTL_DRAIN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 
 settings! { static KUBECTL_DRAIN_SETTINGS = [
     START,
-    SHELL_COMMAND_STARTUP_TIME_SETTING,
+    COMMAND_TIME_SETTING,
     DRAIN_METHOD_SETTING,
-    EXTRA_EVICTION_RETRY_DELAY_SETTING,
+    RETRY_TIME_SETTING,
     NODES: String = setting(
         "nodes",
         SettingKind::Text,
@@ -113,7 +113,7 @@ impl Actor for KubectlDrainActor {
             && !waits_for_start(self.start_delay, &mut turn)
             && startup.has_elapsed(self.command_startup_delay, &mut turn)
         {
-            self.resolve_nodes_and_start(&mut turn);
+            self.start_drain(&mut turn);
         }
         self.advance(&mut turn);
         turn.finish(&mut self.command_ids)
@@ -140,7 +140,7 @@ impl KubectlDrainActor {
         }
     }
 
-    fn resolve_nodes_and_start(&mut self, turn: &mut ActorTurn<'_, '_>) {
+    fn start_drain(&mut self, turn: &mut ActorTurn<'_, '_>) {
         if turn.seen.api.is_err() {
             return self.finish(Err("kubectl drain failed: the API server is unreachable".to_owned()), turn);
         }

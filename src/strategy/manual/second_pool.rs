@@ -15,7 +15,7 @@ use crate::strategy::start::{START, START_DELAY};
 
 /// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
-    entry: &MANUAL_BLUE_GREEN_CATALOG_ENTRY,
+    entry: &BLUE_GREEN_ENTRY,
     build: |values| Box::new(PlanExecutor::new(manual_blue_green_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
@@ -54,7 +54,7 @@ pub(crate) static CANARY: Descriptor = Descriptor {
     ..Descriptor::new(&CANARY_POOL)
 };
 
-static MANUAL_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static BLUE_GREEN_ENTRY: CatalogEntry = CatalogEntry {
     name: "blue-green-manual",
     about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
             and deletes them after a soak.",
@@ -83,7 +83,7 @@ static CANARY_POOL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
 };
 
-const MANUAL_POOL_MIGRATION_DEFAULTS_CITATION: &str =
+const DEFAULTS_CITATION: &str =
     "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
 
 settings! { static MANUAL_BLUE_GREEN_SETTINGS = [
@@ -96,7 +96,7 @@ settings! { static MANUAL_BLUE_GREEN_SETTINGS = [
         SPAN,
         "\"1h\"",
         "Time for which the drained old (blue) nodes are kept before they are deleted.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     APPS_TIMEOUT: Span = setting(
         "apps_timeout",
@@ -104,14 +104,14 @@ settings! { static MANUAL_BLUE_GREEN_SETTINGS = [
         "\"10m\"",
         "Maximum time for all workloads to become Ready after the last drain. The upgrade rolls back if this is \
          exceeded.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     ROLLBACK_AFTER: Span = setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     CANCEL_AFTER: Span = setting(
         "cancel_after",
@@ -119,7 +119,7 @@ settings! { static MANUAL_BLUE_GREEN_SETTINGS = [
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the first drain starts. 0s disables the \
          rollback.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
 ]}
 
@@ -130,14 +130,14 @@ settings! { static CANARY_POOL_SETTINGS = [
         SettingKind::IntOrPercent,
         "1",
         "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     setting(
         SOAK.key,
         SPAN,
         "\"30m\"",
         "Time for which the canary nodes run before the upgrade continues.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     setting(
         APPS_TIMEOUT.key,
@@ -145,28 +145,28 @@ settings! { static CANARY_POOL_SETTINGS = [
         "\"10m\"",
         "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
          back if this is exceeded.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     setting(
         DRAIN_TIMEOUT.key,
         SPAN,
         "\"15m\"",
         "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
-        MANUAL_POOL_MIGRATION_DEFAULTS_CITATION,
+        DEFAULTS_CITATION,
     ),
     DRAIN_FORCE_SETTING,
     DELETE_EMPTYDIR_DATA_SETTING,
 ]}
 
 /// Rolls back after a failed drain or health check, and stops on any other error.
-const ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK: OnError =
+const ROLL_BACK_ON_ERROR: OnError =
     OnError { gate: ErrorAction::RollBack, drain: ErrorAction::RollBack, ..OnError::all(ErrorAction::StopRun) };
 
 fn workloads_ready_check(values: &SettingValues) -> FinalStep {
@@ -180,7 +180,7 @@ fn manual_blue_green_plan(values: &SettingValues) -> Plan {
     let pools = Stage {
         finish: vec![workloads_ready_check(values), soak, FinalStep::RetireOld],
         rollback: Rollback { after: values.nonzero(CANCEL_AFTER), drain: parts::untimed_drain() },
-        on_error: ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK,
+        on_error: ROLL_BACK_ON_ERROR,
         ..blue_green("pools", IntOrPercent::Percent(100), ready, vec![drain])
     };
     Plan::of(values.get(START_DELAY), vec![replaced_masters(Amount::count(1)), pools])
@@ -194,7 +194,7 @@ fn canary_pool_upgrade_plan(values: &SettingValues) -> Plan {
     let canary = Stage {
         select: NodeSelection::First(Amount::up(first)),
         finish: vec![workloads_ready_check(values), soak, workloads_ready_check(values), FinalStep::RetireOld],
-        on_error: ROLL_BACK_ON_FAILED_DRAIN_OR_CHECK,
+        on_error: ROLL_BACK_ON_ERROR,
         ..blue_green("canary", first, ready, vec![drain.clone()])
     };
     let surge = values.get(MAX_SURGE);

@@ -113,7 +113,7 @@ const AKS_ROLLING_UPGRADE_CITATIONS: &[&str] = &[
 const AKS_PDB_PRECHECK_CITATION: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
 /// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
 /// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
-const AKS_SINGLE_SURGE_NODE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
+const SURGE_FALLBACK_SINCE: Version = Version::new(1, 35, 0);
 const AKS_ROLLING_UPGRADE_CITATION: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
 const AKS_BLUE_GREEN_CITATION: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
@@ -271,7 +271,7 @@ pub(in crate::strategy) fn aks_rolling_upgrade_plan(values: &SettingValues) -> P
     let leaves = vec![Step::Cordon, drain, Step::Transition(Transition::Retire)];
     let pools = Stage {
         surge: buffers.then_some(Surge { by: SurgeBy::UpTo(most), until }),
-        scarce: OnSurgeShortage::OneFrom(AKS_SINGLE_SURGE_NODE_FALLBACK_SINCE),
+        scarce: OnSurgeShortage::OneFrom(SURGE_FALLBACK_SINCE),
         together: true,
         skips_gone: true,
         finish: if buffers { vec![FinalStep::RemoveExtras(leaves)] } else { Vec::new() },

@@ -37,13 +37,13 @@ static AKS_AUTO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     settings: AKS_AUTO_UPGRADE_SETTINGS,
     sources: &[
         AKS_UPGRADE_CHANNELS_CITATION,
-        AKS_PLANNED_MAINTENANCE_CITATION,
+        MAINTENANCE_CITATION,
         "AKS documentation, upgrade-aks-node-pools-rolling",
     ],
 };
 
 const AKS_UPGRADE_CHANNELS_CITATION: &str = "AKS documentation, auto-upgrade-cluster";
-const AKS_PLANNED_MAINTENANCE_CITATION: &str =
+const MAINTENANCE_CITATION: &str =
     "AKS documentation, planned-maintenance: aksManagedAutoUpgradeSchedule, best effort only";
 
 static AKS_AUTO_UPGRADE_SETTINGS: &[Setting] = &{
@@ -68,14 +68,14 @@ settings! { const fn channel_settings() = [
         TIME_OF_DAY_SETTING_KIND,
         "\"0s\"",
         "Time of day at which the maintenance window opens. The simulation starts at midnight.",
-        AKS_PLANNED_MAINTENANCE_CITATION,
+        MAINTENANCE_CITATION,
     ),
     WINDOW_LASTS: Span = setting(
         "window_lasts",
         TIME_OF_DAY_SETTING_KIND,
         "\"4h\"",
         "Length of the daily maintenance window. 0s allows upgrades at any time.",
-        AKS_PLANNED_MAINTENANCE_CITATION,
+        MAINTENANCE_CITATION,
     ),
 ]}
 

@@ -1,8 +1,8 @@
 //! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
-use super::eks_managed::{EKS_MANAGED, EKS_NODE_UPDATE_START_DELAY, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
+use super::eks_managed::{CONTROL_PLANE_TIMEOUT_SETTING, EKS_MANAGED, EKS_NODE_UPDATE_START_DELAY};
 use super::karpenter_drift::{
-    KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, NODE_REPLACEMENT_TIMEOUT_SETTING, drift_replacement_stage,
+    COMMAND_TIMEOUT_SETTING, KarpenterDriftSettings, NODE_DISRUPTION_BUDGET_SETTING, drift_replacement_stage,
 };
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingValues, settings};
@@ -63,8 +63,8 @@ settings! { static EKS_AUTO_MODE_SETTINGS = [
          terminationGracePeriod). 0s means unset; Auto Mode's built-in NodePools always set it.",
         EKS_NODE_POOL_CITATION,
     ),
-    COMMAND_TIMEOUT: Span = NODE_REPLACEMENT_TIMEOUT_SETTING,
-    CONTROL_PLANE_TIMEOUT: Span = NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+    COMMAND_TIMEOUT: Span = COMMAND_TIMEOUT_SETTING,
+    CONTROL_PLANE_TIMEOUT: Span = CONTROL_PLANE_TIMEOUT_SETTING,
 ]}
 
 fn eks_auto_mode_upgrade_tool(values: &SettingValues) -> PlanExecutor {

@@ -42,7 +42,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
 
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
-    entry: &EKS_MANAGED_MINIMAL_CATALOG_ENTRY,
+    entry: &MINIMAL_ENTRY,
     build: |values| Box::new(PlanExecutor::new(eks_managed_upgrade_plan(values, false))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
@@ -88,7 +88,7 @@ static EKS_MANAGED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: EKS_MANAGED_UPDATE_CITATIONS,
 };
 
-static EKS_MANAGED_MINIMAL_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static MINIMAL_ENTRY: CatalogEntry = CatalogEntry {
     name: "eks-managed-minimal",
     about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
             and adds no extra nodes.",
@@ -107,17 +107,16 @@ const EKS_MANAGED_UPDATE_CITATIONS: &[&str] = &[
     "EKS user guide, \"Update existing cluster to new Kubernetes version\"",
     "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
      terminates it",
-    EKS_OBSERVED_UPDATE_ORDER_CITATION,
-    EKS_OBSERVED_UPDATE_DURATION_CITATION,
+    ORDER_CITATION,
+    DURATION_CITATION,
 ];
-const EKS_OBSERVED_UPDATE_ORDER_CITATION: &str =
-    "aws/containers-roadmap issue 2748 (order of operations observed in an update to 1.32)";
-const EKS_OBSERVED_UPDATE_DURATION_CITATION: &str =
+const ORDER_CITATION: &str = "aws/containers-roadmap issue 2748 (order of operations observed in an update to 1.32)";
+const DURATION_CITATION: &str =
     "aws/containers-roadmap issues 1560 and 1619 (duration of an update and of its scale-in)";
 const EKS_API_REFERENCE_CITATION: &str = "EKS API reference, NodegroupUpdateConfig";
 const EKS_USER_GUIDE_CITATION: &str = "EKS user guide, \"Understand each phase of node updates\"";
 
-pub(in crate::strategy) const NEW_API_SERVER_HEALTH_TIMEOUT_SETTING: Setting = setting(
+pub(in crate::strategy) const CONTROL_PLANE_TIMEOUT_SETTING: Setting = setting(
     "control_plane_timeout",
     SPAN,
     "\"20m\"",
@@ -144,7 +143,7 @@ settings! { pub(in crate::strategy) static EKS_MANAGED_SETTINGS = [
          (--force).",
         EKS_USER_GUIDE_CITATION,
     ),
-    CONTROL_PLANE_TIMEOUT: Span = NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+    CONTROL_PLANE_TIMEOUT: Span = CONTROL_PLANE_TIMEOUT_SETTING,
     EVICTION_LIMIT: Span = setting(
         "eviction_limit",
         SPAN,
@@ -165,7 +164,7 @@ settings! { pub(in crate::strategy) static EKS_MANAGED_SETTINGS = [
         "\"after-drain\"",
         "When an old node gets the label that excludes it from load balancers: after its own drain, as observed, or \
          when it is cordoned, as the user guide says. Not configurable in EKS.",
-        EKS_OBSERVED_UPDATE_ORDER_CITATION,
+        ORDER_CITATION,
     ),
     SCALE_IN_DELAY: Span = setting(
         "scale_in_delay",

@@ -1,6 +1,6 @@
 //! eksctl upgrades: create a new node group for each old one, then drain and delete the old one.
 
-use super::eks_managed::{EKS_MANAGED, NEW_API_SERVER_HEALTH_TIMEOUT_SETTING};
+use super::eks_managed::{CONTROL_PLANE_TIMEOUT_SETTING, EKS_MANAGED};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
@@ -56,7 +56,7 @@ const EVICTION_RETRY_INTERVAL: Span = Span::secs(10);
 
 settings! { static EKSCTL_SETTINGS = [
     START,
-    CONTROL_PLANE_TIMEOUT: Span = NEW_API_SERVER_HEALTH_TIMEOUT_SETTING,
+    CONTROL_PLANE_TIMEOUT: Span = CONTROL_PLANE_TIMEOUT_SETTING,
     PARALLEL: u32 = count(
         "parallel",
         (1, 25),
@@ -89,7 +89,7 @@ settings! { static EKSCTL_SETTINGS = [
 ]}
 
 fn eksctl_upgrade_tool(values: &SettingValues) -> PlanExecutor {
-    PlanExecutor::new(eksctl_upgrade_plan(values)).with_node_group_drain_timeout()
+    PlanExecutor::new(eksctl_upgrade_plan(values)).with_group_drain_timeout()
 }
 
 fn eksctl_upgrade_plan(values: &SettingValues) -> Plan {

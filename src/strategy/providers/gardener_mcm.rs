@@ -72,13 +72,12 @@ static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
         "gardener/machine-controller-manager pkg/util/provider/app/options/options.go",
         "gardener/gardener pkg/component/nodemanagement/machinecontrollermanager/provider.go",
-        GARDENER_SHOOT_UPDATES_CITATION,
+        SHOOT_UPDATES_CITATION,
     ],
 };
 
-const GARDENER_SHOOT_UPDATES_CITATION: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
-const GARDENER_MCM_CLI_OPTIONS_CITATION: &str =
-    "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
+const SHOOT_UPDATES_CITATION: &str = "gardener/gardener docs/usage/shoot-operations/shoot_updates.md";
+const MCM_OPTIONS_CITATION: &str = "gardener/machine-controller-manager pkg/util/provider/app/options/options.go";
 const GARDENER_WORKER_API_CITATION: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
 settings! { static GARDENER_MCM_SETTINGS = [
@@ -102,14 +101,14 @@ settings! { static GARDENER_MCM_SETTINGS = [
         SPAN,
         "\"20m\"",
         "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
-        GARDENER_MCM_CLI_OPTIONS_CITATION,
+        MCM_OPTIONS_CITATION,
     ),
     MACHINE_DRAIN_TIMEOUT: Span = setting(
         "machine_drain_timeout",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
-        GARDENER_MCM_CLI_OPTIONS_CITATION,
+        MCM_OPTIONS_CITATION,
     ),
     MAX_EVICT_RETRIES: u64 = count(
         "max_evict_retries",
@@ -118,7 +117,7 @@ settings! { static GARDENER_MCM_SETTINGS = [
         "retries",
         "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
          (maxEvictRetries).",
-        GARDENER_MCM_CLI_OPTIONS_CITATION,
+        MCM_OPTIONS_CITATION,
     ),
 ]}
 

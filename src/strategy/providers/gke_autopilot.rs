@@ -1,8 +1,8 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
 use super::gke_surge::{
-    GCE_DRAINING_CITATION, GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION,
-    GKE_SURGE, gke_error_policy,
+    GCE_DRAINING_CITATION, GKE_DRAIN_TIMEOUT_SETTING, GKE_EXCLUSION_CITATION, GKE_SURGE, GKE_WINDOW_CITATION,
+    gke_error_policy,
 };
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
@@ -46,7 +46,7 @@ static GKE_AUTOPILOT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
               many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
     settings: GKE_AUTOPILOT_SETTINGS,
-    sources: &[AUTOPILOT_UPGRADES_CITATION, GKE_LB_EXCLUSION_LABEL_CITATION, GCE_DRAINING_CITATION],
+    sources: &[AUTOPILOT_UPGRADES_CITATION, GKE_EXCLUSION_CITATION, GCE_DRAINING_CITATION],
 };
 
 const AUTOPILOT_UPGRADES_CITATION: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
@@ -73,8 +73,8 @@ settings! { static GKE_AUTOPILOT_SETTINGS = [
         AUTOPILOT_UPGRADES_CITATION,
     ),
     DRAIN_LIMIT: Span = GKE_DRAIN_TIMEOUT_SETTING,
-    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
-    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_WINDOW_CITATION),
 ]}
 
 fn gke_autopilot_upgrade_tool(values: &SettingValues) -> PlanExecutor {

@@ -1,8 +1,6 @@
 //! Google Kubernetes Engine: blue-green upgrades of node pools.
 
-use super::gke_surge::{
-    GKE_DRAIN_TIMEOUT_SETTING, GKE_LB_EXCLUSION_LABEL_CITATION, GKE_MAINTENANCE_WINDOW_CITATION, gke_error_policy,
-};
+use super::gke_surge::{GKE_DRAIN_TIMEOUT_SETTING, GKE_EXCLUSION_CITATION, GKE_WINDOW_CITATION, gke_error_policy};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::actor::Window;
@@ -62,7 +60,7 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
         "GKE REST reference, BlueGreenSettings",
-        GKE_LB_EXCLUSION_LABEL_CITATION,
+        GKE_EXCLUSION_CITATION,
     ],
 };
 
@@ -123,8 +121,8 @@ settings! { static GKE_BLUE_GREEN_SETTINGS = [
         "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
     ),
-    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
-    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_WINDOW_CITATION),
     PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
 ]}
 

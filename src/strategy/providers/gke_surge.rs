@@ -54,7 +54,7 @@ static GKE_SURGE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         "GKE documentation, \"Node upgrade strategies\"",
         "GKE documentation, \"Standard cluster upgrades\"",
         "GKE REST reference, UpgradeSettings",
-        GKE_LB_EXCLUSION_LABEL_CITATION,
+        GKE_EXCLUSION_CITATION,
         GCE_DRAINING_CITATION,
     ],
 };
@@ -63,14 +63,13 @@ const GKE_UPGRADE_SETTINGS_CITATION: &str = "GKE REST reference, UpgradeSettings
 
 /// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
 /// load balancers, backed by instance groups, keep the node.
-pub(in crate::strategy) const GKE_LB_EXCLUSION_LABEL_CITATION: &str =
+pub(in crate::strategy) const GKE_EXCLUSION_CITATION: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
 pub(in crate::strategy) const GCE_DRAINING_CITATION: &str = "Compute Engine API, instanceGroupManagers.deleteInstances: an \
     instance is deleted up to 60 s after connection draining has elapsed";
 
-pub(in crate::strategy) const GKE_MAINTENANCE_WINDOW_CITATION: &str =
-    "GKE documentation, \"Maintenance windows and exclusions\"";
+pub(in crate::strategy) const GKE_WINDOW_CITATION: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
 
 /// The most nodes of a Standard cluster's pool that are upgraded at once. Source: GKE documentation, "Node upgrade
 /// strategies". Terraform's documentation says 20, which GKE's gives for Autopilot.
@@ -107,8 +106,8 @@ settings! { static GKE_SURGE_SETTINGS = [
         GKE_UPGRADE_SETTINGS_CITATION,
     ),
     DRAIN_LIMIT: Span = GKE_DRAIN_TIMEOUT_SETTING,
-    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_MAINTENANCE_WINDOW_CITATION),
-    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_MAINTENANCE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_WINDOW_CITATION),
+    MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_WINDOW_CITATION),
     NODE_TIMEOUT: Span = setting(
         "node_timeout",
         SPAN,

@@ -77,7 +77,7 @@ static KARPENTER_DRIFT_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const NODE_DISRUPTION_BUDGET_CITATION: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
+const BUDGET_CITATION: &str = "karpenter pkg/apis/v1/nodepool.go, Budget";
 
 pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
     "budget",
@@ -85,9 +85,9 @@ pub(in crate::strategy) const NODE_DISRUPTION_BUDGET_SETTING: Setting = setting(
     "\"10%\"",
     "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
      Percentages round up. 0 blocks all node replacements.",
-    NODE_DISRUPTION_BUDGET_CITATION,
+    BUDGET_CITATION,
 );
-pub(in crate::strategy) const NODE_REPLACEMENT_TIMEOUT_SETTING: Setting = setting(
+pub(in crate::strategy) const COMMAND_TIMEOUT_SETTING: Setting = setting(
     "command_timeout",
     SPAN,
     "\"10m\"",
@@ -96,7 +96,7 @@ pub(in crate::strategy) const NODE_REPLACEMENT_TIMEOUT_SETTING: Setting = settin
     "karpenter pkg/controllers/disruption/queue.go",
 );
 
-pub(super) const TERMINATION_GRACE_PERIOD_SETTING: Setting = setting(
+pub(super) const TERMINATION_GRACE_SETTING: Setting = setting(
     "termination_grace_period",
     SPAN,
     "\"0s\"",
@@ -113,14 +113,14 @@ settings! { static KARPENTER_DRIFT_SETTINGS = [
         SettingKind::IntOrPercent,
         "0",
         "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
-        NODE_DISRUPTION_BUDGET_CITATION,
+        BUDGET_CITATION,
     ),
     SCHEDULE: Span = setting(
         "schedule",
         SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
         "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
-        NODE_DISRUPTION_BUDGET_CITATION,
+        BUDGET_CITATION,
     ),
     DURATION: Span = setting(
         "duration",
@@ -128,10 +128,10 @@ settings! { static KARPENTER_DRIFT_SETTINGS = [
         "\"0s\"",
         "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s disables \
          the scheduled budget.",
-        NODE_DISRUPTION_BUDGET_CITATION,
+        BUDGET_CITATION,
     ),
-    TERMINATION_GRACE_PERIOD: Span = TERMINATION_GRACE_PERIOD_SETTING,
-    COMMAND_TIMEOUT: Span = NODE_REPLACEMENT_TIMEOUT_SETTING,
+    TERMINATION_GRACE_PERIOD: Span = TERMINATION_GRACE_SETTING,
+    COMMAND_TIMEOUT: Span = COMMAND_TIMEOUT_SETTING,
 ]}
 
 pub(in crate::strategy) struct KarpenterDriftSettings {

@@ -1,6 +1,6 @@
 //! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
-use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, TERMINATION_GRACE_PERIOD_SETTING, karpenter_drain_step};
+use super::karpenter_drift::{NODE_DRIFT_POLL_INTERVAL, TERMINATION_GRACE_SETTING, karpenter_drain_step};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
@@ -13,7 +13,7 @@ use crate::strategy::start::{START, START_DELAY};
 
 /// The `karpenter-expiration` strategy.
 pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
-    entry: &KARPENTER_EXPIRATION_CATALOG_ENTRY,
+    entry: &EXPIRATION_ENTRY,
     build: |values| Box::new(karpenter_expiration_tool(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
@@ -29,7 +29,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     ..Descriptor::new(&KARPENTER_EXPIRATION)
 };
 
-static KARPENTER_EXPIRATION_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static EXPIRATION_ENTRY: CatalogEntry = CatalogEntry {
     name: "karpenter-expiration",
     about: "Karpenter expiration: deletes nodes older than expireAfter (720 h), ignoring NodePool disruption budgets. \
             Nodes of the same age expire together.",
@@ -54,7 +54,7 @@ settings! { static KARPENTER_EXPIRATION_SETTINGS = [
         "Number of nodes in a NodePool that were launched together and therefore expire together.",
         "karpenter pkg/controllers/nodeclaim/expiration/controller.go: expiration depends only on the creation time",
     ),
-    TERMINATION_GRACE_PERIOD: Span = TERMINATION_GRACE_PERIOD_SETTING,
+    TERMINATION_GRACE_PERIOD: Span = TERMINATION_GRACE_SETTING,
 ]}
 
 fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {

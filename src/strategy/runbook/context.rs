@@ -127,7 +127,7 @@ impl Clone for Box<dyn RunningCommand> {
 }
 
 /// Returns the start result of a runbook command that needs more simulated time to finish.
-pub(super) fn running_command_as_start_result(running_command: impl RunningCommand + 'static) -> CommandStartResult {
+pub(super) fn still_running(running_command: impl RunningCommand + 'static) -> CommandStartResult {
     Ok(Some(Box::new(running_command)))
 }
 
@@ -211,11 +211,7 @@ impl CommandContext<'_, '_, '_> {
 
     /// Makes a runbook command, such as `kubectl wait`, check again after the cluster changes, and reports `reason` as
     /// what it waits for. Returns false instead if the command has timed out.
-    pub(super) fn schedule_recheck_unless_timed_out(
-        &mut self,
-        poll_schedule: PollScheduleWithDeadline,
-        reason: WaitReason,
-    ) -> bool {
+    pub(super) fn keep_waiting(&mut self, poll_schedule: PollScheduleWithDeadline, reason: WaitReason) -> bool {
         let waits = self.turn.now() < poll_schedule.deadline;
         if waits {
             self.enter_phase(UpgradeUnit::Cluster, StepPhase::Gate);

@@ -23,7 +23,7 @@ use super::descriptor::{Descriptor, Role};
 use super::entry::{StrategyEntry, TargetVersionUse};
 use super::machinery::setting;
 use super::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
-use super::shell::SHELL_COMMAND_STARTUP_TIME_SETTING;
+use super::shell::COMMAND_TIME_SETTING;
 use super::start::START;
 use crate::config::{CatalogEntry, Setting, SettingKind};
 
@@ -72,7 +72,7 @@ static RUNBOOK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const KOPS_ROLLING_UPDATE_DEFAULTS_CITATION: &str =
+const KOPS_DEFAULTS_CITATION: &str =
     "kops pkg/instancegroups/settings.go; if it is not set, the kOps release's default applies";
 
 static RUNBOOK_SETTINGS: [Setting; 9] = [
@@ -91,7 +91,7 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
         "The file name that reports give for the runbook's lines. The file is not read.",
         "rollproof's choice: a runbook without a file is named after the setting that holds it",
     ),
-    SHELL_COMMAND_STARTUP_TIME_SETTING,
+    COMMAND_TIME_SETTING,
     IMAGE_PULL_TIME_SETTING,
     PACKAGE_INSTALL_TIME_SETTING,
     setting(
@@ -107,13 +107,13 @@ static RUNBOOK_SETTINGS: [Setting; 9] = [
         SettingKind::IntOrPercent,
         "1",
         "rollingUpdate.maxSurge in the kOps cluster spec.",
-        KOPS_ROLLING_UPDATE_DEFAULTS_CITATION,
+        KOPS_DEFAULTS_CITATION,
     ),
     setting(
         KOPS_SPEC_SETTING_KEYS[1],
         SettingKind::IntOrPercent,
         "0",
         "rollingUpdate.maxUnavailable in the kOps cluster spec.",
-        KOPS_ROLLING_UPDATE_DEFAULTS_CITATION,
+        KOPS_DEFAULTS_CITATION,
     ),
 ];

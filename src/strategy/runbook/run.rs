@@ -13,7 +13,7 @@ use crate::strategy::actor::{Actor, Orders, Wakeups};
 use crate::strategy::machinery::parts::{CLIENT_GO_RATE, NON_ETCD_STATIC_PODS};
 use crate::strategy::self_hosted::kops::KopsReleaseRange;
 use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
-use crate::strategy::shell::{CommandStartupDelay, SHELL_COMMAND_STARTUP_TIME_SETTING};
+use crate::strategy::shell::{COMMAND_TIME_SETTING, CommandStartupDelay};
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
@@ -100,7 +100,7 @@ impl RunbookRun {
             file: values.text(RUNBOOK_FILE_SETTING_KEY).to_owned(),
             workloads,
             start_delay: values.span(START.key),
-            command_startup_delay: values.dist(SHELL_COMMAND_STARTUP_TIME_SETTING.key),
+            command_startup_delay: values.dist(COMMAND_TIME_SETTING.key),
             image_pull_time: values.span(IMAGE_PULL_TIME_SETTING.key),
             package_install_time: values.span(PACKAGE_INSTALL_TIME_SETTING.key),
             kops_release: values.choice(KOPS_RELEASE_SETTING_KEY),
@@ -175,7 +175,7 @@ impl RunbookRun {
                 }
             }
         }
-        let unfinished = self.find_problem_left_at_runbook_end(turn.seen);
+        let unfinished = self.leftover_problem(turn.seen);
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
     }
 
@@ -222,7 +222,7 @@ impl RunbookRun {
     /// Finds the first problem left when the runbook ends: a command for an unknown object, a minor kubelet upgrade
     /// without a drain, a node that is still cordoned, a kubelet that was installed but not restarted, or an outdated
     /// control-plane component.
-    fn find_problem_left_at_runbook_end(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
+    fn leftover_problem(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
         let stop = |command: usize, what: String, fix: String| RunbookFailure {
             command_index: command,
             failure: CommandError::new(what).with_suggested_fix(fix),
@@ -257,7 +257,7 @@ impl RunbookRun {
             let what = format!("installed a kubelet on node {name}, but the runbook never restarts it");
             return Some(stop(*command, what, format!("add `ssh {name} sudo systemctl restart kubelet` after it")));
         }
-        let (name, component) = outdated_control_plane_component(cluster_view)?;
+        let (name, component) = outdated_component(cluster_view)?;
         let what = format!("is the last command, but {component} on node {name} has not been upgraded");
         let fix =
             format!("run `kubeadm upgrade` and then upgrade the kubelet on every control-plane node, including {name}");
@@ -301,7 +301,7 @@ impl RunbookStepState {
 }
 
 /// Returns the node and component names of the first self-hosted control-plane component below the target version.
-fn outdated_control_plane_component<'r>(cluster_view: &ReportedState<'r>) -> Option<(&'r str, &'static str)> {
+fn outdated_component<'r>(cluster_view: &ReportedState<'r>) -> Option<(&'r str, &'static str)> {
     let plane = &cluster_view.spec.control_plane;
     let mut components = Vec::new();
     for (node, master) in control_plane_nodes(cluster_view).filter(|_| !plane.managed) {

@@ -41,7 +41,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
 const CAPI_DRAIN_RETRY_INTERVAL: Span = Span::secs(20);
 /// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
 /// core/reconcilers/machine/machine_controller.go, drainNode.
-const UNREACHABLE_NODE_POD_DELETION_TIMEOUT: Span = Span::secs(1);
+const UNREACHABLE_DELETION_TIMEOUT: Span = Span::secs(1);
 /// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
 const CAPI_PREFLIGHT_CHECK_INTERVAL: Span = Span::secs(15);
 /// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
@@ -50,7 +50,7 @@ const CAPI_RECONCILE_RETRY_DELAY: Span = Span::secs(10);
 
 /// Retry interval while removing an etcd member is unsafe. Source: cluster-api controlplane/kubeadm,
 /// deleteRequeueAfter.
-const ETCD_MEMBER_REMOVAL_RETRY_INTERVAL: Span = Span::secs(30);
+const MEMBER_REMOVAL_RETRY: Span = Span::secs(30);
 
 static CLUSTER_API_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "cluster-api",
@@ -77,9 +77,9 @@ static CLUSTER_API_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const MACHINE_DEPLOYMENT_ROLLOUT_CITATION: &str =
+const ROLLOUT_CITATION: &str =
     "cluster-api core/reconcilers/machinedeployment/machinedeployment_rollout_rollingupdate.go";
-const CAPI_MACHINE_CONTROLLER_CITATION: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
+const MACHINE_CITATION: &str = "cluster-api core/reconcilers/machine/machine_controller.go";
 
 settings! { static CLUSTER_API_SETTINGS = [
     START,
@@ -97,7 +97,7 @@ settings! { static CLUSTER_API_SETTINGS = [
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
+        ROLLOUT_CITATION,
     ),
     MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
@@ -105,14 +105,14 @@ settings! { static CLUSTER_API_SETTINGS = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable). Percentages round down.",
-        MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
+        ROLLOUT_CITATION,
     ),
     MIN_READY_SECONDS: Span = setting(
         "min_ready_seconds",
         SPAN,
         "\"0s\"",
         "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
-        MACHINE_DEPLOYMENT_ROLLOUT_CITATION,
+        ROLLOUT_CITATION,
     ),
     NODE_DRAIN_TIMEOUT: Span = setting(
         "node_drain_timeout",
@@ -120,13 +120,13 @@ settings! { static CLUSTER_API_SETTINGS = [
         "\"0s\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
          waits indefinitely.",
-        CAPI_MACHINE_CONTROLLER_CITATION,
+        MACHINE_CITATION,
     ),
 ]}
 
 fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
     let timeout = values.nonzero(NODE_DRAIN_TIMEOUT);
-    let skip_wait = Some(SkipWait { after: UNREACHABLE_NODE_POD_DELETION_TIMEOUT, unreachable: true });
+    let skip_wait = Some(SkipWait { after: UNREACHABLE_DELETION_TIMEOUT, unreachable: true });
     let how = DrainSettings {
         retry: CAPI_DRAIN_RETRY_INTERVAL,
         look: CAPI_DRAIN_RETRY_INTERVAL,
@@ -136,7 +136,7 @@ fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
     };
     let drain = Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn });
     let preflight = Gate::of(vec![Condition::ControlPlane], CAPI_PREFLIGHT_CHECK_INTERVAL);
-    let masters = control_plane_replace_steps(values.get(CONTROL_PLANE_MAX_SURGE), &preflight, &drain);
+    let masters = control_plane_steps(values.get(CONTROL_PLANE_MAX_SURGE), &preflight, &drain);
     let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));
     let min_ready = values.get(MIN_READY_SECONDS);
     // To approximate minReadySeconds, require the node to be Ready in two checks that are `min_ready` apart.
@@ -149,10 +149,8 @@ fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
         Step::Transition(Transition::Replace),
         Step::Gate(ready),
     ];
-    let on_error = OnError {
-        quorum: ErrorAction::Retry(ETCD_MEMBER_REMOVAL_RETRY_INTERVAL),
-        ..OnError::retries(CAPI_RECONCILE_RETRY_DELAY)
-    };
+    let on_error =
+        OnError { quorum: ErrorAction::Retry(MEMBER_REMOVAL_RETRY), ..OnError::retries(CAPI_RECONCILE_RETRY_DELAY) };
     let masters = Stage { on_error, ..Stage::of("control plane", Groups::Masters, masters) };
     let workers = Stage {
         skips_gone: true,
@@ -166,14 +164,14 @@ fn cluster_api_upgrade_plan(values: &SettingValues) -> Plan {
 
 /// Returns the steps that replace one control-plane node. The new node joins before the old one leaves, or afterwards
 /// if `max_surge` is 0.
-fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
+fn control_plane_steps(max_surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
     let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCH_POLL) };
     let others = Gate::of(vec![Condition::OtherMasters], CAPI_PREFLIGHT_CHECK_INTERVAL);
     let leaves = vec![
         Step::MoveLeader,
         Step::Cordon,
         drain.clone(),
-        Step::Gate(Gate::of(vec![Condition::MemberRemovable], ETCD_MEMBER_REMOVAL_RETRY_INTERVAL)),
+        Step::Gate(Gate::of(vec![Condition::MemberRemovable], MEMBER_REMOVAL_RETRY)),
         Step::RemoveMember,
         Step::Deregister,
     ];
@@ -190,9 +188,9 @@ fn control_plane_replace_steps(max_surge: u64, preflight: &Gate, drain: &Step) -
 /// control-plane nodes.
 pub fn webhook_error(values: &SettingValues, masters: u32) -> Option<String> {
     let scales_in = values.get(CONTROL_PLANE_MAX_SURGE) == 0;
-    (scales_in && masters < MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE).then(|| {
+    (scales_in && masters < MIN_NODES_WITHOUT_SURGE).then(|| {
         format!(
-            "control_plane_max_surge = 0 requires at least {MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE} control-plane \
+            "control_plane_max_surge = 0 requires at least {MIN_NODES_WITHOUT_SURGE} control-plane \
              nodes, but the cluster has {masters}: Cluster API would remove a node before adding its replacement"
         )
     })
@@ -200,7 +198,7 @@ pub fn webhook_error(values: &SettingValues, masters: u32) -> Option<String> {
 
 /// Minimum number of control-plane nodes for a rollout with maxSurge 0. Source: cluster-api controlplane/kubeadm
 /// webhook, validateRolloutStrategy.
-const MIN_CONTROL_PLANE_NODES_WITHOUT_SURGE: u32 = 3;
+const MIN_NODES_WITHOUT_SURGE: u32 = 3;
 
 #[cfg(test)]
 mod tests {

@@ -150,13 +150,13 @@ pub(in crate::strategy) fn control_plane_steps(
     ];
     if upgrades_etcd {
         if let Some(wait) = stop_api_server {
-            steps.push(Step::Swap(StaticPodSwap::for_api_server_restart_only()));
+            steps.push(Step::Swap(StaticPodSwap::api_server_restart()));
             steps.push(Step::Wait(StepPhase::Detaching, wait));
         }
         let etcd = Gate::of(vec![Condition::Etcd], ETCD_HEALTH_CHECK_INTERVAL).within(ETCD_HEALTH_CHECK_TIMEOUT);
-        steps.extend([static_pod_manifest_upgrade_step(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
+        steps.extend([static_pod_step(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
     }
-    steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_manifest_upgrade_step(process, deadline)));
+    steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_step(process, deadline)));
     steps
 }
 
@@ -174,12 +174,10 @@ fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan {
 /// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
 /// default.
 pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
-    ControlPlaneProcess::ALL
-        .map(|process| static_pod_manifest_upgrade_step(process, Some(STATIC_POD_READY_TIMEOUT)))
-        .to_vec()
+    ControlPlaneProcess::ALL.map(|process| static_pod_step(process, Some(STATIC_POD_READY_TIMEOUT))).to_vec()
 }
 
-pub(super) fn static_pod_manifest_upgrade_step(component: ControlPlaneProcess, deadline: Option<Span>) -> Step {
+pub(super) fn static_pod_step(component: ControlPlaneProcess, deadline: Option<Span>) -> Step {
     Step::Swap(StaticPodSwap {
         deadline,
         rollback: true,

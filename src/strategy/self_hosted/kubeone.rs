@@ -52,13 +52,12 @@ static KUBEONE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
         "kubermatic/kubeone pkg/tasks/tasks.go: updateAllKubelets (a separate pass since PR 3583, March 2025)",
-        KUBEONE_MACHINE_CONTROLLER_CITATION,
+        CONTROLLER_CITATION,
     ],
 };
 
-const KUBEONE_MACHINE_CONTROLLER_CITATION: &str =
-    "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
-const MACHINE_DEPLOYMENT_STRATEGY_CITATION: &str =
+const CONTROLLER_CITATION: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
+const STRATEGY_CITATION: &str =
     "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
 /// Pause after upgrading each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
 const PAUSE_AFTER_CONTROL_PLANE_NODE: Span = Span::secs(30);
@@ -77,7 +76,7 @@ settings! { static KUBEONE_SETTINGS = [
         SettingKind::IntOrPercent,
         "1",
         "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
-        MACHINE_DEPLOYMENT_STRATEGY_CITATION,
+        STRATEGY_CITATION,
     ),
     MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
@@ -85,14 +84,14 @@ settings! { static KUBEONE_SETTINGS = [
         "0",
         "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
          (maxUnavailable).",
-        MACHINE_DEPLOYMENT_STRATEGY_CITATION,
+        STRATEGY_CITATION,
     ),
     SKIP_EVICTION_AFTER: Span = setting(
         "skip_eviction_after",
         SPAN,
         "\"2h\"",
         "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
-        KUBEONE_MACHINE_CONTROLLER_CITATION,
+        CONTROLLER_CITATION,
     ),
 ]}
 

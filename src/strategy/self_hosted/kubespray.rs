@@ -1,6 +1,6 @@
 //! Simulates an upgrade by Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
-use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_manifest_upgrade_step};
+use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_step};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
@@ -146,9 +146,7 @@ settings! { static KUBESPRAY_SETTINGS = [
 
 fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master = node_upgrade_steps(values);
-    master.extend(
-        NON_ETCD_STATIC_PODS.map(|process| static_pod_manifest_upgrade_step(process, Some(STATIC_POD_READY_TIMEOUT))),
-    );
+    master.extend(NON_ETCD_STATIC_PODS.map(|process| static_pod_step(process, Some(STATIC_POD_READY_TIMEOUT))));
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);
     worker.push(Step::Uncordon);

@@ -32,7 +32,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
 
 /// Minimum and maximum delay before a restarted kured checks whether it holds the reboot lock: about a minute. Source:
 /// kured `cmd/kured/main.go`, the `delaytick` timer in `rebootAsRequired`.
-const KURED_STARTUP_LOCK_CHECK_DELAY_RANGE: (Span, Span) = (Span::secs(30), Span::secs(90));
+const LOCK_CHECK_DELAY: (Span, Span) = (Span::secs(30), Span::secs(90));
 
 static KURED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kured",
@@ -161,7 +161,7 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         // After the reboot, wait for the node to be Ready, and then for the restarted kured to see that it holds the
         // lock.
         Step::Gate(node_ready(WATCH_POLL)),
-        Step::Delay(StepPhase::Gate, KURED_STARTUP_LOCK_CHECK_DELAY_RANGE.0, KURED_STARTUP_LOCK_CHECK_DELAY_RANGE.1),
+        Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY.0, LOCK_CHECK_DELAY.1),
         Step::Uncordon,
         Step::Wait(StepPhase::Soak, values.get(LOCK_RELEASE_DELAY)),
     ];

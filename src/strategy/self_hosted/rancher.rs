@@ -49,8 +49,8 @@ static RANCHER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     ],
 };
 
-const RANCHER_UPGRADE_STRATEGY_CITATION: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
-const RANCHER_UI_DRAIN_OPTIONS_CITATION: &str =
+const STRATEGY_CITATION: &str = "rancher/rancher pkg/apis/rke.cattle.io/v1, ClusterUpgradeStrategy";
+const DRAIN_OPTIONS_CITATION: &str =
     "rancher/dashboard shell/edit/provisioning.cattle.io.cluster/tabs/upgrade/DrainOptions.vue";
 const RANCHER_DRAIN_CODE_CITATION: &str =
     "rancher/rancher pkg/controllers/capr/machinedrain/machinedrain.go: getHelper";
@@ -62,7 +62,7 @@ settings! { static RANCHER_SETTINGS = [
         SettingKind::Choice(&["rke2", "k3s"]),
         "\"rke2\"",
         "Kubernetes distribution that the nodes run.",
-        RANCHER_UPGRADE_STRATEGY_CITATION,
+        STRATEGY_CITATION,
     ),
     WORKER_CONCURRENCY: IntOrPercent = setting(
         "worker_concurrency",
@@ -70,21 +70,21 @@ settings! { static RANCHER_SETTINGS = [
         "1",
         "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
          at once.",
-        RANCHER_UPGRADE_STRATEGY_CITATION,
+        STRATEGY_CITATION,
     ),
     setting(
         DRAIN.key,
         SettingKind::Bool,
         "false",
         "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
-        RANCHER_UPGRADE_STRATEGY_CITATION,
+        STRATEGY_CITATION,
     ),
     DRAIN_TIMEOUT: Span = setting(
         "drain_timeout",
         SPAN,
         "\"2m\"",
         "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
-        RANCHER_UI_DRAIN_OPTIONS_CITATION,
+        DRAIN_OPTIONS_CITATION,
     ),
     OWN_GRACE: bool = setting(
         "own_grace",
@@ -93,7 +93,7 @@ settings! { static RANCHER_SETTINGS = [
         "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period is \
          0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
          Kubernetes 1.21 they do not run.",
-        RANCHER_UI_DRAIN_OPTIONS_CITATION,
+        DRAIN_OPTIONS_CITATION,
     ),
     FORCE: bool = setting(
         "force",
@@ -101,14 +101,14 @@ settings! { static RANCHER_SETTINGS = [
         "false",
         "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
          pods cannot be drained.",
-        RANCHER_UI_DRAIN_OPTIONS_CITATION,
+        DRAIN_OPTIONS_CITATION,
     ),
     DELETE_EMPTYDIR_DATA: bool = setting(
         "delete_emptydir_data",
         SettingKind::Bool,
         "true",
         "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
-        RANCHER_UI_DRAIN_OPTIONS_CITATION,
+        DRAIN_OPTIONS_CITATION,
     ),
     INSTALL: Span = setting(
         "install",

@@ -14,7 +14,7 @@ use crate::world::messages::StepPhase;
 
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
-    entry: &UPGRADE_CONTROLLER_CATALOG_ENTRY,
+    entry: &CONTROLLER_ENTRY,
     build: |values| Box::new(PlanExecutor::new(k3s_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
@@ -38,7 +38,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
 const K8S_JOB_POD_RETRY_SCHEDULE: DrainAttempts =
     DrainAttempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
-static UPGRADE_CONTROLLER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+static CONTROLLER_ENTRY: CatalogEntry = CatalogEntry {
     name: "system-upgrade-controller",
     about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
             keep running during the restart.",
@@ -61,10 +61,9 @@ static UPGRADE_CONTROLLER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 };
 
 const K3S_EXAMPLE_PLAN_CITATION: &str = "rancher/system-upgrade-controller examples/k3s-upgrade.yaml";
-const K3S_UPGRADE_WINDOW_SPEC_CITATION: &str =
+const WINDOW_CITATION: &str =
     "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, TimeWindowSpec";
-const UPGRADE_CONTROLLER_MANIFEST_CITATION: &str =
-    "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
+const MANIFEST_CITATION: &str = "rancher/system-upgrade-controller manifests/system-upgrade-controller.yaml";
 
 settings! { static UPGRADE_CONTROLLER_SETTINGS = [
     START,
@@ -120,10 +119,10 @@ settings! { static UPGRADE_CONTROLLER_SETTINGS = [
         "\"15m\"",
         "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
          no deadline.",
-        UPGRADE_CONTROLLER_MANIFEST_CITATION,
+        MANIFEST_CITATION,
     ),
-    WINDOW_START: Span = window_opens("window_start", K3S_UPGRADE_WINDOW_SPEC_CITATION),
-    WINDOW_DURATION: Span = window_lasts("window_duration", K3S_UPGRADE_WINDOW_SPEC_CITATION),
+    WINDOW_START: Span = window_opens("window_start", WINDOW_CITATION),
+    WINDOW_DURATION: Span = window_lasts("window_duration", WINDOW_CITATION),
     INSTALL: Span = setting(
         "install",
         SPAN,
@@ -144,7 +143,7 @@ settings! { static UPGRADE_CONTROLLER_SETTINGS = [
         SPAN,
         "\"15m\"",
         "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
-        UPGRADE_CONTROLLER_MANIFEST_CITATION,
+        MANIFEST_CITATION,
     ),
 ]}
 

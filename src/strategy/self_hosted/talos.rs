@@ -70,7 +70,7 @@ static TALOS_K8S_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 };
 
 const TALOSCTL_UPGRADE_K8S_CITATION: &str = "siderolabs/talos cmd/talosctl/cmd/talos/upgrade-k8s.go";
-const TALOS_K8S_UPGRADE_CODE_CITATION: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
+const UPGRADE_K8S_CITATION: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go";
 
 settings! { static TALOS_K8S_SETTINGS = [
     START,
@@ -93,7 +93,7 @@ settings! { static TALOS_K8S_SETTINGS = [
         SPAN,
         "\"5m\"",
         "Maximum time for an upgraded static pod to become Ready.",
-        TALOS_K8S_UPGRADE_CODE_CITATION,
+        UPGRADE_K8S_CITATION,
     ),
     KUBELET_WAIT: Span = setting(
         "kubelet_wait",

@@ -181,7 +181,7 @@ impl World {
         let (replicas, from) = (self.spec.control_plane.replicas, self.spec.control_plane.from);
         let mut elected: [Vec<ClientId>; 2] = Default::default();
         for master in (0..replicas).map(MasterId) {
-            let clients = self.add_leader_election_clients(master, from);
+            let clients = self.add_election_clients(master, from);
             for component in [Component::ControllerManager, Component::Scheduler] {
                 elected[component as usize].push(clients[component as usize]);
             }
@@ -199,7 +199,7 @@ impl World {
     }
 
     /// Creates the API clients of a control-plane node's controller manager and scheduler.
-    pub(super) fn add_leader_election_clients(&mut self, replica: MasterId, version: Version) -> [ClientId; 2] {
+    pub(super) fn add_election_clients(&mut self, replica: MasterId, version: Version) -> [ClientId; 2] {
         [Component::ControllerManager, Component::Scheduler].map(|component| {
             let name = Name::new("elected").part(component as u64).part(u64::from(replica.0));
             self.add_api_client(ClientKind::Elected(component, replica), name, Route::Local(replica), version)
@@ -394,15 +394,15 @@ impl World {
             self.traffic.name_node(node, name, pool, &mut ctx!(self));
         }
         self.probes = Probes::begin(&mut ctx!(self));
-        self.effects.notices.retain(|notice| !notification_repeats_initial_state(notice));
-        self.flush_notifications_and_api_requests();
+        self.effects.notices.retain(|notice| !repeats_initial_state(notice));
+        self.flush_effects();
         // Free the notification buffer's spare capacity: only start-up emits one notification per pod.
         self.effects.notices.shrink_to_fit();
     }
 }
 
 /// Whether a notification sent while building the initial cluster only repeats its initial state and can be dropped.
-fn notification_repeats_initial_state(notice: &Notice) -> bool {
+fn repeats_initial_state(notice: &Notice) -> bool {
     use Notice::{Kubelet, Leads, Rules, Serves, TargetsChanged};
     matches!(notice, Rules(..) | TargetsChanged(_) | Serves(..) | Kubelet(KubeletNotice::Pulse(..)) | Leads(..))
 }

@@ -110,7 +110,7 @@ impl World {
             Finished(result) => _ = self.effects.queue.push(self.now, Event::Answer { to, result }),
             InProgress => {}
         }
-        self.flush_notifications_and_api_requests();
+        self.flush_effects();
     }
 
     fn dispatch_command(&mut self, command: Command, reply_to: ReplyTo) -> UpgradeCommandOutcome {
@@ -141,7 +141,7 @@ impl World {
                 return started.map_or_else(|error| Finished(Err(error)), |()| InProgress);
             }
             Command::RemoveMember(master) => {
-                self.api.move_clients_off_retired_server(master, &mut ctx!(self));
+                self.api.hand_off_clients(master, &mut ctx!(self));
                 let requester = EtcdMemberChangeRequester::Operator(reply_to);
                 self.submit_etcd_member_change(MemberChange::Remove(master), requester);
                 return InProgress;
@@ -156,7 +156,7 @@ impl World {
             Command::GrowMasters { slot } => self.cloud.grow_masters(slot, &mut ctx!(self)),
             Command::Forgo { pool, slot } => self.cloud.forgo(Some(pool), slot),
             Command::ForgoMaster { slot } => self.cloud.forgo(None, slot),
-            Command::SeparateGroup(pool) => self.cloud.put_future_instances_in_new_node_group(pool),
+            Command::SeparateGroup(pool) => self.cloud.start_second_group(pool),
             Command::Retire(node) => self.cloud.retire(node, &mut ctx!(self)),
             Command::Install { node, version } => self.cloud.install(node, version),
             Command::Reboot(node) => self.cloud.restart(node, false, &mut ctx!(self)),
@@ -164,7 +164,7 @@ impl World {
             Command::StopMasterProcess { master, process, signal } => {
                 self.stop_control_plane_process(master, process, signal)
             }
-            Command::StartMasterProcess { master, process } => self.start_control_plane_process(master, process),
+            Command::StartMasterProcess { master, process } => self.start_process(master, process),
             Command::StopNodeProcess { node, process } => self.stop_node_process(node, process),
             Command::StartNodeProcess { node, process } => self.start_node_process(node, process),
             Command::SwapStaticPod { master, process, version } => {
@@ -177,7 +177,7 @@ impl World {
 
     fn install_kubelet(&mut self, node: NodeId, version: Version) {
         if let Some(master) = self.control_plane_replica_on(node) {
-            self.static_pods.keep_current_static_pod_versions(master);
+            self.static_pods.pin_versions(master);
         }
         self.cloud.install(node, version);
     }
@@ -192,7 +192,7 @@ impl World {
             self.api.client_stops(client, &mut ctx!(self));
             self.api.client_starts(client, version, &mut ctx!(self));
         }
-        self.start_control_plane_process(replica, process);
+        self.start_process(replica, process);
         self.changes.all();
     }
 
@@ -215,14 +215,14 @@ impl World {
             ControlPlaneProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
             ControlPlaneProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
             ControlPlaneProcess::ControllerManager => {
-                self.stop_leader_elected_component(replica, Component::ControllerManager, signal)
+                self.stop_component(replica, Component::ControllerManager, signal)
             }
-            ControlPlaneProcess::Scheduler => self.stop_leader_elected_component(replica, Component::Scheduler, signal),
+            ControlPlaneProcess::Scheduler => self.stop_component(replica, Component::Scheduler, signal),
         }
     }
 
     /// Signals a controller manager or scheduler, and closes its connection to the local API server.
-    pub(super) fn stop_leader_elected_component(&mut self, replica: MasterId, component: Component, signal: Signal) {
+    pub(super) fn stop_component(&mut self, replica: MasterId, component: Component, signal: Signal) {
         match component {
             Component::ControllerManager => self.controllers.signal(replica, signal, &mut ctx!(self)),
             Component::Scheduler => self.schedulers.signal(replica, signal, &mut ctx!(self)),
@@ -231,7 +231,7 @@ impl World {
         self.api.process_is(client, false, &mut ctx!(self));
     }
 
-    pub(super) fn start_control_plane_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
+    pub(super) fn start_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
         use ControlPlaneProcess::{ApiServer, ControllerManager, Etcd, Scheduler};
         let node = self.control_plane[replica].node;
         let in_the_way = match process {
@@ -245,12 +245,12 @@ impl World {
         match process {
             Etcd => self.etcd.start(replica, self.spec.control_plane.etcd_of(version), &mut ctx!(self)),
             ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
-            ControllerManager => self.start_leader_elected_component(replica, Component::ControllerManager, version),
-            Scheduler => self.start_leader_elected_component(replica, Component::Scheduler, version),
+            ControllerManager => self.start_component(replica, Component::ControllerManager, version),
+            Scheduler => self.start_component(replica, Component::Scheduler, version),
         }
     }
 
-    fn start_leader_elected_component(&mut self, replica: MasterId, component: Component, version: Version) {
+    fn start_component(&mut self, replica: MasterId, component: Component, version: Version) {
         let client = self.control_plane[replica].leader_election_clients[component as usize];
         self.api.process_is(client, true, &mut ctx!(self));
         match component {
@@ -264,7 +264,7 @@ impl World {
             NodeProcess::Kubelet => {
                 self.kubelets.stops(node, &mut ctx!(self));
                 // Flush notifications first, to record the kubelet's last heartbeat while it is still connected.
-                self.flush_notifications_and_api_requests();
+                self.flush_effects();
                 self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
             }
             NodeProcess::Proxy => {

@@ -11,10 +11,10 @@ impl World {
     /// Handles etcd's result for a request: applies a committed write to the store, or passes the result to its sender.
     pub(super) fn on_etcd_result(&mut self, request: RequestId, result: ApiResult) {
         if self.probes.owns(request) {
-            return self.on_synthetic_probe_etcd_result(request, result);
+            return self.on_probe_etcd_result(request, result);
         }
-        if self.etcd_member_changes.is_member_change_request_id(request) {
-            return self.on_etcd_member_change_result(request, result);
+        if self.etcd_member_changes.is_member_change(request) {
+            return self.on_member_change_result(request, result);
         }
         let Some((server, change)) = self.api.stored(request, result, &mut ctx!(self)) else { return };
         if let Change::Evict { .. } = change {
@@ -24,7 +24,7 @@ impl World {
         }
         let result = self.commit_to_store(&change);
         if result.is_ok() {
-            self.notify_kubelet_if_others_mark_unready(request, &change);
+            self.notify_marked_unready(request, &change);
         }
         self.api.applied(request, result, &mut ctx!(self));
     }
@@ -32,7 +32,7 @@ impl World {
     /// Notifies a kubelet when another client marks its pod unready or its node Unknown. A kubelet's watch normally
     /// skips status updates, since it writes them itself. But the node lifecycle controller's queued writes can arrive
     /// after the kubelet has recovered.
-    fn notify_kubelet_if_others_mark_unready(&mut self, request: RequestId, change: &Change) {
+    fn notify_marked_unready(&mut self, request: RequestId, change: &Change) {
         let (node, pod) = match *change {
             Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
             Change::NodeStatus { node, ready: NodeReady::Unknown } => (Some(node), None),
@@ -42,7 +42,7 @@ impl World {
         // If a webhook intercepts Leases, a kubelet's watch already delivers every status update of its pods.
         let is_watching_pod = pod.is_some() && self.spec.asks_about_leases();
         if !is_watching_pod && self.api.client_of_request(request) != Some(kubelet) {
-            pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_pod_status_update(pod));
+            pod.into_iter().for_each(|pod| self.kubelets.stop_awaiting_status(pod));
             self.api.resume_watch(kubelet, &mut ctx!(self));
         }
     }
@@ -56,11 +56,11 @@ impl World {
         let before = self.store.revision();
         match self.store.apply(change, self.now) {
             Ok(_) => {
-                self.emit_trace_events_for_committed_write(change, before);
+                self.trace_commit(change, before);
                 self.record_status_heartbeat(change);
                 self.notify_watchers_of_write();
                 if self.operators.is_some() {
-                    self.reconcile_apps_affected_by_write();
+                    self.reconcile_affected_apps();
                 }
                 Ok(())
             }
@@ -78,7 +78,7 @@ impl World {
     pub(super) fn notify_watchers_of_write(&mut self) {
         self.api.publish(|client| matches!(self.client_kinds[client], ClientKind::Proxy(_)), &mut ctx!(self));
         self.wake_proxies();
-        self.notify_lbs_and_upgrade_tools_of_write();
+        self.notify_pollers();
     }
 
     /// Counts a kubelet's node status update as a heartbeat, if lease renewals are simulated as writes. Source:
@@ -96,7 +96,7 @@ impl World {
     }
 
     /// Passes the latest committed write on to the consumers that have no watch: load balancers and polling tools.
-    fn notify_lbs_and_upgrade_tools_of_write(&mut self) {
+    fn notify_pollers(&mut self) {
         let (mut nodes, mut endpoints) = (false, None);
         for touched in self.store.objects_in_last_write() {
             match touched {
@@ -127,13 +127,13 @@ impl World {
         }
         if let Some(app) = endpoints {
             self.balancers.endpoints_changed(app, &mut ctx!(self));
-            self.traffic.update_dns_after_app_change(app, &mut ctx!(self));
+            self.traffic.maybe_update_dns(app, &mut ctx!(self));
         }
     }
 
     /// Emits the trace events for a write committed to the object store. `previous_revision` is the preceding store
     /// revision.
-    fn emit_trace_events_for_committed_write(&mut self, change: &Change, previous_revision: Revision) {
+    fn trace_commit(&mut self, change: &Change, previous_revision: Revision) {
         let (store, facts) = (&self.store, &mut self.effects.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, previous_revision);
         let leaves = |pod: PodId| match store.pods().now(pod).gone {

@@ -7,7 +7,7 @@ use crate::world::messages::{ApiResult, Event, MemberChange, MemberRefusal, Repl
 use crate::world::store::ApiError;
 
 /// The request id of the first etcd membership change. API clients' ids are lower, and synthetic probes' are higher.
-const FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID: u32 = 1 << 30;
+const FIRST_MEMBER_CHANGE_ID: u32 = 1 << 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EtcdMemberChangeRequester {
@@ -24,8 +24,8 @@ pub(super) struct PendingEtcdMemberChanges {
 }
 
 impl PendingEtcdMemberChanges {
-    pub(super) fn is_member_change_request_id(&self, request: RequestId) -> bool {
-        request.0 & FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID != 0
+    pub(super) fn is_member_change(&self, request: RequestId) -> bool {
+        request.0 & FIRST_MEMBER_CHANGE_ID != 0
     }
 }
 
@@ -41,7 +41,7 @@ impl World {
         );
         let (instance, incarnation) = self.cloud.grown_master(master, slot, zone);
         let version = instance.version;
-        let elected = self.add_leader_election_clients(master, version);
+        let elected = self.add_election_clients(master, version);
         let node = NodeId::from_index(self.cloud.instances().len());
         self.control_plane.push(ControlPlaneReplica { node, leader_election_clients: elected });
         self.controllers.add_master(elected[0]);
@@ -55,8 +55,8 @@ impl World {
 
     pub(super) fn submit_etcd_member_change(&mut self, change: MemberChange, requester: EtcdMemberChangeRequester) {
         let changes = &mut self.etcd_member_changes;
-        let request = RequestId(FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID | changes.next_request_number);
-        changes.next_request_number = (changes.next_request_number + 1) & (FIRST_ETCD_MEMBER_CHANGE_REQUEST_ID - 1);
+        let request = RequestId(FIRST_MEMBER_CHANGE_ID | changes.next_request_number);
+        changes.next_request_number = (changes.next_request_number + 1) & (FIRST_MEMBER_CHANGE_ID - 1);
         // Record the etcd membership request first, because its result may arrive while it is being submitted to etcd.
         changes.waiting.push((request, requester));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
@@ -67,11 +67,11 @@ impl World {
                 MemberRefusal::NotFound => ApiError::NotFound,
                 _ => ApiError::Members,
             };
-            self.on_etcd_member_change_result(request, if is_already_member { Ok(()) } else { Err(error) });
+            self.on_member_change_result(request, if is_already_member { Ok(()) } else { Err(error) });
         }
     }
 
-    pub(super) fn on_etcd_member_change_result(&mut self, request: RequestId, result: ApiResult) {
+    pub(super) fn on_member_change_result(&mut self, request: RequestId, result: ApiResult) {
         self.changes.all();
         let waiting = &mut self.etcd_member_changes.waiting;
         let Some(index) = waiting.iter().position(|(id, _)| *id == request) else { return };

@@ -36,7 +36,7 @@ impl World {
             Disturbance::StopProcess { master, process, signal } => {
                 self.stop_control_plane_process(master, process, signal)
             }
-            Disturbance::StartProcess { master, process } => self.start_control_plane_process(master, process),
+            Disturbance::StartProcess { master, process } => self.start_process(master, process),
             Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
             Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
             Disturbance::CutApi { from_etcd: false } => self.set_api_partition(true),
@@ -75,13 +75,13 @@ impl World {
             Disturbance::Dns { answers } => self.traffic.set_dns(answers, &mut ctx!(self)),
         }
         self.changes.all();
-        self.flush_notifications_and_api_requests();
+        self.flush_effects();
     }
 
     /// Connects all load-balanced API clients to one API server.
     pub(crate) fn pin_clients_to_api_server(&mut self, server_id: MasterId) {
-        self.api.move_all_lb_clients_to_server(server_id, &mut ctx!(self));
-        self.flush_notifications_and_api_requests();
+        self.api.move_lb_clients_to(server_id, &mut ctx!(self));
+        self.flush_effects();
     }
 
     fn set_clock_speed(&mut self, replica: MasterId, speed_percent: u32) {
@@ -163,8 +163,8 @@ impl World {
         for process in [ControlPlaneProcess::ControllerManager, ControlPlaneProcess::Scheduler] {
             if self.is_process_running(replica, process) {
                 self.stop_control_plane_process(replica, process, Signal::Kill);
-                self.flush_notifications_and_api_requests();
-                self.start_control_plane_process(replica, process);
+                self.flush_effects();
+                self.start_process(replica, process);
             }
         }
     }

@@ -26,10 +26,10 @@ impl World {
     /// Whether an injected fault can have no further effect: its node or pod is gone, or it waits for an event, such as
     /// a boot, that will not happen. `fault_repair` undoes the fault. `world_at_end_of_run` is the cluster at the end
     /// of the run if no more faults occur.
-    pub(crate) fn fault_has_no_further_effect(&self, fault_repair: Disturbance, world_at_end_of_run: &World) -> bool {
-        let last = self.last_event_that_could_activate_fault(fault_repair);
+    pub(crate) fn is_fault_inert(&self, fault_repair: Disturbance, world_at_end_of_run: &World) -> bool {
+        let last = self.last_activation_event(fault_repair);
         self.is_fault_target_gone(fault_repair)
-            || last.is_some() && last == world_at_end_of_run.last_event_that_could_activate_fault(fault_repair)
+            || last.is_some() && last == world_at_end_of_run.last_activation_event(fault_repair)
     }
 
     /// Whether injecting `disturbance` now would do nothing: restarting a stopped kubelet, or a kube-proxy that carries
@@ -65,14 +65,14 @@ impl World {
 
     /// Identifies the latest event that could have triggered a waiting fault, such as a boot for a fault that makes
     /// boots hang. `fault_repair` undoes the fault. `None` if the fault has already taken effect or needs no trigger.
-    fn last_event_that_could_activate_fault(&self, fault_repair: Disturbance) -> Option<LatentFaultActivationEvent> {
+    fn last_activation_event(&self, fault_repair: Disturbance) -> Option<LatentFaultActivationEvent> {
         match fault_repair {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
-                self.cloud.instance_name_and_boot_number(node).map(LatentFaultActivationEvent::Boot)
+                self.cloud.boot_id(node).map(LatentFaultActivationEvent::Boot)
             }
             Disturbance::Etcd(EtcdDisturbance::CorruptMember { master, .. })
             | Disturbance::CorruptMember { master, .. } => {
-                self.etcd.start_count_unless_start_blocked(master).map(LatentFaultActivationEvent::Start)
+                self.etcd.unblocked_start_count(master).map(LatentFaultActivationEvent::Start)
             }
             Disturbance::ClockPace { .. } => {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));

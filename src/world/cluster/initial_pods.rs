@@ -43,7 +43,7 @@ impl World {
     }
 
     fn place_pods(&mut self, plan: Option<&Placement>) -> Result<(), UnschedulableAtStart> {
-        let unbound = self.create_pods_listed_in_scenario();
+        let unbound = self.create_listed_pods();
         self.schedulers.prepare(&mut ctx!(self));
         // Place DaemonSet pods first, because in a real cluster they start as soon as their node joins.
         let (daemons, others): (Vec<AppId>, Vec<AppId>) =
@@ -54,7 +54,7 @@ impl World {
             for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
                 pending.extend(self.schedule_pod(*pod, plan).err().map(|why| (*pod, why)));
             }
-            for index in self.initial_pod_ordinals_or_node_ids(app).into_iter().skip(own.len()) {
+            for index in self.initial_pod_slots(app).into_iter().skip(own.len()) {
                 if !self.may_create_pod(app) {
                     break;
                 }
@@ -88,7 +88,7 @@ impl World {
 
     /// Creates the pods that the scenario lists, and binds those that name a node. Returns the unbound pods, each with
     /// its index in the scenario's pod list.
-    fn create_pods_listed_in_scenario(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
+    fn create_listed_pods(&mut self) -> BTreeMap<PodId, (usize, InitialPod)> {
         let mut unbound = BTreeMap::new();
         for app in self.spec.apps.ids() {
             let pods = self.store.layout().workload_layout(app).pods.clone();
@@ -176,7 +176,7 @@ impl World {
     }
 
     /// One entry for each initial pod: its ordinal in a StatefulSet, its node in a DaemonSet, otherwise `None`.
-    fn initial_pod_ordinals_or_node_ids(&self, app: AppId) -> Vec<Option<u32>> {
+    fn initial_pod_slots(&self, app: AppId) -> Vec<Option<u32>> {
         let workload = &self.spec.apps[app];
         match workload.kind {
             WorkloadKind::Deployment => vec![None; workload.replicas as usize],

@@ -18,14 +18,14 @@ impl World {
             CloudNotice::ShutsDown(node) => self.kubelets.shuts_down(node, &mut ctx!(self)),
             CloudNotice::MachineStops(node) => self.on_instance_shutdown(node),
             CloudNotice::MachineOff(node) => {
-                self.kill_api_server_on_node_shutdown(node);
+                self.kill_api_server(node);
                 self.on_power_off(node);
                 // Terminating an instance also destroys its disk, so the kubelet loses its local state.
                 self.kubelets.wiped(node, self.now);
                 self.controllers.machine_gone(node, &mut ctx!(self));
             }
             CloudNotice::MachineRestarts(node, wiped) => {
-                self.kill_api_server_on_node_shutdown(node);
+                self.kill_api_server(node);
                 self.reboot_instance(node, wiped);
             }
             CloudNotice::Linked(node, linked) => {
@@ -38,8 +38,8 @@ impl World {
     fn on_instance_shutdown(&mut self, node: NodeId) {
         self.kubelets.machine_stops(node, &mut ctx!(self));
         if let Some(master) = self.control_plane_replica_on(node) {
-            self.stop_leader_elected_component(master, Component::ControllerManager, Signal::Term);
-            self.stop_leader_elected_component(master, Component::Scheduler, Signal::Term);
+            self.stop_component(master, Component::ControllerManager, Signal::Term);
+            self.stop_component(master, Component::Scheduler, Signal::Term);
             self.api.resigns(master, &mut ctx!(self));
             self.api.signal(master, Signal::Term, &mut ctx!(self));
             self.etcd.signal(master, Signal::Term, &mut ctx!(self));
@@ -48,7 +48,7 @@ impl World {
 
     /// Kills a node's API server at the end of a shutdown. systemd kills remaining services before it stops the
     /// network, so clients see their connections close.
-    fn kill_api_server_on_node_shutdown(&mut self, node: NodeId) {
+    fn kill_api_server(&mut self, node: NodeId) {
         let closes = self.spec.control_plane.machine.closes_sockets;
         if let Some(master) = self.control_plane_replica_on(node).filter(|_| closes) {
             self.api.signal(master, Signal::Kill, &mut ctx!(self));

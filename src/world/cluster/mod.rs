@@ -173,7 +173,7 @@ impl World {
                 self.cloud.step(event, &mut ctx!(self));
             }
             Event::Traffic(event) => self.traffic.step(event, &mut ctx!(self)),
-            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_kubernetes_operator_timer(alarm as usize),
+            Event::Actor { actor: OPERATOR_TIMER_ACTOR_ID, alarm } => self.on_operator_timer(alarm as usize),
             Event::Actor { actor, alarm } => return Some(ExternalEvent::Alarm { actor, alarm }),
             Event::Answer { to, result } => {
                 if let ReplyTo::Actor { actor, order } = to {
@@ -192,14 +192,14 @@ impl World {
             Event::Joining(event) => self.control_plane_joins.step(event, &mut ctx!(self)),
         }
         if !self.effects.notices.is_empty() || !self.effects.requests.is_empty() {
-            self.flush_notifications_and_api_requests();
+            self.flush_effects();
         }
         None
     }
 
     /// Delivers pending notifications between components and submits pending API requests, including those that they
     /// trigger, until none is left.
-    fn flush_notifications_and_api_requests(&mut self) {
+    fn flush_effects(&mut self) {
         loop {
             let mut next = 0;
             while let Some(notice) = self.effects.notices.get(next).copied() {
@@ -351,7 +351,7 @@ impl World {
         self.traffic.lists_crowds(&mut ctx!(self));
     }
     /// Whether the cluster has changed in a way that upgrade tools can see since the last [`World::take_changes`].
-    pub(crate) fn has_changes_unseen_by_upgrade_tools(&self) -> bool {
+    pub(crate) fn has_unseen_changes(&self) -> bool {
         self.changes.any || self.changes.are_of_machines()
     }
     /// Returns and clears the cluster changes since the last call. Covers only what upgrade tools and autoscalers see.
@@ -360,7 +360,7 @@ impl World {
         std::mem::take(&mut self.changes)
     }
     /// Replaces the scenario with `spec`, which must differ from it only in the simulated time limit.
-    pub(crate) fn replace_spec_to_change_sim_time_limit(&mut self, spec: Arc<Spec>) {
+    pub(crate) fn replace_spec(&mut self, spec: Arc<Spec>) {
         self.spec = spec;
     }
     /// Stops recording request latencies, for runs whose latencies will not be read.
@@ -371,7 +371,7 @@ impl World {
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
-        self.flush_notifications_and_api_requests();
+        self.flush_effects();
     }
     /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.

@@ -24,11 +24,11 @@ impl World {
             Notice::Cloud(notice) => self.on_cloud_notice(notice),
             Notice::ContainerExited(pod) => self.on_container_exited(pod),
             Notice::Serves(pod, serving) => self.set_pod_serving(pod, serving),
-            Notice::Rules(node, from, to) => self.on_kube_proxy_rules_changed(node, from, to),
+            Notice::Rules(node, from, to) => self.on_proxy_rules_changed(node, from, to),
             Notice::Routes(pod, from, to) => self.on_ingress_routes_changed(pod, from, to),
             Notice::TargetsChanged(app) => {
                 let splice = self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
-                self.traffic.on_part_of_lb_target_list_replaced(app, &splice, &mut ctx!(self));
+                self.traffic.on_targets_spliced(app, &splice, &mut ctx!(self));
             }
             Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
@@ -41,9 +41,7 @@ impl World {
             Notice::Joining(JoinNotice::Reconfigure(change, master)) => {
                 self.submit_etcd_member_change(change, EtcdMemberChangeRequester::Join(master));
             }
-            Notice::Joining(JoinNotice::StartMember(master)) => {
-                self.start_control_plane_process(master, ControlPlaneProcess::Etcd)
-            }
+            Notice::Joining(JoinNotice::StartMember(master)) => self.start_process(master, ControlPlaneProcess::Etcd),
         }
     }
 
@@ -104,11 +102,11 @@ impl World {
             }
             ApiNotice::ServerChanged(master) => {
                 self.on_api_server_changed(master);
-                self.reconcile_all_replicated_apps();
+                self.reconcile_all_apps();
                 self.changes.all();
             }
-            ApiNotice::ClientServed(client, served) => self.on_client_api_availability_changed(client, served),
-            ApiNotice::BalancerCuts(master) => self.abort_probe_requests_routed_via_lb(master),
+            ApiNotice::ClientServed(client, served) => self.on_api_availability(client, served),
+            ApiNotice::BalancerCuts(master) => self.reset_probes_via_lb(master),
         }
     }
 
@@ -119,7 +117,7 @@ impl World {
             EtcdNotice::Serves(master, _) => {
                 self.changes.control_plane = true;
                 self.on_etcd_member_changed(master);
-                self.reconcile_all_replicated_apps();
+                self.reconcile_all_apps();
             }
             EtcdNotice::Stopped(master) => self.on_etcd_member_changed(master),
         }
@@ -131,7 +129,7 @@ impl World {
         self.traffic.container_started(pod, &mut ctx!(self));
         self.start_ingress_controller(pod);
         self.set_kube_proxy_pod_running(pod, true);
-        self.hang_pod_if_its_api_version_is_removed(pod);
+        self.hang_on_removed_api(pod);
     }
 
     fn on_pod_sigterm(&mut self, pod: PodId) {
@@ -166,7 +164,7 @@ impl World {
         self.kubelets.serving_changed(pod, &mut ctx!(self));
         let app = self.store.pods().app(pod);
         self.balancers.pod_changed(pod, app, &mut ctx!(self));
-        self.reconcile_operator_managed_app_of(app);
+        self.reconcile_app_of(app);
     }
 
     fn set_kube_proxy_pod_running(&mut self, pod: PodId, is_running: bool) {
@@ -183,7 +181,7 @@ impl World {
 
     /// Makes a starting pod hang if it needs an API version that its API server has removed: its caches never sync.
     /// With mixed API server versions, the outcome depends on a randomly chosen server.
-    fn hang_pod_if_its_api_version_is_removed(&mut self, pod: PodId) {
+    fn hang_on_removed_api(&mut self, pod: PodId) {
         let (app, name) = (self.store.pods().app(pod), self.store.pods().name(pod));
         let Some(minor) = self.spec.apps[app].uses_apis.iter().map(|api| api.minor).min() else { return };
         let serving: Vec<bool> = self.api.live_versions().map(|version| !version.at_least(1, minor)).collect();
@@ -217,12 +215,12 @@ impl World {
         self.api.host_changed(node, &mut ctx!(self));
         self.traffic.host_changed(node, &mut ctx!(self));
         self.balancers.node_changed(node, &mut ctx!(self));
-        self.reconcile_all_replicated_apps();
+        self.reconcile_all_apps();
         self.changes.all();
     }
 
     #[inline(never)]
-    fn on_client_api_availability_changed(&mut self, client: ClientId, is_available: bool) {
+    fn on_api_availability(&mut self, client: ClientId, is_available: bool) {
         self.watches.cursor_mut(client).connected = is_available;
         match self.client_kinds[client] {
             ClientKind::Kubelet(node) => self.kubelets.served(node, is_available, &mut ctx!(self)),

@@ -16,8 +16,7 @@ impl World {
             let (members, leader) = (application.members.clone(), initial_leader_pod(application, &ctx!(self)));
             self.store.set_replicated_app_status(index, ReplicatedAppStatus { leader, pdb_decisions: Vec::new() });
             for app in members {
-                let others =
-                    self.store.pods_of(app).iter().filter(|pod| !self.store.has_role_selected_by_service(app, **pod));
+                let others = self.store.pods_of(app).iter().filter(|pod| !self.store.has_selected_role(app, **pod));
                 let pods = others.map(|pod| (*pod, Endpoint::Absent)).collect();
                 self.apply_initial_write(Change::Endpoints { app, pods });
             }
@@ -28,30 +27,30 @@ impl World {
     pub(super) fn start_kubernetes_operators(&mut self) {
         if !self.store.ext().operators.is_empty() {
             self.operators = Some(Box::new(Operators::new(&mut ctx!(self))));
-            self.reconcile_all_replicated_apps();
-            self.flush_notifications_and_api_requests();
+            self.reconcile_all_apps();
+            self.flush_effects();
         }
     }
 
     /// Reconciles every operator-managed replicated application, after a change to a node or to the API's availability.
     #[inline]
-    pub(super) fn reconcile_all_replicated_apps(&mut self) {
+    pub(super) fn reconcile_all_apps(&mut self) {
         for index in 0..self.operators.as_ref().map_or(0, |operators| operators.applications.len()) {
-            self.reconcile_operator_managed_app(index);
+            self.reconcile_app(index);
         }
     }
 
     /// Reconciles the replicated application that workload `member_workload` belongs to, after one of its processes
     /// changed.
     #[inline]
-    pub(super) fn reconcile_operator_managed_app_of(&mut self, member_workload: AppId) {
+    pub(super) fn reconcile_app_of(&mut self, member_workload: AppId) {
         if let Some(index) = self.store.ext().operators.application_index.get(&member_workload) {
-            self.reconcile_operator_managed_app(*index);
+            self.reconcile_app(*index);
         }
     }
 
     #[inline(never)]
-    pub(super) fn reconcile_apps_affected_by_write(&mut self) {
+    pub(super) fn reconcile_affected_apps(&mut self) {
         use ModifiedObject::{Budget, Deployment, Endpoint, Lease, Node, Pod, Set, Volume};
         let operators = &self.store.ext().operators;
         let mut concerned = Vec::new();
@@ -72,7 +71,7 @@ impl World {
                 Endpoint(_) | Budget(_) | Set(_) | Deployment(_) | Lease(_) | Volume(_) => {}
             }
         }
-        concerned.into_iter().for_each(|index| self.reconcile_operator_managed_app(index));
+        concerned.into_iter().for_each(|index| self.reconcile_app(index));
     }
 
     /// Sends SIGTERM to a pod's process. For a member of a replicated application, the shutdown may be delayed while
@@ -83,16 +82,16 @@ impl World {
             return self.traffic.sigterm(pod, &mut ctx!(self));
         };
         operators.applications[index].queue_pod_for_sigterm(pod);
-        self.reconcile_operator_managed_app(index);
+        self.reconcile_app(index);
     }
 
     #[inline(never)]
-    fn reconcile_operator_managed_app(&mut self, managed_app_index: usize) {
+    fn reconcile_app(&mut self, managed_app_index: usize) {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
         let (application, mut ctx) = (&self.store.ext().operators.applications[managed_app_index], ctx!(self));
         let state = &mut operators.applications[managed_app_index];
-        for pod in state.update_and_take_pods_to_stop(application, has_api, &mut ctx) {
+        for pod in state.reconcile(application, has_api, &mut ctx) {
             self.traffic.sigterm(pod, &mut ctx);
         }
         for &app in &application.members {
@@ -115,13 +114,13 @@ impl World {
 
     /// Handles an in-cluster operator's timer: reconciles its replicated application or its reaction to evictions.
     #[inline(never)]
-    pub(super) fn on_kubernetes_operator_timer(&mut self, timer_index: usize) {
+    pub(super) fn on_operator_timer(&mut self, timer_index: usize) {
         let has_api = self.can_commit_writes();
         let Some(operators) = &mut self.operators else { return };
         let Some(hook) = timer_index.checked_sub(operators.applications.len()) else {
-            return self.reconcile_operator_managed_app(timer_index);
+            return self.reconcile_app(timer_index);
         };
-        if let Some(pod) = operators.reconcile_intercepted_evictions(hook, &mut ctx!(self)).filter(|_| has_api) {
+        if let Some(pod) = operators.reconcile_evictions(hook, &mut ctx!(self)).filter(|_| has_api) {
             self.effects.facts.push(Fact::OperatorDeletes { pod });
             let deleted = self.commit_to_store(&Change::DeletePod { pod, grace: None });
             debug_assert!(deleted.is_ok(), "an operator deletes only pods that exist");
@@ -131,7 +130,7 @@ impl World {
     /// Completes the admission of a write, which an eviction webhook may deny.
     #[inline(never)]
     pub(super) fn finish_request_admission(&mut self, request: RequestId) {
-        let eviction = self.api.eviction_pod_and_failed_open_webhooks(request);
+        let eviction = self.api.admitted_eviction(request);
         let denial = eviction
             .zip(self.operators.as_mut())
             .and_then(|((pod, failed), operators)| operators.review_eviction(pod, &failed, &mut ctx!(self)).err());
@@ -142,7 +141,7 @@ impl World {
     }
 
     /// Returns the webhook and pod of each eviction that an admission webhook has denied so far.
-    pub(crate) fn evictions_denied_by_webhooks(&self) -> impl Iterator<Item = (WebhookId, PodId)> {
+    pub(crate) fn denied_evictions(&self) -> impl Iterator<Item = (WebhookId, PodId)> {
         self.operators.iter().flat_map(|operators| &operators.denied_evictions).copied()
     }
 }

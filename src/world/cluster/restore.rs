@@ -70,11 +70,11 @@ impl World {
     pub(super) fn finish_etcd_restore(&mut self) {
         let (Some(saved), Some(to)) = (self.backups.newest.take(), self.backups.pending_restore.take()) else { return };
         self.etcd.restore(&mut ctx!(self));
-        let vanished = self.restore_store_from_snapshot(&saved.store, saved.at);
+        let vanished = self.restore_store(&saved.store, saved.at);
         self.backups.newest = Some(saved);
         for master in self.control_plane.ids() {
             for process in [ControlPlaneProcess::Etcd, ControlPlaneProcess::ApiServer] {
-                self.start_control_plane_process(master, process);
+                self.start_process(master, process);
             }
         }
         for node in vanished {
@@ -89,9 +89,9 @@ impl World {
     }
 
     /// Resets the store to the snapshot. Returns the nodes whose Node objects were lost.
-    fn restore_store_from_snapshot(&mut self, snapshot: &Store, at: Time) -> Vec<NodeId> {
+    fn restore_store(&mut self, snapshot: &Store, at: Time) -> Vec<NodeId> {
         let writes = self.store.revision().0 - snapshot.revision().0;
-        let vanished = self.restore_nodes_from_snapshot(snapshot);
+        let vanished = self.restore_nodes(snapshot);
         let (mut gone, mut back) = (0, 0);
         let mut waits_for_removals = Vec::new();
         for pod in self.store.pods().ids().collect::<Vec<PodId>>() {
@@ -99,7 +99,7 @@ impl World {
             match (was_there, !self.store.pods().now(pod).gone) {
                 (false, true) => {
                     gone += 1;
-                    self.commit_write_for_etcd_restore(Change::RemovePod { pod });
+                    self.commit_restored(Change::RemovePod { pod });
                 }
                 (true, false) if self.recreate_pod_from_snapshot(pod, snapshot) => back += 1,
                 // A newer pod still has this pod's StatefulSet name or its share of a ResourceQuota.
@@ -128,12 +128,12 @@ impl World {
         let is_created = self.commit_to_store(&create).is_ok();
         if let Some(node) = node.filter(|_| is_created) {
             let pod = PodId::from_index(self.store.pods().len() - 1);
-            self.commit_write_for_etcd_restore(Change::Bind { pod, node });
+            self.commit_restored(Change::Bind { pod, node });
         }
         is_created
     }
 
-    fn restore_nodes_from_snapshot(&mut self, snapshot: &Store) -> Vec<NodeId> {
+    fn restore_nodes(&mut self, snapshot: &Store) -> Vec<NodeId> {
         let mut vanished = Vec::new();
         for node in self.store.nodes().ids().collect::<Vec<NodeId>>() {
             let then =
@@ -142,26 +142,26 @@ impl World {
             match (then, now.exists) {
                 (None, true) => {
                     vanished.push(node);
-                    self.commit_write_for_etcd_restore(Change::DeleteNode { node });
+                    self.commit_restored(Change::DeleteNode { node });
                 }
                 (Some(then), exists) => {
                     if !exists {
-                        self.commit_write_for_etcd_restore(Change::RegisterNode { node, version: then.version });
-                        self.commit_write_for_etcd_restore(Change::NodeStatus { node, ready: NodeReady::True });
+                        self.commit_restored(Change::RegisterNode { node, version: then.version });
+                        self.commit_restored(Change::NodeStatus { node, ready: NodeReady::True });
                     }
                     let (unschedulable, tainted) = (then.unschedulable, then.prefer_no_schedule);
                     if now.unschedulable != unschedulable {
-                        self.commit_write_for_etcd_restore(Change::Cordon { node, unschedulable });
+                        self.commit_restored(Change::Cordon { node, unschedulable });
                     }
                     if now.prefer_no_schedule != tainted {
-                        self.commit_write_for_etcd_restore(Change::PreferNoSchedule { node, tainted });
+                        self.commit_restored(Change::PreferNoSchedule { node, tainted });
                     }
                     if now.excluded_from_balancers != then.excluded_from_balancers {
                         let excluded = then.excluded_from_balancers;
-                        self.commit_write_for_etcd_restore(Change::ExcludeFromBalancers { node, excluded });
+                        self.commit_restored(Change::ExcludeFromBalancers { node, excluded });
                     }
                     if now.out_of_service != then.out_of_service {
-                        self.commit_write_for_etcd_restore(Change::OutOfService { node, tainted: then.out_of_service });
+                        self.commit_restored(Change::OutOfService { node, tainted: then.out_of_service });
                     }
                 }
                 (None, false) => {}
@@ -172,7 +172,7 @@ impl World {
 
     /// Applies one write of an etcd snapshot restore to the object store. Errors are ignored, and controllers reconcile
     /// what remains.
-    fn commit_write_for_etcd_restore(&mut self, change: Change) {
+    fn commit_restored(&mut self, change: Change) {
         let _ = self.commit_to_store(&change);
     }
 }

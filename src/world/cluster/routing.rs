@@ -9,7 +9,7 @@ use crate::world::tables::ClientKind;
 
 impl World {
     #[inline(never)]
-    pub(super) fn on_kube_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
+    pub(super) fn on_proxy_rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
         let from = if self.store.reaches_back(from) { from } else { Revision(0) };
         self.proxy_rules.set(node, to);
         if from > Revision(0) {

@@ -74,7 +74,7 @@ impl World {
         self.net.reaches(self.control_plane[server].node)
     }
 
-    pub(super) fn on_synthetic_probe_etcd_result(&mut self, request: RequestId, result: ApiResult) {
+    pub(super) fn on_probe_etcd_result(&mut self, request: RequestId, result: ApiResult) {
         let Some(flight) = self.probes.flight(request) else { return };
         if !flight.server.is_some_and(|server| self.is_server_reachable(server)) {
             return;
@@ -102,16 +102,16 @@ impl World {
         let runs = self.api.is_running(server);
         self.etcd.watched(server, runs, &mut ctx!(self));
         if !runs && self.is_server_reachable(server) {
-            self.reset_synthetic_probe_requests(server, |_| true);
+            self.reset_probes(server, |_| true);
         }
     }
 
     /// Resets the synthetic probes' requests sent to `server` via the load balancer, which has closed its connections.
-    pub(super) fn abort_probe_requests_routed_via_lb(&mut self, server: MasterId) {
-        self.reset_synthetic_probe_requests(server, |flight| flight.target.is_none());
+    pub(super) fn reset_probes_via_lb(&mut self, server: MasterId) {
+        self.reset_probes(server, |flight| flight.target.is_none());
     }
 
-    fn reset_synthetic_probe_requests(&mut self, server: MasterId, should_reset: impl Fn(&ProbeRequest) -> bool) {
+    fn reset_probes(&mut self, server: MasterId, should_reset: impl Fn(&ProbeRequest) -> bool) {
         let at = |flight: &ProbeRequest| {
             let is_api_write = self.synthetic_probe_kind(flight) == ProbeKind::ApiWrite;
             flight.server == Some(server) && is_api_write && should_reset(flight)

@@ -16,9 +16,9 @@ use crate::world::purpose::Purpose;
 /// Time from kubelet start until the first etcd call: preflight checks, certificates and TLS bootstrap. Estimate.
 const KUBEADM_JOIN_PREPARATION_TIME: Span = Span::secs(10);
 /// Interval between retries of an etcd call. Source: kubeadm `constants.go`, EtcdAPICallRetryInterval.
-const KUBEADM_ETCD_CALL_RETRY_INTERVAL: Span = Span::millis(500);
+const ETCD_CALL_RETRY_INTERVAL: Span = Span::millis(500);
 /// How long kubeadm retries an etcd call before it fails. Source: kubeadm `timeouts.etcdAPICall`.
-const KUBEADM_ETCD_CALL_RETRY_TIMEOUT: Span = Span::mins(2);
+const ETCD_CALL_TIMEOUT: Span = Span::mins(2);
 
 /// An action that a joining control-plane node requests from other components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,8 +96,8 @@ impl Joins {
         let Some(index) = self.joins.iter().position(|join| join.replica == master) else { return };
         let join = &mut self.joins[index];
         match (done, join.stage) {
-            (false, _) if ctx.now.since(join.stage_started_at) < KUBEADM_ETCD_CALL_RETRY_TIMEOUT => {
-                ctx.after(KUBEADM_ETCD_CALL_RETRY_INTERVAL, Event::Joining(JoinEvent::Asks(master)));
+            (false, _) if ctx.now.since(join.stage_started_at) < ETCD_CALL_TIMEOUT => {
+                ctx.after(ETCD_CALL_RETRY_INTERVAL, Event::Joining(JoinEvent::Asks(master)));
             }
             (true, EtcdJoinStage::Add { learner }) => {
                 let name = Name::new("join").part(u64::from(master.0));
@@ -107,7 +107,7 @@ impl Joins {
                 ctx.after(starts, Event::Joining(JoinEvent::Starts(master)));
                 if learner {
                     (join.stage, join.stage_started_at) =
-                        (EtcdJoinStage::Promote, ctx.now + starts + KUBEADM_ETCD_CALL_RETRY_INTERVAL);
+                        (EtcdJoinStage::Promote, ctx.now + starts + ETCD_CALL_RETRY_INTERVAL);
                     ctx.at(join.stage_started_at, Event::Joining(JoinEvent::Asks(master)));
                 }
             }

@@ -97,7 +97,7 @@ impl StaticPods {
 
     /// Pins a control-plane node's static pods to their current versions, so that installing another Kubernetes version
     /// on the machine does not change them.
-    pub(crate) fn keep_current_static_pod_versions(&mut self, replica: MasterId) {
+    pub(crate) fn pin_versions(&mut self, replica: MasterId) {
         for manifest in &mut self.manifests[replica] {
             manifest.manifest_version.get_or_insert(manifest.started_version);
         }

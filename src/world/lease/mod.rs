@@ -276,7 +276,7 @@ impl Election {
     ) -> ElectionOrWriteResponse {
         match unpack_reply_token(token, self.candidates[replica].incarnation) {
             (_, false, _) => ElectionOrWriteResponse::Election(None),
-            (REPLY_TOKEN_KIND_FOR_LEASE_WRITE, true, _) => {
+            (LEASE_REPLY_KIND, true, _) => {
                 ElectionOrWriteResponse::Election(self.on_acquire_response(replica, result, ctx))
             }
             (kind, true, index) => ElectionOrWriteResponse::ComponentWrite { kind, index },
@@ -317,7 +317,7 @@ impl Election {
             candidate.acquiring = true;
             let holder = Some((replica, candidate.incarnation));
             let change = Change::Lease { component: self.component, holder, known: since };
-            let to = self.process(replica).reply_to(REPLY_TOKEN_KIND_FOR_LEASE_WRITE, 0);
+            let to = self.process(replica).reply_to(LEASE_REPLY_KIND, 0);
             ctx.write(self.clients[replica.index()], change, ReplyPolicy::Always(to));
         } else {
             self.schedule_lease_poll(replica, later, ctx);
@@ -519,7 +519,7 @@ fn event_for_component(component: Component, event: LeaseEvent) -> Event {
     }
 }
 
-const REPLY_TOKEN_KIND_FOR_LEASE_WRITE: u32 = 0;
+const LEASE_REPLY_KIND: u32 = 0;
 /// Each API write carries a 32-bit token that matches the response to it. The type of write is stored from this bit up.
 const REPLY_TOKEN_KIND_SHIFT: u32 = 28;
 const REPLY_TOKEN_INCARNATION_SHIFT: u32 = 23;

@@ -7,7 +7,7 @@ use crate::world::purpose::Purpose;
 
 /// To find a standby's next poll of the leader-election Lease, the simulator replays its jittered polls from the last
 /// multiple of this interval. The value is our choice: a longer one replays more polls.
-const LEASE_POLL_JITTER_RNG_RESEED_INTERVAL: Span = Span::mins(10);
+const RESEED_INTERVAL: Span = Span::mins(10);
 
 /// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
 /// `tools/leaderelection/leaderelection.go`.
@@ -39,10 +39,10 @@ impl LeasePollSchedule {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let jitter = retry * MAX_LEASE_POLL_JITTER_TENTHS / 10;
         let from = self.first_poll.map_or(from, |first| from.max(first));
-        let mut mark = from.nanos() / LEASE_POLL_JITTER_RNG_RESEED_INTERVAL.as_nanos();
+        let mut mark = from.nanos() / RESEED_INTERVAL.as_nanos();
         loop {
-            let begin = Time::ZERO + LEASE_POLL_JITTER_RNG_RESEED_INTERVAL * mark;
-            let end = begin + LEASE_POLL_JITTER_RNG_RESEED_INTERVAL;
+            let begin = Time::ZERO + RESEED_INTERVAL * mark;
+            let end = begin + RESEED_INTERVAL;
             let known = earlier.filter(|found| {
                 found.schedule == self && found.search_start <= from && (begin..end).contains(&found.at)
             });

@@ -227,7 +227,7 @@ impl<'a> ReportedState<'a> {
     /// PodDisruptionBudgets an operator manages, because drains evict those.
     pub fn is_of_daemon_set(&self, pod: PodId) -> bool {
         let app = self.store.pods().app(pod);
-        self.spec.apps[app].is_daemon() && !self.store.is_daemon_set_evicted_by_drain(app)
+        self.spec.apps[app].is_daemon() && !self.store.is_evictable_daemon_set(app)
     }
     /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
@@ -247,7 +247,7 @@ impl<'a> ReportedState<'a> {
     }
     /// Returns a position in `node`'s node group at which a new node would be launched in the same zone as `node`. The
     /// position determines the zone.
-    pub(crate) fn node_group_index_in_same_zone_as(&self, node: NodeId) -> u32 {
+    pub(crate) fn slot_in_zone_of(&self, node: NodeId) -> u32 {
         let (instance, layout) = (self.instance(node), self.store.layout());
         let is_listed = layout.initial_node_at(instance.pool, 0).is_some();
         let turn = || layout.launch_zones(self.spec, instance.pool).position(|zone| zone == instance.zone);

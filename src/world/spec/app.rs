@@ -98,7 +98,7 @@ pub struct PdbSpec {
 
 impl PdbSpec {
     /// How many of `replicas` Ready pods may be evicted. Percentages round up.
-    pub(crate) fn disruptions_allowed_when_all_ready(&self, replicas: u32) -> u32 {
+    pub(crate) fn max_disruptions(&self, replicas: u32) -> u32 {
         match self.rule {
             PdbRule::MinAvailable(least) => replicas.saturating_sub(least.of_rounding_up(replicas)),
             PdbRule::MaxUnavailable(most) => most.of_rounding_up(replicas),

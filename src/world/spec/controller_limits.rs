@@ -33,4 +33,4 @@ impl Default for ControllerLimits {
 }
 
 /// The largest value of any [`ControllerLimits`] field in a scenario.
-pub(crate) const MAX_CONTROLLER_QPS_BURST_OR_WORKERS: u64 = 1_000_000;
+pub(crate) const MAX_CONTROLLER_LIMIT: u64 = 1_000_000;

@@ -259,7 +259,7 @@ impl ClusterLayout {
     }
 
     #[inline]
-    pub(super) fn scheduling_attributes_of_node(&self, location: NodeLocation) -> Option<&NodeSchedulingProfile> {
+    pub(super) fn scheduling_profile(&self, location: NodeLocation) -> Option<&NodeSchedulingProfile> {
         let group = self.node_group(location.pool)?;
         let listed = location.node.and_then(|node| self.initial_node_by_id(location.pool, node));
         let launched = || {
@@ -271,7 +271,7 @@ impl ClusterLayout {
     }
 
     pub(crate) fn node_capacity(&self, spec: &Spec, location: NodeLocation) -> NodeCapacity {
-        self.scheduling_attributes_of_node(location)
+        self.scheduling_profile(location)
             .map_or_else(|| NodeCapacity::of_node_group(spec, location.pool), |profile| profile.capacity)
     }
 
@@ -295,7 +295,7 @@ impl ClusterLayout {
             location.pool.map_or_else(|| self.is_visible_to_scheduler(spec, None), |pool| spec.pools[pool].runs_apps);
         let untainted = location.pool.is_some() || spec.control_plane.schedulable;
         let declared = self
-            .scheduling_attributes_of_node(location)
+            .scheduling_profile(location)
             .and_then(|profile| profile.eligibility_by_class.get(self.workload_layout(app).eligibility_class));
         let declared = declared.copied().unwrap_or(NodeEligibility { selected: true, tolerated: untainted });
         // A node group that has no Node objects in the real cluster has no labels to match, but still needs its network

@@ -24,8 +24,7 @@ pub(crate) use extension::*;
 pub(crate) use layout::*;
 pub(crate) use network::*;
 pub(crate) use operator_keys::{
-    EVICTION_WEBHOOK_SCHEMA, MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT, OPERATOR_SETTINGS_SCHEMA,
-    REPLICATION_SETTINGS_SCHEMA,
+    EVICTION_WEBHOOK_SCHEMA, MAX_STORAGE_COUNT, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA,
 };
 pub(crate) use operators::*;
 pub(crate) use pod_rules::*;
@@ -72,11 +71,7 @@ impl Spec {
     pub(crate) fn evictions_allowed(&self, pdb: &PdbSpec) -> u32 {
         let is_absolute = matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
         let replicas = pdb.apps.iter().map(|app| self.apps[*app].replicas).sum();
-        if is_absolute || self.pdb_has_expected_pod_count(pdb) {
-            pdb.disruptions_allowed_when_all_ready(replicas)
-        } else {
-            0
-        }
+        if is_absolute || self.pdb_has_expected_pod_count(pdb) { pdb.max_disruptions(replicas) } else { 0 }
     }
     /// Whether the disruption controller can compute a PodDisruptionBudget's expected pod count. It cannot if the PDB
     /// selects only bare pods, or any DaemonSet or Job (which have no scale subresource). Bare pods count as zero.

@@ -8,11 +8,10 @@ use crate::config::{CatalogEntry, Setting, SettingKind, settings};
 use crate::engine::Dist;
 
 /// The largest replication factor or number of volumes in a scenario.
-pub(crate) const MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT: u64 = 1000;
+pub(crate) const MAX_STORAGE_COUNT: u64 = 1000;
 
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: MAX_DURATION };
-const WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF: &str =
-    "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
+const WHY_OFF_BY_DEFAULT: &str = "rollproof's choice: a mechanism is simulated only if the scenario asks for it";
 const LONGHORN_SETTINGS_CITATION: &str = "longhorn-manager types/setting.go";
 const STRIMZI_DRAIN_CLEANER_CITATION: &str = "strimzi drain-cleaner ValidatingWebhook.java";
 
@@ -22,7 +21,7 @@ const fn off_by_default_setting(
     default: &'static str,
     about: &'static str,
 ) -> Setting {
-    Setting { key, about, kind, default, unit: "", source: WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF }
+    Setting { key, about, kind, default, unit: "", source: WHY_OFF_BY_DEFAULT }
 }
 
 /// The allowed keys of `[app.NAME.replication]` in a scenario's TOML file, except for those that name workloads.
@@ -44,18 +43,18 @@ settings! { pub(crate) static REPLICATION_SETTINGS = [
     COPIES: u32 = count_setting(
         "copies",
         "members",
-        0..=MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT,
+        0..=MAX_STORAGE_COUNT,
         "0",
         "How many members hold each piece of data; 0 means all of them.",
-        WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
+        WHY_OFF_BY_DEFAULT,
     ),
     MIN_IN_SYNC: u32 = count_setting(
         "min_in_sync",
         "copies",
-        0..=MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT,
+        0..=MAX_STORAGE_COUNT,
         "0",
         "How many copies must be in sync to accept a write; 0 means no limit.",
-        WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
+        WHY_OFF_BY_DEFAULT,
     ),
     FAILURE_DOMAIN: &str = off_by_default_setting(
         "failure_domain",
@@ -124,10 +123,10 @@ settings! { pub(crate) static REPLICATION_SETTINGS = [
     VOLUMES: u32 = count_setting(
         "volumes",
         "volumes",
-        0..=MAX_REPLICATION_FACTOR_OR_VOLUME_COUNT,
+        0..=MAX_STORAGE_COUNT,
         "0",
         "For a DaemonSet, how many volumes its nodes store; 0 means one per node.",
-        WHY_OPERATOR_SETTINGS_DEFAULT_TO_OFF,
+        WHY_OFF_BY_DEFAULT,
     ),
     REPLACE_AFTER: Span = setting(
         "replace_after",

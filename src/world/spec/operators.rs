@@ -146,7 +146,7 @@ pub(crate) enum EvictionHookResponse {
 }
 
 /// The maximum of a distribution of durations, or a very high quantile if it is unbounded.
-pub(crate) fn max_or_high_quantile_duration(dist: &Dist) -> Span {
+pub(crate) fn worst_case(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE_DURATION_QUANTILE))
 }
 
@@ -169,15 +169,12 @@ impl OperatorManagedAppsSpec {
     }
 
     /// An upper bound on how long a node drain waits for an operator that is making progress.
-    pub(crate) fn max_drain_delay_caused_by_operators(&self) -> Span {
+    pub(crate) fn max_drain_delay(&self) -> Span {
         let recovery = |application: &ReplicatedApp| {
-            let election = application.leader.as_ref().map(|it| {
-                max_or_high_quantile_duration(&it.failover_time) + max_or_high_quantile_duration(&it.switchover_time)
-            });
+            let election =
+                application.leader.as_ref().map(|it| worst_case(&it.failover_time) + worst_case(&it.switchover_time));
             let replacement = application.node_storage.as_ref().map(|storage| storage.rebuild_failed_copy_after);
-            max_or_high_quantile_duration(&application.catch_up_time)
-                + election.unwrap_or_default()
-                + replacement.unwrap_or_default()
+            worst_case(&application.catch_up_time) + election.unwrap_or_default() + replacement.unwrap_or_default()
         };
         let reconciliation = self.eviction_hooks.iter().filter_map(|hook| hook.reconcile_period).max();
         self.applications.iter().map(recovery).max().unwrap_or_default() + reconciliation.unwrap_or_default()
@@ -215,12 +212,12 @@ impl ReplicatedApp {
     }
 
     /// How many data copies may be out of sync without blocking writes. `None` if there is no limit.
-    pub(crate) fn max_out_of_sync_data_copies(&self, spec: &Spec) -> Option<u32> {
+    pub(crate) fn max_out_of_sync(&self, spec: &Spec) -> Option<u32> {
         (self.min_in_sync > 0).then(|| self.data_copy_count(spec).saturating_sub(self.min_in_sync))
     }
 
     /// How many pods may be down without losing the majority or blocking writes. `None` if there is no such limit.
     pub(crate) fn tolerated_member_failures(&self, spec: &Spec) -> Option<u32> {
-        self.tolerated_voter_failures(spec).into_iter().chain(self.max_out_of_sync_data_copies(spec)).min()
+        self.tolerated_voter_failures(spec).into_iter().chain(self.max_out_of_sync(spec)).min()
     }
 }

@@ -101,7 +101,7 @@ impl ClusterLayout {
             TopologyKey::Host => None,
             TopologyKey::Zone => Some(location.zone.0),
             TopologyKey::Label(label) => {
-                self.scheduling_attributes_of_node(location).and_then(|profile| profile.topology_domains[label])
+                self.scheduling_profile(location).and_then(|profile| profile.topology_domains[label])
             }
         };
         domain.map(|domain| domain as usize)
@@ -162,7 +162,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
             let (conflict, apps) = (SchedulingConflict::HostPort, &rules.port_conflicts);
-            let check = filter.build_rule_forbidding_pods_in_domain(conflict, apps, TopologyKey::Host, |_| true);
+            let check = filter.exclusion_rule(conflict, apps, TopologyKey::Host, |_| true);
             filter.checks.push(check);
         }
         for constraint in &rules.spreads {
@@ -170,11 +170,11 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         }
         for term in &rules.anti_affinity {
             let conflict = SchedulingConflict::AntiAffinity;
-            filter.checks.push(filter.build_rule_forbidding_pods_in_domain(conflict, &term.apps, term.key, |_| true));
+            filter.checks.push(filter.exclusion_rule(conflict, &term.apps, term.key, |_| true));
         }
         for term in &rules.affinity {
             let conflict = SchedulingConflict::Affinity;
-            let check = filter.build_rule_forbidding_pods_in_domain(conflict, &term.apps, term.key, |_| true);
+            let check = filter.exclusion_rule(conflict, &term.apps, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
             let is_first = term.apps.contains(&app)
@@ -201,7 +201,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     pub(crate) fn count_attracting_pods(&self, terms: &'r [AffinityTerm], hosts: &[C::Host]) -> Vec<u32> {
         let mut counts = vec![0; hosts.len()];
         for AffinityTerm { apps, key } in terms {
-            let rule = self.build_rule_forbidding_pods_in_domain(SchedulingConflict::Affinity, apps, *key, |_| true);
+            let rule = self.exclusion_rule(SchedulingConflict::Affinity, apps, *key, |_| true);
             for (count, host) in counts.iter_mut().zip(hosts) {
                 *count += self.matching_pods_in_domain(&rule, *host).unwrap_or(0);
             }
@@ -227,7 +227,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
 
     /// Builds a scheduling rule that rejects a node if its topology domain has any pod of `apps`. Only pods on nodes
     /// that pass `is_eligible` are counted.
-    fn build_rule_forbidding_pods_in_domain(
+    fn exclusion_rule(
         &self,
         conflict: SchedulingConflict,
         apps: &'r [AppId],
@@ -270,7 +270,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && all_constraints.iter().all(has_label)
         };
         let (apps, key) = (&constraint.apps, constraint.key);
-        let check = self.build_rule_forbidding_pods_in_domain(SchedulingConflict::Spread, apps, key, is_eligible);
+        let check = self.exclusion_rule(SchedulingConflict::Spread, apps, key, is_eligible);
         let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
         let (domains, least) = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));

@@ -58,7 +58,7 @@ impl ClusterLayout {
 
     /// Finds the subnet that an upgrade tool's `error` message reports as full. The message text is the only available
     /// evidence.
-    pub(crate) fn exhausted_subnet_named_in_error(&self, error: &str) -> Option<&Subnet> {
+    pub(crate) fn exhausted_subnet_in(&self, error: &str) -> Option<&Subnet> {
         self.subnets.iter().find(|subnet| error.contains(&subnet.shortage_message()))
     }
 }

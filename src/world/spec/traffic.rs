@@ -110,14 +110,13 @@ pub struct ClientGroupSpec {
 }
 
 /// Number of constant-rate steps that approximate one period of a `Wave`.
-const STEPS_PER_REQUEST_RATE_SINE_PERIOD: u64 = 16;
+const STEPS_PER_WAVE: u64 = 16;
 
 impl ClientGroupSpec {
     /// The next time after `now` at which the request rate changes.
     pub fn next_change(&self, now: Time) -> Option<Time> {
         let step = self.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > now).min();
-        let step_length =
-            self.wave.map(|wave| wave.period / STEPS_PER_REQUEST_RATE_SINE_PERIOD).filter(|it| !it.is_zero());
+        let step_length = self.wave.map(|wave| wave.period / STEPS_PER_WAVE).filter(|it| !it.is_zero());
         let wave = step_length.map(|length| (now + Span::nanos(1)).next_tick(Time::ZERO, length));
         step.into_iter().chain(wave).min()
     }
@@ -134,9 +133,9 @@ impl ClientGroupSpec {
         let passed = self.steps.iter().filter(|step| Time::ZERO + step.at <= now);
         let base = passed.max_by_key(|step| step.at).map_or(self.rate, |step| step.rate);
         let Some(wave) = self.wave else { return base };
-        let length = (wave.period / STEPS_PER_REQUEST_RATE_SINE_PERIOD).as_nanos();
-        let step = now.nanos().checked_div(length).unwrap_or(0) % STEPS_PER_REQUEST_RATE_SINE_PERIOD;
-        let angle = (step as f64 + 0.5) * std::f64::consts::TAU / STEPS_PER_REQUEST_RATE_SINE_PERIOD as f64;
+        let length = (wave.period / STEPS_PER_WAVE).as_nanos();
+        let step = now.nanos().checked_div(length).unwrap_or(0) % STEPS_PER_WAVE;
+        let angle = (step as f64 + 0.5) * std::f64::consts::TAU / STEPS_PER_WAVE as f64;
         let factor = 1.0 + wave.amplitude.as_f64() * libm::sin(angle);
         Rate::from_micros((base.micros() as f64 * factor) as u64)
     }

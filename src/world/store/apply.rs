@@ -3,7 +3,7 @@
 use super::change::{ApiError, Change, DeliveryChange};
 use super::objects::*;
 use super::{ModifiedObject, Revision, Store};
-use crate::base::vec_growth::push_growing_in_small_steps;
+use crate::base::vec_growth::push_grow_slowly;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, VolumeId};
 
@@ -119,7 +119,7 @@ impl Store {
             return Err(ApiError::Conflict);
         }
         self.update_pod(pod, |pod| pod.node = Some(node));
-        push_growing_in_small_steps(&mut self.pods_by_node[node], pod);
+        push_grow_slowly(&mut self.pods_by_node[node], pod);
         self.provision_local_volume(pod, node, now);
         if let Some(volume) = self.volume_of(pod) {
             let zone = self.zones[node];

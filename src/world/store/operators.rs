@@ -43,7 +43,7 @@ impl Store {
 
     /// Whether a drain evicts the pods of `app` although it is simulated as a DaemonSet. True if an operator manages
     /// their PDBs: in the real cluster, the operator owns those pods, not a DaemonSet.
-    pub(crate) fn is_daemon_set_evicted_by_drain(&self, app: AppId) -> bool {
+    pub(crate) fn is_evictable_daemon_set(&self, app: AppId) -> bool {
         self.ext.operators.pdb_policy_of(app) != OperatorPdbPolicy::None
     }
 
@@ -53,7 +53,7 @@ impl Store {
     }
 
     #[inline]
-    pub(crate) fn has_role_selected_by_service(&self, app: AppId, pod: PodId) -> bool {
+    pub(crate) fn has_selected_role(&self, app: AppId, pod: PodId) -> bool {
         let Some(application) = self.ext.operators.replicated_app_of(app) else { return true };
         let is_leader = self.replicated_app_status(app).is_some_and(|status| status.leader == Some(pod));
         match application.roles_selected_by_service() {

@@ -42,7 +42,7 @@ impl CloudInstancesByNodeGroup {
     }
 
     /// Returns all instances that were ever at position `slot` of any node group, newest first.
-    pub(crate) fn instances_with_node_group_index(&self, slot: u32) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn at_slot(&self, slot: u32) -> impl Iterator<Item = NodeId> {
         std::iter::successors(self.newest_by_slot.get(slot as usize).copied().flatten(), |node| {
             self.previous_in_slot[*node]
         })

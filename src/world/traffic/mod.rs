@@ -55,7 +55,7 @@ use groups::ClientGroup;
 use requests::in_flight_outcome::ConnectionInterruption;
 use requests::single_requests::PodQueues;
 use routing::backends::{Backends, ProcessStage};
-use routing::routing_tables::{IPTABLES_FILTER_TO_NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
+use routing::routing_tables::{NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 
 use crate::base::{IdVec, Name, Time};
 use crate::engine::Generation;
@@ -254,9 +254,9 @@ impl Traffic {
         self.backends.add_new_nodes(ctx);
         let runs_in_pool = |id: &GroupId| Some(ctx.spec.groups[*id].place) == pool.map(ClientPlacement::Pool);
         let groups: Vec<GroupId> = self.groups.ids().filter(runs_in_pool).collect();
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
-        self.recompute_connect_outcomes_on_node(Some(node), &groups, ctx);
+        self.recompute_outcomes_on(Some(node), &groups, ctx);
     }
 
     /// Returns the request totals of each group of clients, up to the last change that affected it. Latency and the
@@ -292,8 +292,8 @@ impl Traffic {
             TrafficEvent::ProcessorsRest => {}
             TrafficEvent::Forwards { node } => self.on_nat_table_committed(node, ctx),
             TrafficEvent::StaleEnds { group, generation } => {
-                if self.groups[group].is_current_dns_or_conntrack_timer(generation) {
-                    self.record_request_outcomes_until_now(&[group], ctx);
+                if self.groups[group].is_stale_timer_current(generation) {
+                    self.count_requests(&[group], ctx);
                     self.recompute_connect_outcomes(&[group], ctx);
                 }
             }
@@ -342,38 +342,35 @@ impl Traffic {
     ) {
         if self.routing_tables.update_proxy_rules(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.node_name(node).part(1), to.0);
-            ctx.after(
-                IPTABLES_FILTER_TO_NAT_COMMIT_DELAY.sample(&mut draw),
-                Event::Traffic(TrafficEvent::Forwards { node }),
-            );
+            ctx.after(NAT_COMMIT_DELAY.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
-        changes.apps.retain(|app| self.recompute_how_lb_node_forwards(node, *app, ctx));
+        changes.apps.retain(|app| self.recompute_forwarding(node, *app, ctx));
         let is_first = from == Revision(0);
         changes.groups.retain(|id| {
             let group = &self.groups[*id];
-            let is_unaffected = group.request_loss_depends_only_on_endpoints(ctx)
-                && (self.routing_tables.backends_unchanged_by_last_sync(node, group.app) || group.has_left(node, ctx))
-                || group.kube_proxy_affects_only_lb_forwarding(ctx) && !changes.apps.contains(&group.app)
+            let is_unaffected = group.depends_only_on_endpoints(ctx)
+                && (self.routing_tables.last_sync_kept_destinations(node, group.app) || group.has_left(node, ctx))
+                || group.sync_affects_only_lb(ctx) && !changes.apps.contains(&group.app)
                 || group.tolerates_target_change(&self.backends, ctx);
             is_first || !is_unaffected
         });
         // The groups still have the outcomes from before the sync. A client on a node starts sending after the node's
         // first sync. It takes a share of the total request rate, so that sync affects the clients on all nodes.
-        self.count_requests_before_node_change((!is_first).then_some(node), &changes.groups, ctx);
+        self.count_requests_on((!is_first).then_some(node), &changes.groups, ctx);
         let (routing, backends) = (&self.routing_tables, &self.backends);
-        changes.groups.retain(|id| {
-            is_first || !self.groups[*id].try_apply_proxy_sync_incrementally(node, from, to, routing, backends, ctx)
-        });
-        self.recompute_connect_outcomes_on_node(Some(node), &changes.groups, ctx);
+        changes
+            .groups
+            .retain(|id| is_first || !self.groups[*id].try_incremental_sync(node, from, to, routing, backends, ctx));
+        self.recompute_outcomes_on(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.changes_awaiting_nat_commit(node);
-        self.count_requests_before_node_change(Some(node), &groups, ctx);
+        let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.pending_nat_changes(node);
+        self.count_requests_on(Some(node), &groups, ctx);
         self.routing_tables.commit_nat_table(node);
         for app in apps {
-            self.recompute_how_lb_node_forwards(node, app, ctx);
+            self.recompute_forwarding(node, app, ctx);
         }
-        self.recompute_connect_outcomes_on_node(Some(node), &groups, ctx);
+        self.recompute_outcomes_on(Some(node), &groups, ctx);
     }
     /// Reports that nodes which share one physical machine compete for its CPUs until `until`, which slows requests.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
@@ -400,7 +397,7 @@ impl Traffic {
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
         let needs_dns = |id: &GroupId| self.groups[*id].resolves_service_names(ctx.spec);
         let groups: Vec<GroupId> = self.groups.ids().filter(needs_dns).collect();
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.backends.dns_down = !answers;
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -410,14 +407,14 @@ impl Traffic {
         }
         let is_slowed = |id: &GroupId| ctx.spec.apps[ctx.spec.groups[*id].app].latency_busy.is_some();
         let groups: Vec<GroupId> = self.groups.ids().filter(is_slowed).collect();
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.backends.cpus_contended = is_contended;
-        groups.iter().for_each(|id| self.groups[*id].update_unbounded_connection_pools(&self.backends, ctx));
+        groups.iter().for_each(|id| self.groups[*id].update_unbounded_pools(&self.backends, ctx));
     }
     /// Updates the routes of the ingress controller pod `front` to the EndpointSlices at revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
-        let groups = self.routing_tables.client_groups_using_ingress_pod(front);
-        self.record_request_outcomes_until_now(&groups, ctx);
+        let groups = self.routing_tables.groups_using_ingress(front);
+        self.count_requests(&groups, ctx);
         self.routing_tables.update_ingress_routes(front, to, ctx);
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -428,20 +425,20 @@ impl Traffic {
     /// Assigns outcomes to all requests sent so far and computes the final totals. Call this at the end of the run.
     pub fn finish(&mut self, ctx: &mut Ctx<'_>) {
         let all: Vec<GroupId> = self.groups.ids().collect();
-        self.record_request_outcomes_until_now(&all, ctx);
+        self.count_requests(&all, ctx);
         for id in all {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
             group.finalize_request_totals(ledger, ctx);
             if !self.skips_latency_percentiles {
-                group.record_requests_in_flight_at_run_end(&self.backends, ledger, ctx);
-                group.compute_latency_percentiles(ledger, ctx);
+                group.record_unfinished(&self.backends, ledger, ctx);
+                group.record_latency(ledger, ctx);
             }
         }
     }
     /// Whether any client will still start or stop hitting stale conntrack entries after `now`.
-    pub(crate) fn will_conntrack_misrouting_start_or_end(&self, now: Time) -> bool {
+    pub(crate) fn will_misrouting_change(&self, now: Time) -> bool {
         self.groups.iter().any(|group| {
-            group.clients.iter().any(|client| client.stale_conntrack.next_misrouting_start_or_end(now).is_some())
+            group.clients.iter().any(|client| client.stale_conntrack.next_misrouting_change(now).is_some())
         })
     }
     /// Returns the current request rate, error rate and latency of a ReplicaSet's pods, or `None` if they get no
@@ -459,42 +456,32 @@ impl Traffic {
         let process = self.backends.pods.get(pod);
         process.is_some_and(|process| process.generation() == generation && process.stage != ProcessStage::None)
     }
-    fn record_request_outcomes_until_now(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.count_requests_before_node_change(None, groups, ctx);
+    fn count_requests(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
+        self.count_requests_on(None, groups, ctx);
     }
-    fn count_requests_before_node_change(
-        &mut self,
-        changed_node: Option<NodeId>,
-        groups: &[GroupId],
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn count_requests_on(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
-            self.groups[id].record_request_outcomes_until_now(changed_node, &self.backends, &mut self.ledgers[id], ctx);
+            self.groups[id].count_requests(changed_node, &self.backends, &mut self.ledgers[id], ctx);
         }
     }
     fn recompute_connect_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
-        self.recompute_connect_outcomes_on_node(None, groups, ctx);
+        self.recompute_outcomes_on(None, groups, ctx);
     }
-    fn recompute_connect_outcomes_on_node(
-        &mut self,
-        changed_node: Option<NodeId>,
-        groups: &[GroupId],
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn recompute_outcomes_on(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
-            group.refresh_clients_and_outcomes(changed_node, &self.backends, &mut self.routing_tables, ledger, ctx);
+            group.refresh(changed_node, &self.backends, &mut self.routing_tables, ledger, ctx);
         }
     }
     fn on_rate_change(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
         if self.groups[id].arrival_process.rate_changed_at(ctx.now) {
             return;
         }
-        self.record_request_outcomes_until_now(&[id], ctx);
+        self.count_requests(&[id], ctx);
         let (spec, group) = (&ctx.spec.groups[id], &mut self.groups[id]);
         group.arrival_process.update_rate(spec, group.name, ctx.draws, ctx.now);
         group.reschedule_arrival(ctx);
-        group.update_unbounded_connection_pools(&self.backends, ctx);
+        group.update_unbounded_pools(&self.backends, ctx);
         if let Some(at) = spec.next_change(ctx.now) {
             ctx.at(at, Event::Traffic(TrafficEvent::RateTurns { group: id }));
         }

@@ -15,7 +15,7 @@ use crate::cli::input::stdin::stdin_read_failure;
 const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
 
 /// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.
-const TAB_COMPLETIONS_BY_PREVIOUS_WORD: [(&str, &str); 21] = [
+const COMPLETIONS: [(&str, &str); 21] = [
     (
         "",
         "kubectl kops ssh sudo kubeadm apt-get apt-mark apt-cache systemctl reboot etcdctl sleep fault \
@@ -116,7 +116,7 @@ impl TabCompleter<'_> {
     fn completions_for_word(&self, previous_words: &[&str], word: &str) -> Vec<String> {
         let words = |list: &str| list.split(' ').map(str::to_owned).collect_vec();
         let next = |last: &str| {
-            let row = TAB_COMPLETIONS_BY_PREVIOUS_WORD.iter().find(|(of, _)| *of == last);
+            let row = COMPLETIONS.iter().find(|(of, _)| *of == last);
             row.map(|(_, list)| words(list)).unwrap_or_default()
         };
         let all = match previous_words {

@@ -36,11 +36,11 @@ impl OpenLab {
             let help = "name manifests or a scenario, as in `rollproof shell book-ch18`";
             return Err(Failure::with_help("the shell needs a cluster, and this directory holds no lab", help));
         }
-        if let Some(option) = source::input_and_override_args(input).first() {
+        if let Some(option) = source::to_argv(input).first() {
             let message = format!("{option} does not apply to a lab, whose files define the cluster");
             return Err(Failure::with_help(&message, &format!("omit {option}, or name manifests or a scenario")));
         }
-        let definition = student_dir::load_lab_identified_by_student_dir(dir())?;
+        let definition = student_dir::load_claimed_lab(dir())?;
         Ok(OpenLab { definition, files: FileSet::new(), saved_commands: String::new(), failed_last_check: false })
     }
 

@@ -27,7 +27,7 @@ use rollproof::sim::{FinishedRun, RunError, RunOptions};
 use rollproof::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
-use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::input::{runbook, source};
 use crate::cli::output::result::render_run_report;
 use crate::cli::output::terminal::Terminal;
@@ -58,11 +58,7 @@ pub(crate) struct InteractiveShellOptions {
 }
 
 /// Runs the shell on the cluster of a scenario or, without one, of the lab in the current directory.
-pub(crate) fn run_interactive_shell_subcommand(
-    args: &Args,
-    flags: &args::ShellArgs,
-    terminal: &mut Terminal,
-) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &Args, flags: &args::ShellArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if flags.input.scenario.iter().chain(&flags.input.more).any(|path| path == Path::new("-")) {
         let help = "save the scenario or the manifests to a file";
         return Err(Failure::with_help("the shell reads its commands from standard input", help));
@@ -87,7 +83,7 @@ pub(crate) fn run_interactive_shell_subcommand(
     }
     runbook::read_at_most_one_runbook(&flags.input.runbook)?;
     let without_runbook = ScenarioArgs { runbook: Vec::new(), ..flags.input.clone() };
-    let options = options_for(flags.input.runbook.first().cloned(), source::input_and_override_args(&without_runbook));
+    let options = options_for(flags.input.runbook.first().cloned(), source::to_argv(&without_runbook));
     // Select the `runbook` strategy before loading the scenario, so that `--set` can change that strategy's settings.
     let mut runbook_args = ScenarioArgs { strategy: Some(RUNBOOK_STRATEGY.entry.name.to_owned()), ..without_runbook };
     runbook_args.overrides.push(format!("strategy.{RUNBOOK_COMMANDS_SETTING_KEY}=''"));
@@ -194,7 +190,7 @@ impl Shell<'_> {
     }
 
     fn load_runbook(&mut self) -> Result<(), Failure> {
-        let file = self.file.as_deref().and_then(|path| runbook::read_runbook_from_file_or_builtin(path).ok());
+        let file = self.file.as_deref().and_then(|path| runbook::read_runbook(path).ok());
         let Some(file) = file else { return Ok(()) };
         let loaded = self.session.load(&file.name, &file.text, self.terminal.ctrl_c_flag().flag());
         loaded.map_err(|error| match error {
@@ -225,7 +221,7 @@ impl Shell<'_> {
                     command.extend([&line, "\n"]);
                 }
                 ReadLineOutcome::Cancelled => command.clear(),
-                ReadLineOutcome::Eof if command.is_empty() && self.confirm_exit_if_unsaved()? => return Ok(None),
+                ReadLineOutcome::Eof if command.is_empty() && self.confirm_exit()? => return Ok(None),
                 ReadLineOutcome::Eof => return Ok(Some(command)),
             }
             if !command.is_empty() && Session::is_complete(&command) {
@@ -236,7 +232,7 @@ impl Shell<'_> {
 
     /// Returns whether the interactive shell may exit. If a user at a terminal has unsaved commands, the first call
     /// prints a warning and returns false. In a lab without a runbook, the commands are not part of the solution.
-    fn confirm_exit_if_unsaved(&mut self) -> Result<bool, Failure> {
+    fn confirm_exit(&mut self) -> Result<bool, Failure> {
         let runbook = self.session.runbook();
         let is_unsaved = std::mem::replace(&mut self.last_saved_runbook, runbook) != self.last_saved_runbook
             && !self.reads_commands_from_pipe()
@@ -261,10 +257,10 @@ impl Shell<'_> {
             ("help", _) => self.print(SHELL_HELP_TEXT)?,
             ("history", "") => self.print(self.session.runbook().trim_start_matches(SAVED_RUNBOOK_HEADER))?,
             ("undo", "") => self.undo()?,
-            ("save", _) => self.save_runbook_and_report(rest)?,
+            ("save", _) => self.save_runbook(rest)?,
             ("replay", _) => self.write_html_replay(rest)?,
             ("exit" | "quit", "") if name == "quit" || self.session.host().is_none() => {
-                if self.confirm_exit_if_unsaved()? {
+                if self.confirm_exit()? {
                     return Ok(ControlFlow::Break(()));
                 }
             }
@@ -293,7 +289,7 @@ impl Shell<'_> {
             SessionError::Run(RunError::Stopped { .. }) => {
                 return Failure::Interrupted("the command was cancelled".to_owned());
             }
-            SessionError::Run(error) => return single_run_error_to_failure(error, self.options.seed),
+            SessionError::Run(error) => return run_failure(error, self.options.seed),
             SessionError::Stuck(command) if command.exit_code.is_some() => {
                 (error.to_string(), "correct that line, or append `|| true` to it, to continue the runbook")
             }
@@ -351,8 +347,7 @@ impl Shell<'_> {
     fn simulate_whole_runbook(&self) -> Result<FinishedRun, Failure> {
         let scenario = self.session.scenario(&self.runbook_display_name())?;
         let run_options = RunOptions { trace: true, stop: Some(self.terminal.ctrl_c_flag().flag()), progress: None };
-        review::run(&scenario, self.options.seed, run_options)
-            .map_err(|error| single_run_error_to_failure(&error, self.options.seed))
+        review::run(&scenario, self.options.seed, run_options).map_err(|error| run_failure(&error, self.options.seed))
     }
 
     /// Returns the `rollproof run` command that repeats the saved shell session, split into arguments.
@@ -362,7 +357,7 @@ impl Shell<'_> {
         [&["rollproof".to_owned(), "run".to_owned()][..], &self.options.scenario_args, &options].concat()
     }
 
-    fn save_runbook_and_report(&mut self, arguments: &str) -> Result<(), Failure> {
+    fn save_runbook(&mut self, arguments: &str) -> Result<(), Failure> {
         let path = self.runbooks.choose("save", arguments, self.file.as_deref())?;
         let runbook = self.session.runbook();
         self.runbooks.write(&path, &runbook)?;

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::Shell;
 use super::input::complete;
 use crate::base::Collect;
-use crate::cli::exit::{Exit, Failure, single_run_error_to_failure};
+use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::input::stdin::stdin_read_failure;
 use crate::cli::storage::files::{read_text, write_user_file};
 
@@ -89,7 +89,7 @@ impl Shell<'_> {
         let at_s = self.simulate_command("")?.status.at_s;
         let (scenario, seed) = (self.session.scenario(&self.runbook_display_name())?, self.options.seed);
         let run = sim::run(&scenario, seed, RunOptions { trace: true, stop: None, progress: None });
-        let run = run.map_err(|error| single_run_error_to_failure(&error, seed))?;
+        let run = run.map_err(|error| run_failure(&error, seed))?;
         let replay = run.trace.as_ref().and_then(|trace| replay::render(&run.outcome, trace, ""));
         Ok(Reply { host: self.session.host(), replay, at_s, ..Reply::default() })
     }

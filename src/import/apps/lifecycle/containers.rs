@@ -146,7 +146,7 @@ fn write_roles(app: &mut App<'_>, is_product: bool) {
                     true => "requests may pass through this container",
                     false => "its name suggests logging, monitoring or another task beside the requests",
                 };
-                table.add_line_with_assumed_value(&part.key("needed"), part.needed, reason);
+                table.add_assumed(&part.key("needed"), part.needed, reason);
             }
         }
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::hooks::{PreStopEffect, analyze_pre_stop_hook};
 use super::termination::DEFAULT_GRACE_PERIOD_SECONDS;
 use crate::base::Collect;
-use crate::import::apps::{App, WorkloadKind, image_name, parse_timestamp_to_unix_seconds};
+use crate::import::apps::{App, WorkloadKind, image_name, parse_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::YamlRef;
@@ -117,7 +117,7 @@ impl ContainerStopEvent<'_> {
             // Without its ReplicaSet, the pod may have had a shorter grace period than the current template.
             Some(seconds) if seconds > MAX_FAILED_START_SECONDS && pod_spec.is_none() => HookFailure::Unclear,
             None if duration >= grace => HookFailure::Unclear,
-            _ if pod_spec.is_none() && is_from_replaced_replica_set(app, self.pod) => HookFailure::Unclear,
+            _ if pod_spec.is_none() && is_from_old_replica_set(app, self.pod) => HookFailure::Unclear,
             _ => HookFailure::Early,
         }
     }
@@ -134,7 +134,7 @@ fn parse_stop_event<'a>(event: &Object<'a>) -> Option<ContainerStopEvent<'a>> {
     let subject = event.yaml.field("involvedObject").or(event.yaml.field("regarding"))?;
     let container = subject.text_at("fieldPath").and_then(|path| path.split_once('{')?.1.strip_suffix('}'));
     let times = ["lastTimestamp", "deprecatedLastTimestamp", "eventTime", "metadata.creationTimestamp"];
-    let time = times.iter().find_map(|path| parse_timestamp_to_unix_seconds(event.yaml.get(path)?));
+    let time = times.iter().find_map(|path| parse_unix_seconds(event.yaml.get(path)?));
     let (pod, pod_uid) = (subject.text_at("name")?, subject.text_at("uid"));
     Some(ContainerStopEvent { pod, pod_uid, container, failed, unix_seconds: time, yaml: reason })
 }
@@ -167,7 +167,7 @@ fn replica_set_pod_spec<'a>(app: &App<'_>, pod_name: &str, lookup: &ObjectIndex<
 }
 
 /// Whether the workload has live pods, and all of them come from another ReplicaSet than this pod.
-fn is_from_replaced_replica_set(app: &App<'_>, pod_name: &str) -> bool {
+fn is_from_old_replica_set(app: &App<'_>, pod_name: &str) -> bool {
     let own = replica_set_name(pod_name);
     let is_newer = |pod: &Object<'_>| {
         pod.owner_kind_and_name().is_some_and(|(kind, name)| kind == "ReplicaSet" && Some(name) != own)

@@ -27,7 +27,7 @@ const UNKNOWN_DURATION_HOOK: PreStopEffect = PreStopEffect::Estimated {
     millis: 5_000,
     reason: "estimate; the manifest does not show how long the preStop hook takes",
 };
-const HTTP_CALL_PRE_STOP_DURATION_ESTIMATE: PreStopEffect =
+const HTTP_CALL_ESTIMATE: PreStopEffect =
     PreStopEffect::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
 pub(crate) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
@@ -47,7 +47,7 @@ pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
         return PreStopEffect::Sleeps { millis: seconds.saturating_mul(1000), is_sleep_action: true };
     }
     if hook.field("httpGet").is_some() {
-        return HTTP_CALL_PRE_STOP_DURATION_ESTIMATE;
+        return HTTP_CALL_ESTIMATE;
     }
     if hook.field("tcpSocket").is_some() {
         return PreStopEffect::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
@@ -206,7 +206,7 @@ fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
         "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
         "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
         "curl" | "wget" if arguments.iter().any(|url| stops_server(url)) => StopsServer,
-        "curl" | "wget" => EstimatedWork(HTTP_CALL_PRE_STOP_DURATION_ESTIMATE),
+        "curl" | "wget" => EstimatedWork(HTTP_CALL_ESTIMATE),
         _ => sleep_call_millis(command).map_or(EstimatedWork(UNKNOWN_DURATION_HOOK), Sleep),
     }
 }

@@ -136,7 +136,7 @@ fn is_placeholder(container: YamlRef<'_>, mesh: &ServiceMesh) -> bool {
 }
 
 /// An annotation or label of the workload's pods, or else of their namespace.
-fn pod_or_namespace_metadata_value<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, name: &str) -> Option<&'a str> {
+fn metadata_value<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, name: &str) -> Option<&'a str> {
     let owners = [app.pod_metadata(), app.namespace_metadata(lookup)].into_iter().flatten();
     let tables = owners.flat_map(|at| ["labels", "annotations"].map(|table| at.field(table)));
     tables.flatten().find_map(|table| table.field(name)?.text())
@@ -144,7 +144,7 @@ fn pod_or_namespace_metadata_value<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, 
 
 /// Whether an annotation or label makes the mesh inject its proxy into the workload's pods.
 fn requests_injection<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>, mesh: &ServiceMesh) -> bool {
-    let marker = mesh.injection_markers.iter().find_map(|name| pod_or_namespace_metadata_value(app, lookup, name));
+    let marker = mesh.injection_markers.iter().find_map(|name| metadata_value(app, lookup, name));
     marker.is_some_and(|value| !matches!(value, "false" | "disabled"))
 }
 
@@ -156,10 +156,7 @@ pub(crate) struct MeshProxyAnnotationNames {
 }
 
 /// Returns the annotations that configure the injected proxy, or `None` if no built-in mesh injects one.
-pub(crate) fn mesh_proxy_annotation_names<'a>(
-    app: &App<'a>,
-    lookup: &ObjectIndex<'a>,
-) -> Option<MeshProxyAnnotationNames> {
+pub(crate) fn proxy_annotation_names<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<MeshProxyAnnotationNames> {
     let is_injected = |mesh: &&'static ServiceMesh| {
         Sidecar::find(app, mesh, lookup).is_some_and(|it| it.declared.is_none_or(|proxy| is_placeholder(proxy, mesh)))
     };
@@ -167,7 +164,7 @@ pub(crate) fn mesh_proxy_annotation_names<'a>(
     // Prefer the native-sidecar annotation that the pods already use. Otherwise use the last in the list, which is the
     // oldest, so that most versions of the mesh support it.
     let names = &mesh.native_annotations;
-    let in_use = names.iter().find(|name| pod_or_namespace_metadata_value(app, lookup, name).is_some());
+    let in_use = names.iter().find(|name| metadata_value(app, lookup, name).is_some());
     let exit_delay = mesh.pre_stop_annotation.as_deref();
     Some(MeshProxyAnnotationNames { native_sidecar: in_use.or(names.last())?, exit_delay })
 }

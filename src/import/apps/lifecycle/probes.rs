@@ -2,7 +2,7 @@
 
 use super::start::init_seconds;
 use crate::base::{Collect, DynSort};
-use crate::import::apps::{App, parse_timestamp_to_unix_seconds};
+use crate::import::apps::{App, parse_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, toml_seconds, toml_table, toml_uniform};
@@ -10,7 +10,7 @@ use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Live pods that took longer than this many seconds to become Ready, on top of their probes' delays, are ignored when
 /// estimating start-up time. Such a pod probably recovered from a failure. An estimate.
-const MAX_PLAUSIBLE_POD_STARTUP_SECONDS: u64 = 600;
+const MAX_STARTUP_SECONDS: u64 = 600;
 /// The container start-up time to assume if it is unknown; an estimate for a small web server.
 const ASSUMED_START_UP_RANGE: [&str; 2] = ["500ms", "2s"];
 
@@ -89,8 +89,8 @@ impl StartUpTimeBounds {
 pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let [readiness, liveness, startup] =
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
-    app.table.unsimulated_inputs.extend(undefined_probe_port_report(app));
-    let measured = estimate_start_up_from_pods(&app.pods, readiness, startup);
+    app.table.unsimulated_inputs.extend(undefined_port_gap(app));
+    let measured = estimate_start_up(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
     let killing_probe = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
@@ -98,7 +98,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         // If the simulated startup or liveness probe would kill a container that starts as slowly as the live pods did,
         // raise its initial delay: the real probe let those pods start.
         match measured.filter(|start_up| key == killing_probe && start_up.max_seconds > probe.seconds_until_failure()) {
-            Some(start_up) => app.table.add_line_with_assumed_value(
+            Some(start_up) => app.table.add_assumed(
                 key,
                 Probe { initial_delay_seconds: start_up.max_seconds, ..probe }.to_toml(),
                 "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
@@ -111,11 +111,11 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         Some(bounds) if is_probed => app.table.add_from_input("start_up", bounds.to_toml(), bounds.location),
         Some(bounds) if bounds.min_seconds > 0 => {
             let reason = "the live pods took this long to become Ready, but the application has no probe of its own";
-            app.table.add_line_with_assumed_value("start_up", bounds.to_toml(), reason);
+            app.table.add_assumed("start_up", bounds.to_toml(), reason);
         }
         Some(_) | None if app.has_clients() => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
-            app.table.add_line_with_assumed_value("start_up", toml_uniform(ASSUMED_START_UP_RANGE), reason);
+            app.table.add_assumed("start_up", toml_uniform(ASSUMED_START_UP_RANGE), reason);
         }
         Some(_) | None => {}
     }
@@ -125,7 +125,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
 /// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
 ///
 /// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
-fn undefined_probe_port_report(app: &App<'_>) -> Option<UnsimulatedInput> {
+fn undefined_port_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
     const PROBE_PORT_PATHS: [&str; 4] = [
         "readinessProbe.httpGet.port",
         "readinessProbe.tcpSocket.port",
@@ -154,16 +154,16 @@ fn undefined_probe_port_report(app: &App<'_>) -> Option<UnsimulatedInput> {
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
 /// is then Ready before it serves.
-fn estimate_start_up_from_pods(
+fn estimate_start_up(
     pods: &[Object<'_>],
     readiness: Option<Probe<'_>>,
     startup: Option<Probe<'_>>,
 ) -> Option<StartUpTimeBounds> {
     let probe = readiness.or(startup)?;
     let allowed = probe.initial_delay_seconds + startup.map_or(0, Probe::seconds_until_failure);
-    let probed_pods = pods.iter().filter(|pod| !pod_lacks_readiness_and_startup_probes(pod));
+    let probed_pods = pods.iter().filter(|pod| !lacks_probes(pod));
     let mut samples = probed_pods.filter_map(seconds_to_ready).collect_vec();
-    samples.retain(|(time, _)| *time <= MAX_PLAUSIBLE_POD_STARTUP_SECONDS + allowed);
+    samples.retain(|(time, _)| *time <= MAX_STARTUP_SECONDS + allowed);
     samples.dyn_sort();
     let (time, location) = *samples.get(samples.len() / 2)?;
     // The container was serving by the first of the `successThreshold` probes that made it Ready, which gives the upper
@@ -177,7 +177,7 @@ fn estimate_start_up_from_pods(
 
 /// Whether a live pod has neither a readiness nor a startup probe, for example because it predates their addition to
 /// the pod template.
-fn pod_lacks_readiness_and_startup_probes(pod: &Object<'_>) -> bool {
+fn lacks_probes(pod: &Object<'_>) -> bool {
     let mut containers = pod.yaml.items_at("spec.containers").chain(pod.yaml.items_at("spec.initContainers"));
     pod.is_exported_from_cluster()
         && containers.all(|it| it.field("readinessProbe").or(it.field("startupProbe")).is_none())
@@ -190,12 +190,11 @@ fn seconds_to_ready(pod: &Object<'_>) -> Option<(u64, Location)> {
     let ready = condition("ContainersReady").or_else(|| condition("Ready"));
     let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.field("lastTransitionTime")?;
     let containers = pod.yaml.items_at("status.containerStatuses");
-    let starts =
-        containers.clone().filter_map(|it| parse_timestamp_to_unix_seconds(it.get("state.running.startedAt")?));
+    let starts = containers.clone().filter_map(|it| parse_unix_seconds(it.get("state.running.startedAt")?));
     let has_restarted = containers.filter_map(|it| it.u64_at("restartCount")).any(|count| count > 0);
     let started = if has_restarted { starts.max() } else { starts.min() }?;
     // The regular containers wait for the startup probes of native sidecars.
     let waited = pod.yaml.items_at("spec.initContainers").filter(|it| it.field("startupProbe").is_some());
     let waited: u64 = waited.filter_map(|it| Some(init_seconds(pod, it.text_at("name")?)?.0)).sum();
-    Some((parse_timestamp_to_unix_seconds(ready)?.checked_sub(started)? + waited, ready.location()))
+    Some((parse_unix_seconds(ready)?.checked_sub(started)? + waited, ready.location()))
 }

@@ -12,7 +12,7 @@ use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Adds the shutdown settings of known software, such as CoreDNS's `lameduck` period. Returns whether those settings
 /// describe the workload's preStop hook.
-pub(crate) fn import_known_shutdown_settings<'a>(
+pub(crate) fn import_shutdown_settings<'a>(
     app: &mut App<'a>,
     lookup: &ObjectIndex<'a>,
     profiles: &ProductProfiles,
@@ -74,7 +74,7 @@ fn import_gateway_drain(app: &mut App<'_>, lookup: &ObjectIndex<'_>, profiles: &
     app.table.add_from_input("lameduck", duration.to_string(), location);
     app.table.add_from_input("lameduck_fails_readiness", fails_readiness, location);
     let reason = "the gateway asks clients to close their connections, and requests end within its drain duration";
-    app.table.add_line_with_assumed_value("on_sigterm", "drain", reason);
+    app.table.add_assumed("on_sigterm", "drain", reason);
 }
 
 fn has_readiness_path(app: &App<'_>, path: Option<&str>) -> bool {
@@ -109,14 +109,14 @@ fn configured_duration<'a>(app: &App<'a>, setting: &str, lookup: &ObjectIndex<'a
     let config_values = mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config));
     texts.extend(config_values.map(|text| ("", text)));
     let duration = |(name, at): (&str, YamlRef<'a>)| {
-        Some((shortest_duration_in_config_text(&format!("{name} {}", at.text()?), setting)?, at.location()))
+        Some((shortest_duration(&format!("{name} {}", at.text()?), setting)?, at.location()))
     };
     texts.into_iter().filter_map(duration).min()
 }
 
 /// The shortest duration that follows `setting_name` in `config_text`, outside comments and ignoring case. A number
 /// means seconds.
-fn shortest_duration_in_config_text(config_text: &str, setting_name: &str) -> Option<Span> {
+fn shortest_duration(config_text: &str, setting_name: &str) -> Option<Span> {
     let (config_text, setting_name) = (config_text.to_ascii_lowercase(), setting_name.to_ascii_lowercase());
     let duration = |line: &str| {
         let (_, rest) = line.split('#').next()?.split_once(&setting_name)?;

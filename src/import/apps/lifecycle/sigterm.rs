@@ -135,7 +135,7 @@ fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>) {
         SigtermReaction::Ignore => "ignore",
     };
     let key = part.map_or_else(|| "on_sigterm".to_owned(), |part| part.setting("on_sigterm"));
-    app.table.add_line_with_assumed_value(&key, name, reason);
+    app.table.add_assumed(&key, name, reason);
 }
 
 impl ContainerProcess<'_> {
@@ -183,12 +183,12 @@ impl ContainerProcess<'_> {
             "gunicorn" | "uvicorn" if is_sigterm => {
                 SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM")
             }
-            program => self.known_server_sigterm_reaction(program, stop_signal),
+            program => self.server_reaction(program, stop_signal),
         }
     }
 
     /// Infers the SIGTERM reaction of a server that shuts down gracefully on only one signal, such as nginx.
-    fn known_server_sigterm_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
+    fn server_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
         let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.program_names.contains(&name));
         let image = find(image_name(self.container));
         let Some(server) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };

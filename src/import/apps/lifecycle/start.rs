@@ -3,7 +3,7 @@
 use super::hooks::sleep_millis;
 use super::shutdown::mounted_config_maps;
 use crate::base::{Collect, DynSort};
-use crate::import::apps::{App, PodContainer, parse_timestamp_to_unix_seconds};
+use crate::import::apps::{App, PodContainer, parse_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{LineValue, Origin, toml_millis, toml_seconds};
@@ -72,7 +72,7 @@ fn init_time(app: &App<'_>, init: &PodContainer<'_>) -> (LineValue, Origin) {
 
 /// The seconds for which an init container or native sidecar of a live pod delayed the next container.
 pub(super) fn init_seconds(pod: &Object<'_>, name: &str) -> Option<(u64, Location)> {
-    let time = |status: YamlRef<'_>, path: &str| parse_timestamp_to_unix_seconds(status.get(path)?);
+    let time = |status: YamlRef<'_>, path: &str| parse_unix_seconds(status.get(path)?);
     let started =
         |status| time(status, "state.terminated.startedAt").or_else(|| time(status, "state.running.startedAt"));
     let mut statuses =

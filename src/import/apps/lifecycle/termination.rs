@@ -45,7 +45,7 @@ pub(crate) fn import_pod_termination<'a>(
     let mut warnings = Vec::new();
     for app in apps {
         let grace = app.pod_spec.u64_at("terminationGracePeriodSeconds");
-        let is_hook_known = shutdown::import_known_shutdown_settings(app, context.object_index, context.profiles);
+        let is_hook_known = shutdown::import_shutdown_settings(app, context.object_index, context.profiles);
         let running = app.parts.iter().filter(|part| part.kind != ContainerKind::Init).cloned().collect_vec();
         for part in running.iter().filter(|part| !is_hook_known || part.role != ContainerRole::Application) {
             if let Some(pre_stop) = effective_pre_stop(app, part.yaml, &events, context) {
@@ -133,7 +133,7 @@ fn ineffective_hook_warning(
     context: &PreStopHookCheckContext<'_, '_>,
 ) -> Option<Message> {
     let PreStopEffect::NoDelay { reason } = pre_stop.effect else { return None };
-    let workload = app.kind_and_namespaced_name();
+    let workload = app.qualified_name();
     let text = format!("the preStop hook of {workload} does not keep the pod serving: it {reason}");
     let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
         \"10\"]}` if the image contains `sleep`";

@@ -28,13 +28,13 @@ const CLUSTER_DNS_SERVICES: [(&str, &str); 2] = [("kube-system", "kube-dns"), ("
 const CLUSTER_DNS_SERVICE_LABEL: (&str, &str) = ("k8s-app", "kube-dns");
 
 /// Marks kube-proxy, the CNI plugin and the DNS servers as network add-ons, with the scenario key `addon`.
-pub(crate) fn mark_network_addon_workloads<'a>(
+pub(crate) fn mark_addons<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
     lookup: &ObjectIndex<'a>,
     profiles: &ProductProfiles,
 ) {
-    let kube_proxy_setting = |app: &App<'_>| locate_enabled_kube_proxy_replacement(app, lookup, profiles);
+    let kube_proxy_setting = |app: &App<'_>| kube_proxy_replacement(app, lookup, profiles);
     let replacement = apps.iter().position(|app| is_cni_plugin(app) && kube_proxy_setting(app).is_some());
     for (index, app) in apps.iter_mut().enumerate() {
         let location = app.object.yaml.location_of("metadata.name");
@@ -67,11 +67,7 @@ fn is_cni_plugin(app: &App<'_>) -> bool {
 }
 
 /// The location of the setting that makes a CNI plugin replace kube-proxy, if it is turned on.
-fn locate_enabled_kube_proxy_replacement(
-    app: &App<'_>,
-    lookup: &ObjectIndex<'_>,
-    profiles: &ProductProfiles,
-) -> Option<Location> {
+fn kube_proxy_replacement(app: &App<'_>, lookup: &ObjectIndex<'_>, profiles: &ProductProfiles) -> Option<Location> {
     let (_, switch) = profiles.find_network_setting(app, |rule| rule.replaces_kube_proxy.as_ref())?;
     let at =
         lookup.get("ConfigMap", app.object.namespace, &switch.config_map)?.yaml.field("data")?.field(&switch.key)?;

@@ -32,7 +32,7 @@ pub(crate) struct L2Announcers<'p, 'a>(Vec<ActiveL2Announcer<'p, 'a>>);
 impl<'p, 'a> L2Announcers<'p, 'a> {
     pub(crate) fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, profiles: &'p ProductProfiles) -> Self {
         let activate = |(profile, announcer): (&ProductProfile, &'p L2Announcer)| {
-            let speaker = profile.find_workload_with_network_role(apps, NetworkRole::L2Speaker);
+            let speaker = profile.find_by_network_role(apps, NetworkRole::L2Speaker);
             let speaker = speaker.filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
             let is_enabled =
                 |it: &Object<'_>| announcer.enabled_field_path.as_ref().is_none_or(|path| it.yaml.is_true_at(path));
@@ -44,7 +44,7 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
             let location = policies.first()?.yaml.location();
             table.add_from_input("l2_announcement.preset", &announcer.preset, location);
             speaker.iter().for_each(|speaker| add_l2_speaker_settings(&mut table, announcer, speaker));
-            announcer.lease.iter().for_each(|lease| add_l2_failover_time_setting(&mut table, lease, lookup));
+            announcer.lease.iter().for_each(|lease| add_failover_time(&mut table, lease, lookup));
             Some(ActiveL2Announcer { announcer, policies, shared_settings: table })
         };
         L2Announcers(profiles.l2_announcers().filter_map(activate).collect_vec())
@@ -110,11 +110,7 @@ fn image_version(container: YamlRef<'_>) -> Option<(Version, Location)> {
 
 /// Sets the layer 2 failover time if the leader election lease is configured: the lease duration, plus or minus the
 /// renew deadline.
-fn add_l2_failover_time_setting(
-    table: &mut ScenarioTable,
-    lease: &LeaderElectionLeaseSettings,
-    lookup: &ObjectIndex<'_>,
-) {
+fn add_failover_time(table: &mut ScenarioTable, lease: &LeaderElectionLeaseSettings, lookup: &ObjectIndex<'_>) {
     let config = lookup.get_cluster_scoped("ConfigMap", &lease.config_map).and_then(|config| config.yaml.field("data"));
     let given = |timing: &ConfigMapDurationKeyWithDefault| config?.field(&timing.key);
     let value = |timing: &ConfigMapDurationKeyWithDefault| {

@@ -17,7 +17,7 @@ pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aw
 pub(crate) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
 pub(crate) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
 /// Prefixes of the Service annotations that only one cloud understands.
-const CLOUD_BY_SERVICE_ANNOTATION_PREFIX: [(&str, Cloud); 5] = [
+const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
     (AWS_LB_ANNOTATION_PREFIX, Cloud::Aws),
     (AZURE_LB_ANNOTATION_PREFIX, Cloud::Azure),
     ("networking.gke.io/load-balancer-type", Cloud::Google),
@@ -161,7 +161,7 @@ impl LoadBalancer {
         }
         balancer.set_health_check_settings(AWS_HEALTH_CHECK_ANNOTATIONS.map(find));
         if preset != "elb-classic" {
-            balancer.apply_target_group_attributes(find("target-group-attributes"));
+            balancer.apply_attributes(find("target-group-attributes"));
         } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.as_bool() == Some(true)) {
             balancer.set_setting_from_manifest("draining", toml_seconds(DEFAULT_ELB_DRAIN_SECONDS), enabled.location());
             balancer.set_setting_from_manifest("on_down", "keep", enabled.location());
@@ -207,7 +207,7 @@ impl LoadBalancer {
         let target_type = aws.target_type(route, &backend.object).or_else(|| aws.observed_target_type(&backend.object));
         let defaults_to_pods = aws.default_target_type.is_some_and(|it| it.is_pods);
         let mut balancer = Self::aws_for_route(NLB_PRESETS, route, backend, target_type, defaults_to_pods);
-        balancer.apply_target_group_configuration(aws.target_group_configuration(&backend.object));
+        balancer.apply_target_group_config(aws.target_group_configuration(&backend.object));
         balancer.apply_traffic_policy(backend);
         balancer
     }
@@ -244,20 +244,16 @@ impl LoadBalancer {
         let defaults_to_pods = auto_mode || aws.default_target_type.is_some_and(|it| it.is_pods);
         let mut balancer = Self::aws_for_route(ALB_PRESETS, ingress, backend, target_type, defaults_to_pods);
         balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
-        balancer.apply_target_group_attributes(find("target-group-attributes"));
+        balancer.apply_attributes(find("target-group-attributes"));
         if ingress.kind_name != "Ingress" {
-            balancer.apply_target_group_configuration(aws.target_group_configuration(&backend.object));
+            balancer.apply_target_group_config(aws.target_group_configuration(&backend.object));
         }
         balancer.apply_traffic_policy(backend);
         balancer
     }
 
     /// The Application Load Balancer that GKE creates for an Ingress or a Gateway route.
-    pub(crate) fn gke_application_load_balancer(
-        route: &Object<'_>,
-        backend: &Service<'_>,
-        lookup: &ObjectIndex<'_>,
-    ) -> Self {
+    pub(crate) fn gke_for_route(route: &Object<'_>, backend: &Service<'_>, lookup: &ObjectIndex<'_>) -> Self {
         let (location, service) = (route.yaml.location(), &backend.object);
         let mut balancer = Self::new("google-http", BalancerTargetType::Pods, Origin::Taken(location), location);
         let config = if route.kind_name == "Ingress" {
@@ -311,25 +307,25 @@ impl LoadBalancer {
 
     /// Applies the `target-group-attributes` annotation. Source: aws-load-balancer-controller
     /// `docs/guide/service/annotations.md`.
-    fn apply_target_group_attributes(&mut self, attributes: Option<YamlRef<'_>>) {
+    fn apply_attributes(&mut self, attributes: Option<YamlRef<'_>>) {
         let Some((text, location)) = attributes.and_then(|at| Some((at.text()?, at.location()))) else { return };
         for (name, value) in text.split(',').filter_map(|attribute| attribute.split_once('=')) {
-            self.apply_target_group_attribute(name.trim(), value.trim(), location);
+            self.apply_attribute(name.trim(), value.trim(), location);
         }
     }
 
     /// Source: aws-load-balancer-controller `apis/gateway/v1beta1/targetgroupconfig_types.go`.
-    fn apply_target_group_configuration(&mut self, config: Option<Object<'_>>) {
+    fn apply_target_group_config(&mut self, config: Option<Object<'_>>) {
         let Some(settings) = config.and_then(|config| config.yaml.get("spec.defaultConfiguration")) else { return };
         let checks = ["healthCheckInterval", "healthCheckTimeout", "unhealthyThresholdCount", "healthyThresholdCount"];
         self.set_health_check_settings(checks.map(|field| settings.field("healthCheckConfig")?.field(field)));
         for attribute in settings.items_at("targetGroupAttributes") {
             let [name, value] = ["key", "value"].map(|field| attribute.text_at(field).unwrap_or_default());
-            self.apply_target_group_attribute(name, value, attribute.location());
+            self.apply_attribute(name, value, attribute.location());
         }
     }
 
-    fn apply_target_group_attribute(&mut self, name: &str, value: &str, location: Location) {
+    fn apply_attribute(&mut self, name: &str, value: &str, location: Location) {
         match (name, value) {
             ("deregistration_delay.timeout_seconds", value) => {
                 self.set_integer_setting("draining", Some(value), location)
@@ -353,12 +349,12 @@ impl LoadBalancer {
 
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
 /// drop requests.
-pub(crate) fn write_load_balancer_settings(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
+pub(crate) fn write_load_balancer(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
     let demands =
         |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
     let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
     let targets_aws_pods = matches!(chosen.preset, "nlb-ip" | "alb-ip");
-    if targets_aws_pods && let Some(at) = find_field_enabling_aws_readiness_gate(app, lookup) {
+    if targets_aws_pods && let Some(at) = find_aws_readiness_gate(app, lookup) {
         chosen.set_setting_from_manifest("readiness_gate", true, at.location());
     }
     let mut identified = balancers.iter().filter(|it| it.targets != BalancerTargetType::Unknown);
@@ -400,7 +396,7 @@ fn cloud_of_service(service: &Object<'_>, cluster: Option<&ValueWithOrigin<Cloud
     }
     let annotated = || {
         service.yaml.get("metadata.annotations")?.map_entries().find_map(|(key, at)| {
-            let (_, cloud) = CLOUD_BY_SERVICE_ANNOTATION_PREFIX.iter().find(|(prefix, _)| key.starts_with(prefix))?;
+            let (_, cloud) = CLOUD_ANNOTATION_PREFIXES.iter().find(|(prefix, _)| key.starts_with(prefix))?;
             Some(ValueWithOrigin::from_input(*cloud, at.location()))
         })
     };
@@ -427,7 +423,7 @@ pub(crate) fn find_gke_backend_config<'a>(service: &Object<'_>, lookup: &ObjectI
 }
 
 /// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
-fn find_field_enabling_aws_readiness_gate<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
+fn find_aws_readiness_gate<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
     let labels =
         lookup.get_cluster_scoped("Namespace", app.object.namespace).and_then(|it| it.yaml.get("metadata.labels"));
     let label =

@@ -33,7 +33,7 @@ pub(crate) fn find_caller_callee_pairs(
             for service in mentioned.filter(|service| refers_to_service(name, text, app.object.namespace, service)) {
                 let is_called = |called: &&usize| {
                     **called != caller
-                        && !client_exemptions::reason_to_simulate_no_client_traffic(&apps[**called], service)
+                        && !client_exemptions::no_clients_reason(&apps[**called], service)
                             .is_some_and(|it| it.skips_calls(service))
                 };
                 for called in service.apps.iter().filter(is_called) {

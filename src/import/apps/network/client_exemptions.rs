@@ -58,7 +58,7 @@ impl NoClientsReason {
     }
 }
 
-pub(crate) fn reason_to_simulate_no_client_traffic(app: &App<'_>, service: &Service<'_>) -> Option<NoClientsReason> {
+pub(crate) fn no_clients_reason(app: &App<'_>, service: &Service<'_>) -> Option<NoClientsReason> {
     let by_purpose = match service.purpose {
         PortPurpose::Clients => None,
         PortPurpose::Webhook => Some(NoClientsReason::Webhook),
@@ -88,7 +88,7 @@ pub(crate) fn reason_to_simulate_no_client_traffic(app: &App<'_>, service: &Serv
 /// The gap for a Service that selects a server and also a queue worker, whose pods refuse their share of requests.
 pub(super) fn idle_endpoints_gap(service: &Service<'_>, apps: &[App<'_>]) -> Option<UnsimulatedInput> {
     let mut selected = service.apps.iter().map(|index| &apps[*index]);
-    let reason = |app: &App<'_>| reason_to_simulate_no_client_traffic(app, service);
+    let reason = |app: &App<'_>| no_clients_reason(app, service);
     let worker = selected.clone().find(|app| reason(app) == Some(NoClientsReason::QueueWorker))?;
     selected.find(|app| reason(app).is_none())?;
     let (name, worker) = (service.object.display_name(), worker.object.display_name());

@@ -7,7 +7,7 @@ use super::announcements::L2Announcers;
 use super::aws_controller::{self, AwsController};
 use super::balancers::{self, LoadBalancer};
 use super::calls::CalleeAddressing;
-use super::client_exemptions::reason_to_simulate_no_client_traffic;
+use super::client_exemptions::no_clients_reason;
 use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
@@ -86,7 +86,7 @@ impl TrafficSources {
 
 /// Sets each workload's load balancer, ingress proxy (`router`) and clients. Returns whether the scenario needs the
 /// `clients` node pool, which hosts simulated in-cluster clients.
-pub(crate) fn import_clients_and_balancers<'a>(
+pub(crate) fn import_traffic<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
     context: &ClientImportContext<'_, 'a>,
@@ -106,7 +106,7 @@ pub(crate) fn import_clients_and_balancers<'a>(
     }
     add_dns_clients(apps, services, profiles, &mut entries);
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
-    let exemption = |index: usize, service| reason_to_simulate_no_client_traffic(&apps[index], service);
+    let exemption = |index: usize, service| no_clients_reason(&apps[index], service);
     let served = pairs().filter(|&(service, index)| exemption(index, service).is_none()).collect_vec();
     // Process the most exposed Services first. Add simulated clients to a NodePort Service only if its workload has no
     // external clients yet, and to a ClusterIP Service only if its workload has no clients at all.
@@ -124,7 +124,7 @@ pub(crate) fn import_clients_and_balancers<'a>(
         }
     }
     for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
-        if let Some(exemption) = reason_to_simulate_no_client_traffic(&apps[index], service) {
+        if let Some(exemption) = no_clients_reason(&apps[index], service) {
             let reason = format!("No clients are simulated: {}. To add a caller:", exemption.explanation());
             apps[index].table.hint =
                 Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {ASSUMED_CLIENT_RPS} }}")));
@@ -177,9 +177,7 @@ fn add_clients_for_route(
                 continue;
             }
             RouteFrontend::Alb { auto_mode } => LoadBalancer::alb_for_ingress(object, backend, auto_mode, &chooser.aws),
-            RouteFrontend::GoogleHttp => {
-                LoadBalancer::gke_application_load_balancer(object, backend, chooser.context.object_index)
-            }
+            RouteFrontend::GoogleHttp => LoadBalancer::gke_for_route(object, backend, chooser.context.object_index),
             RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend, &chooser.aws),
             RouteFrontend::TargetGroup => LoadBalancer::for_target_group_binding(object, backend),
             RouteFrontend::PerNodeProxy(object) => {
@@ -210,13 +208,13 @@ fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, 
         traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
         traffic_sources.external_rps = None;
     }
-    balancers::write_load_balancer_settings(app, &traffic_sources.balancers, lookup);
+    balancers::write_load_balancer(app, &traffic_sources.balancers, lookup);
     app.has_callers = !traffic_sources.callers.is_empty();
     let mut names = UniqueNameAllocator::default();
     let mut group = |name: &str, from: &str, keys: Vec<(&str, LineValue)>, rps: u32, reason: &str| {
         let key = format!("traffic.{}", names.allocate_first_unused(&[name]));
         let keys = [("from", from.into())].into_iter().chain(keys).chain([("rps", rps.into())]);
-        app.table.add_line_with_assumed_value(&key, toml_table(keys), reason);
+        app.table.add_assumed(&key, toml_table(keys), reason);
     };
     let unknown_rate = "manifests do not specify request rates";
     if let Some(rps) = traffic_sources.external_rps {

@@ -26,7 +26,7 @@ const CLOUD_BY_NODE_LABEL_PREFIX: [(&str, Cloud); 3] = [
     ("kubernetes.azure.com/", Cloud::Azure),
 ];
 /// Maps Terraform resource types to the cloud that provides the cluster's load balancers.
-const CLOUD_BY_TERRAFORM_RESOURCE_TYPE: [(&str, Cloud); 3] =
+const CLOUD_BY_TERRAFORM_TYPE: [(&str, Cloud); 3] =
     [(EKS_NODE_GROUP_TF_TYPE, Cloud::Aws), (GKE_CLUSTER_TF_TYPE, Cloud::Google), (AKS_CLUSTER_TF_TYPE, Cloud::Azure)];
 
 /// Returns the cloud provider that the input names, or else the one that `--strategy` implies.
@@ -56,7 +56,7 @@ pub(crate) fn detect_cloud(lookup: &ObjectIndex<'_>, strategy: Option<&str>) -> 
         .min_by_key(|cloud| cloud.value != Cloud::AwsAutoMode)
         .or_else(|| lookup.all_of_kind("Cluster").find_map(of_kops))
         .or_else(|| lookup.all_of_kind("ClusterConfig").find_map(of_eksctl))
-        .or_else(|| CLOUD_BY_TERRAFORM_RESOURCE_TYPE.into_iter().find_map(of_terraform))
+        .or_else(|| CLOUD_BY_TERRAFORM_TYPE.into_iter().find_map(of_terraform))
         .or_else(of_strategy)
 }
 
@@ -74,9 +74,9 @@ fn cloud_of_node(node: Object<'_>) -> Option<ValueWithOrigin<Cloud>> {
 }
 
 fn cloud_by_prefix_at(prefixes: &[(&str, Cloud)], text: &str, at: YamlRef<'_>) -> Option<ValueWithOrigin<Cloud>> {
-    Some(ValueWithOrigin::from_input(find_cloud_by_matching_prefix(prefixes, text)?, at.location()))
+    Some(ValueWithOrigin::from_input(cloud_by_prefix(prefixes, text)?, at.location()))
 }
 
-fn find_cloud_by_matching_prefix(clouds_by_prefix: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
+fn cloud_by_prefix(clouds_by_prefix: &[(&str, Cloud)], text: &str) -> Option<Cloud> {
     clouds_by_prefix.iter().find(|(prefix, _)| text.starts_with(prefix)).map(|(_, cloud)| *cloud)
 }

@@ -17,7 +17,7 @@ use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
 /// The kinds that a Gateway controller creates for a Gateway's proxies only when it is explicitly configured to.
-const KINDS_GATEWAY_CREATES_ONLY_IF_CONFIGURED: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
+const OPT_IN_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
 /// A Gateway API Gateway, with its class and controller as far as they are known.
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +59,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
     }
 
     /// The Service through which any node accepts the Gateway's connections.
-    pub(crate) fn service_exposed_on_every_node(&self, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
+    pub(crate) fn node_port_service(&self, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
         let (_, controller) = self.controller?;
         let service = controller.manifests.iter().find(|node| manifest_kind(node) == "Service")?;
         let name =
@@ -94,11 +94,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
     }
 
     /// Generates the objects that the Gateway's controller would create. `None` if their configuration is unknown.
-    fn generate_data_plane_manifests(
-        &self,
-        controller_namespace: &str,
-        lookup: &ObjectIndex<'a>,
-    ) -> Option<Vec<YamlNode>> {
+    fn generate_data_plane(&self, controller_namespace: &str, lookup: &ObjectIndex<'a>) -> Option<Vec<YamlNode>> {
         let (_, controller) = self.controller?;
         let parameters = self.data_plane_config_objects(controller, lookup)?;
         let mut nodes = controller.manifests.clone();
@@ -120,13 +116,12 @@ impl<'p, 'a> Gateway<'p, 'a> {
                 let Some(value) = value_at(from) else { continue };
                 let (kind, path) = target.split_once('.').unwrap_or((target, ""));
                 let node = nodes.iter_mut().find(|node| manifest_kind(node) == kind)?;
-                let value = if path.is_empty() { parse_strategic_merge_patch(value)? } else { value.node.clone() };
+                let value = if path.is_empty() { parse_merge_patch(value)? } else { value.node.clone() };
                 strategic_merge(yaml_field_mut(node, path)?, value);
                 configured.insert(kind);
             }
         }
-        let is_wanted =
-            |kind: &str| !KINDS_GATEWAY_CREATES_ONLY_IF_CONFIGURED.contains(&kind) || configured.contains(kind);
+        let is_wanted = |kind: &str| !OPT_IN_KINDS.contains(&kind) || configured.contains(kind);
         nodes.retain(|node| is_wanted(manifest_kind(node)));
         let owner = parameters.last().unwrap_or(&self.object);
         for node in &mut nodes {
@@ -140,7 +135,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
 }
 
 /// Generates the data plane of each Gateway that has routes, unless that data plane is in the input.
-pub(crate) fn generate_gateway_proxy_objects(objects: &[Object<'_>], profiles: &ProductProfiles) -> Vec<Document> {
+pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &ProductProfiles) -> Vec<Document> {
     let is_route = |object: &&Object<'_>| object.kind == Kind::Route && object.api_group() == GATEWAY_API_GROUP;
     if !objects.iter().any(|object| is_route(&object)) {
         return Vec::new();
@@ -161,9 +156,9 @@ pub(crate) fn generate_gateway_proxy_objects(objects: &[Object<'_>], profiles: &
         if !gets_new_proxies || routers.find_gateway_proxy(&gateway).is_some() {
             continue;
         }
-        let controller_app = profile.find_workload_with_network_role(&apps, NetworkRole::GatewayController);
+        let controller_app = profile.find_by_network_role(&apps, NetworkRole::GatewayController);
         let controller_namespace = controller_app.map_or(&*controller.default_namespace, |app| app.object.namespace);
-        let nodes = gateway.generate_data_plane_manifests(controller_namespace, &lookup).unwrap_or_default();
+        let nodes = gateway.generate_data_plane(controller_namespace, &lookup).unwrap_or_default();
         let is_new = |document: &Document| {
             let at = document.node.root();
             let [namespace, name] =
@@ -193,7 +188,7 @@ fn field_at_dotted_path<'a>(yaml: YamlRef<'a>, path: &str) -> Option<YamlRef<'a>
 }
 
 /// A strategic merge patch, given as a mapping or as YAML text. `None` for any other patch.
-fn parse_strategic_merge_patch(value: YamlRef<'_>) -> Option<YamlNode> {
+fn parse_merge_patch(value: YamlRef<'_>) -> Option<YamlNode> {
     let patch = match value.text() {
         Some(text) => parse::parse_manifest_file("", text).ok()?.documents.pop()?,
         None => value.node.clone(),

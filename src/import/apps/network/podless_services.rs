@@ -51,7 +51,7 @@ impl<'a> PodlessServiceReporter<'a> {
 
     /// Whether the object comes from a live cluster export that includes pods. If so, a Service that selects no pods
     /// already had no endpoints before the upgrade.
-    fn is_from_cluster_dump_that_includes_pods(&self, object: &Object<'_>) -> bool {
+    fn is_exported_with_pods(&self, object: &Object<'_>) -> bool {
         self.has_live_pods && object.is_exported_from_cluster()
     }
 
@@ -64,10 +64,10 @@ impl<'a> PodlessServiceReporter<'a> {
     ) {
         let PodlessBackend { namespace, name, object, is_exposed } = backend;
         let (problem, is_unknown) = match object {
-            None => ("is not in the input", !self.is_from_cluster_dump_that_includes_pods(route)),
+            None => ("is not in the input", !self.is_exported_with_pods(route)),
             Some(it) if it.yaml.text_at("spec.type") == Some("ExternalName") => ("is an ExternalName Service", false),
             Some(it) if it.yaml.get("spec.selector").is_none() => ("has no selector", true),
-            Some(it) => (lack_of_endpoints(&it), !self.is_from_cluster_dump_that_includes_pods(&it)),
+            Some(it) => (lack_of_endpoints(&it), !self.is_exported_with_pods(&it)),
         };
         if !is_unknown || !is_exposed {
             let reason = format!("the backend Service `{name}` {problem}");
@@ -93,7 +93,7 @@ impl<'a> PodlessServiceReporter<'a> {
             if is_reported || others.any(|labels| selector.fits(labels)) {
                 continue;
             }
-            if self.is_from_cluster_dump_that_includes_pods(object) {
+            if self.is_exported_with_pods(object) {
                 let reason = "it selects no pod, so it has no endpoints";
                 cluster.add_unsupported_field(&object.display_name(), reason, object.yaml.location());
             } else {

@@ -42,7 +42,7 @@ static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
     ENVOY_PROXY_PRODUCT,
 ];
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
-const NON_PROXY_WORKLOAD_NAME_KEYWORDS: [&str; 8] =
+const NON_PROXY_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
 /// Describes a Gateway API proxy that a profile file declares to behave like nginx (`router = "nginx"`).
 static NGINX_LIKE_GATEWAY_PROXY: KnownProxyProduct =
@@ -89,7 +89,7 @@ impl ProxyWorkload {
         // Source: istio `pilot/pkg/networking/core/route/retry/retry.go`, where `defaultRetryOn` lacks `reset`.
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
         let value = if settings.len() == 1 { self.product.preset.into() } else { toml_table(settings) };
-        app.table.add_line_with_assumed_value("router", value, reason);
+        app.table.add_assumed("router", value, reason);
     }
 }
 
@@ -134,7 +134,7 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
         by_class.or_else(|| all().find(serves_any_class)).copied()
     }
 
-    pub(crate) fn find_proxy_created_for_gateway(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
+    pub(crate) fn find_dedicated_proxy(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
         let is_for_it = |router: &&ProxyWorkload| {
             let app = &self.apps[router.app_index];
             gateway_name(app) == Some(name)
@@ -159,7 +159,7 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
                 && !router.is_istio_or_envoy()
                 && names.iter().flatten().any(|name| name.contains(class))
         };
-        self.find_proxy_created_for_gateway(gateway.object.namespace, gateway.object.name)
+        self.find_dedicated_proxy(gateway.object.namespace, gateway.object.name)
             .or_else(|| self.profile_defined.iter().find(is_shared_by_profile).copied())
             .or_else(|| self.recognized.iter().find(is_shared_by_name).copied())
     }
@@ -186,7 +186,7 @@ fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
     // Skip a proxy's control plane and auxiliary workloads, such as ingress-nginx's default backend. Do not apply the
     // name check to a proxy that was created for a Gateway, because a Gateway may be named `default`.
     if client_exemptions::is_proxy_control_plane(app)
-        || gateway_name(app).is_none() && NON_PROXY_WORKLOAD_NAME_KEYWORDS.iter().any(|word| name.contains(word))
+        || gateway_name(app).is_none() && NON_PROXY_KEYWORDS.iter().any(|word| name.contains(word))
     {
         return None;
     }

@@ -18,7 +18,7 @@ use crate::import::profiles::ProductProfiles;
 use crate::import::profiles::network::GatewayDataPlaneKind;
 use crate::import::syntax::tree::YamlRef;
 
-const DEFAULT_INGRESS_CLASS_ANNOTATION: &str = "ingressclass.kubernetes.io/is-default-class";
+const DEFAULT_CLASS_ANNOTATION: &str = "ingressclass.kubernetes.io/is-default-class";
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RouteFrontend<'a> {
@@ -89,7 +89,7 @@ impl<'a> RouteResolver<'_, 'a> {
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
             let mut backends = BTreeSet::new();
             if let Some(spec) = object.yaml.field("spec") {
-                collect_backend_service_names(spec, object.namespace, &mut backends);
+                collect_backend_names(spec, object.namespace, &mut backends);
             }
             let frontends = self.frontends_serving_route(object);
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
@@ -105,7 +105,7 @@ impl<'a> RouteResolver<'_, 'a> {
             }
         }
         podless.report_podless_services(services, cluster);
-        cluster.unsimulated_inputs.extend(gateways.values().map(missing_gateway_proxy_report));
+        cluster.unsimulated_inputs.extend(gateways.values().map(missing_proxy_gap));
         routes
     }
 
@@ -164,7 +164,7 @@ impl<'a> RouteResolver<'_, 'a> {
         else {
             let namespace = parent_ref.text_at("namespace").unwrap_or(namespace);
             let name = parent_ref.text_at("name");
-            let router = name.and_then(|name| self.proxies.find_proxy_created_for_gateway(namespace, name));
+            let router = name.and_then(|name| self.proxies.find_dedicated_proxy(namespace, name));
             return router.map_or(RouteFrontend::Unknown, RouteFrontend::Proxy);
         };
         match gateway.data_plane() {
@@ -172,9 +172,9 @@ impl<'a> RouteResolver<'_, 'a> {
             Some(GatewayDataPlaneKind::Alb) => RouteFrontend::Alb { auto_mode: false },
             Some(GatewayDataPlaneKind::Nlb) => RouteFrontend::Nlb,
             Some(GatewayDataPlaneKind::External) => RouteFrontend::Unknown,
-            Some(GatewayDataPlaneKind::AnyNode) => gateway
-                .service_exposed_on_every_node(self.object_index)
-                .map_or(RouteFrontend::Unknown, RouteFrontend::PerNodeProxy),
+            Some(GatewayDataPlaneKind::AnyNode) => {
+                gateway.node_port_service(self.object_index).map_or(RouteFrontend::Unknown, RouteFrontend::PerNodeProxy)
+            }
             Some(GatewayDataPlaneKind::Deployment) | None => {
                 self.proxies.find_gateway_proxy(&gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             }
@@ -199,11 +199,11 @@ fn ingress_class_name<'a>(ingress: &Object<'a>) -> Option<&'a str> {
 pub(super) fn ingress_class<'a>(ingress: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
     match ingress_class_name(ingress) {
         Some(name) => lookup.get_cluster_scoped("IngressClass", name),
-        None => lookup.find_default_class_object("IngressClass", &[DEFAULT_INGRESS_CLASS_ANNOTATION]),
+        None => lookup.find_default_class_object("IngressClass", &[DEFAULT_CLASS_ANNOTATION]),
     }
 }
 
-fn missing_gateway_proxy_report(gateway: &Object<'_>) -> UnsimulatedInput {
+fn missing_proxy_gap(gateway: &Object<'_>) -> UnsimulatedInput {
     let message = format!(
         "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
         gateway.display_name()
@@ -213,7 +213,7 @@ fn missing_gateway_proxy_report(gateway: &Object<'_>) -> UnsimulatedInput {
 }
 
 /// Collects the namespace and name of each Service that a route refers to.
-pub(crate) fn collect_backend_service_names<'a>(
+pub(crate) fn collect_backend_names<'a>(
     yaml: YamlRef<'a>,
     namespace: &'a str,
     backends: &mut BTreeSet<(&'a str, &'a str)>,

@@ -21,9 +21,9 @@ const MONITORING_PORT_NAME_KEYWORDS: [&str; 7] =
     ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
 /// Port name suffixes that mark an application port, even if the name contains one of
 /// [`MONITORING_PORT_NAME_KEYWORDS`], as in `health-api`.
-const NON_MONITORING_PORT_NAME_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
+const APPLICATION_PORT_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
-const MONITORING_SERVICE_NAME_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
+const MONITORING_SERVICE_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
 
 /// The kind of client that connects to a Service port. A Service with several kinds of port is classified by the one
 /// that comes first in this enum.
@@ -91,7 +91,7 @@ pub(crate) fn resolve_services<'a>(
             retain_endpoints(&mut matched, &main_ports, apps);
             for (index, pods) in matched {
                 if let (SelectedPodCount::Some(count), PortPurpose::Clients) = (pods, purpose) {
-                    apps[index].table.unsimulated_inputs.push(partial_pod_selection_report(object, count));
+                    apps[index].table.unsimulated_inputs.push(partial_selection_gap(object, count));
                 }
                 selected.push(index);
             }
@@ -143,7 +143,7 @@ pub(crate) fn client_ports_by_workload<'a>(services: &[Service<'a>], workload_co
 }
 
 /// Reports as not simulated a Service that selects only `selected_pod_count` of a workload's pods, such as its leader.
-fn partial_pod_selection_report(service: &Object<'_>, selected_pod_count: usize) -> UnsimulatedInput {
+fn partial_selection_gap(service: &Object<'_>, selected_pod_count: usize) -> UnsimulatedInput {
     let message = format!(
         "{} selects only {selected_pod_count} of its workload's pods, but is simulated as selecting all of them",
         service.display_name()
@@ -187,11 +187,10 @@ fn classify_service_port(service: &Object<'_>, port: YamlRef<'_>, calls: &[PortC
     let names = [port.text_at("name"), port.text_at("targetPort")].into_iter().flatten();
     let is_monitoring = |word: &str| word.contains("metrics") || MONITORING_PORT_NAME_KEYWORDS.contains(&word);
     let is_monitoring_port = |name: &str| {
-        name.split('-').any(is_monitoring)
-            && !NON_MONITORING_PORT_NAME_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
+        name.split('-').any(is_monitoring) && !APPLICATION_PORT_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
     };
     if names.clone().any(is_monitoring_port)
-        || MONITORING_SERVICE_NAME_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
+        || MONITORING_SERVICE_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
     {
         return PortPurpose::Monitoring;
     }

@@ -83,7 +83,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         }
         anti.retain(|term| !term.matched_workloads.is_empty());
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
-        let gap = anti.iter().chain(counts_domains).find_map(|term| self.warn_if_topology_domains_unknown(app, term));
+        let gap = anti.iter().chain(counts_domains).find_map(|term| self.unknown_domains_gap(app, term));
         table.unsimulated_inputs.extend(gap);
         let is_own = |term: &PodAffinityOrSpreadTerm<'_>| {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
@@ -92,8 +92,8 @@ impl<'a> AffinityResolver<'_, 'a> {
         let first_item = |path| app.pod_spec.items_at(path).next();
         if let Some(at) = anti.iter().position(on_own_host) {
             table.add_from_input("spread", "one-per-host", anti.remove(at).yaml.location());
-        } else if let Some(at) = spreads.iter().position(|it| is_own(it) && self.is_simple_host_or_zone_spread(it)) {
-            add_topology_spread_settings(&mut table, &spreads.remove(at));
+        } else if let Some(at) = spreads.iter().position(|it| is_own(it) && self.is_simple_spread(it)) {
+            add_spread(&mut table, &spreads.remove(at));
         } else if affinity.len() == 1 && on_own_host(&affinity[0]) {
             table.add_from_input("spread", "together", affinity.remove(0).yaml.location());
         } else if let Some(at) = first_item(PREFERRED_ANTI_AFFINITY_PATH).or(first_item("topologySpreadConstraints"))
@@ -109,11 +109,7 @@ impl<'a> AffinityResolver<'_, 'a> {
 
     /// Reports an affinity term or spread constraint as not simulated if the input has no Node labels, and the real
     /// cluster may have fewer topology domains (such as zones) for it than the simulated cluster.
-    fn warn_if_topology_domains_unknown(
-        &self,
-        app: &App<'a>,
-        term: &PodAffinityOrSpreadTerm<'a>,
-    ) -> Option<UnsimulatedInput> {
+    fn unknown_domains_gap(&self, app: &App<'a>, term: &PodAffinityOrSpreadTerm<'a>) -> Option<UnsimulatedInput> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
         let is_daemon_set = app.workload_kind == WorkloadKind::DaemonSet;
@@ -122,7 +118,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         }
         let problem = match term.replaced_topology_key {
             Some(key) => format!("the input does not show how many `{key}` domains there are"),
-            None if term.topology_key == ZONE_LABEL && may_restrict_pods_to_few_zones(app) => {
+            None if term.topology_key == ZONE_LABEL && may_restrict_zones(app) => {
                 "the pods may run in only some zones, and the input does not show the nodes' zones".to_owned()
             }
             None => return None,
@@ -135,7 +131,7 @@ impl<'a> AffinityResolver<'_, 'a> {
     }
 
     /// Whether the term spreads over hosts or zones, without options that change which domains count.
-    fn is_simple_host_or_zone_spread(&self, term: &PodAffinityOrSpreadTerm<'_>) -> bool {
+    fn is_simple_spread(&self, term: &PodAffinityOrSpreadTerm<'_>) -> bool {
         let is_plain = term.yaml.u64_at("minDomains").is_none_or(|domains| domains <= 1)
             && term.yaml.text_at("nodeAffinityPolicy") != Some("Ignore");
         is_plain
@@ -149,14 +145,14 @@ impl<'a> AffinityResolver<'_, 'a> {
             _ if key.ends_with("/zone") => (ZONE_LABEL, None),
             _ => (HOSTNAME_LABEL, Some(key)),
         };
-        let matched_workloads = self.workload_indices_matching_term(app, term_yaml);
+        let matched_workloads = self.matching_workloads(app, term_yaml);
         PodAffinityOrSpreadTerm { yaml: term_yaml, matched_workloads, topology_key, replaced_topology_key }
     }
 
     /// Returns the indices of the workloads that an affinity term or spread constraint matches. A term without a
     /// selector matches no pod, and one without namespaces applies to the pod's namespace. Source: kubernetes
     /// `core/v1`, `PodAffinityTerm`.
-    fn workload_indices_matching_term(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> Vec<usize> {
+    fn matching_workloads(&self, app: &App<'a>, term_yaml: YamlRef<'a>) -> Vec<usize> {
         let Some(selector) = term_yaml.field("labelSelector").map(Selector::from_label_selector) else {
             return Vec::new();
         };
@@ -208,9 +204,9 @@ impl<'a> AffinityResolver<'_, 'a> {
 }
 
 /// Whether the workload's node selector and node affinity may allow fewer zones than an assumed node pool has.
-fn may_restrict_pods_to_few_zones(app: &App<'_>) -> bool {
+fn may_restrict_zones(app: &App<'_>) -> bool {
     let mut named = BTreeSet::new();
-    for Selector { requirements: rules } in constraints::workload_node_selector_terms(app) {
+    for Selector { requirements: rules } in constraints::node_terms(app) {
         let mut operators = rules.into_iter().filter(|rule| rule.key.ends_with("/zone")).map(|rule| rule.operator);
         match operators.find(|operator| *operator != SelectorOperator::Exists) {
             Some(SelectorOperator::In(zones)) => named.extend(zones),
@@ -221,7 +217,7 @@ fn may_restrict_pods_to_few_zones(app: &App<'_>) -> bool {
     (1..ASSUMED_POOL_ZONE_COUNT as usize).contains(&named.len())
 }
 
-fn add_topology_spread_settings(table: &mut ScenarioTable, term: &PodAffinityOrSpreadTerm<'_>) {
+fn add_spread(table: &mut ScenarioTable, term: &PodAffinityOrSpreadTerm<'_>) {
     let location = term.yaml.location();
     let spread = if term.topology_key == HOSTNAME_LABEL { "hosts" } else { "zones" };
     table.add_from_input("spread", spread, location);

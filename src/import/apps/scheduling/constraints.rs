@@ -12,7 +12,7 @@ pub(crate) const REQUIRED_ANTI_AFFINITY_PATH: &str =
     "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution";
 
 /// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.
-pub(crate) fn workload_node_selector_terms(app: &App<'_>) -> Vec<Selector> {
+pub(crate) fn node_terms(app: &App<'_>) -> Vec<Selector> {
     let is_daemon_pod = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::DaemonSet;
     let is_added_by_controller = |key: &str| is_daemon_pod && key == NODE_NAME_SELECTOR_KEY;
     node_selector_terms(app.pod_spec).into_iter().map(|term| term.without_keys(is_added_by_controller)).collect_vec()

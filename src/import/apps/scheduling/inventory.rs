@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::constraints::{topology_keys, workload_node_selector_terms};
+use super::constraints::{node_terms, topology_keys};
 use crate::base::{Collect, Version};
 use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
@@ -56,7 +56,7 @@ impl NodeInventory {
         taints.retain(Taint::blocks_scheduling);
         let mut used_keys = kept_keys.iter().cloned().collect_set();
         for app in apps {
-            used_keys.extend(workload_node_selector_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
+            used_keys.extend(node_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));
         }
         let labels_and_taints = |pool: &NodePool| NodePoolLabelsAndTaints {
@@ -101,11 +101,11 @@ impl NodeInventory {
     }
 
     /// Sets `labels`, `taints` and `nodes` in a node pool's table.
-    pub(crate) fn add_pool_labels_taints_and_nodes(&self, pool: &NodePool, table: &mut ScenarioTable) {
+    pub(crate) fn write_pool(&self, pool: &NodePool, table: &mut ScenarioTable) {
         let origin = || pool.defined_at.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
         let labels = pool.labels.as_deref().unwrap_or_default();
         let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME_LABEL && key != ZONE_LABEL;
-        self.referenced_node_labels_to_inline_toml(labels, is_shared)
+        self.used_labels_toml(labels, is_shared)
             .into_iter()
             .for_each(|labels| table.add_line("labels", labels, origin()));
         extra_taints_to_toml_array(&pool.taints, &[])
@@ -118,9 +118,9 @@ impl NodeInventory {
     }
 
     /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
-    pub(crate) fn write_control_plane_names_and_taints(&self, cluster: &Cluster, table: &mut ScenarioTable) {
+    pub(crate) fn write_control_plane(&self, cluster: &Cluster, table: &mut ScenarioTable) {
         if cluster.control_plane.is_none() {
-            table.add_line_with_assumed_value("control_plane.hidden", true, "the input has no control-plane nodes");
+            table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
         }
         let nodes = &cluster.control_plane_nodes[..cluster.control_plane_nodes.len().min(MAX_CONTROL_PLANE_NODES)];
         let Some(first) = nodes.first() else { return };
@@ -145,7 +145,7 @@ impl NodeInventory {
             ZONE_LABEL => false,
             _ => !shared.iter().any(|(name, _)| name == key),
         };
-        parts.extend(self.referenced_node_labels_to_inline_toml(&node.labels, is_own).map(|labels| ("labels", labels)));
+        parts.extend(self.used_labels_toml(&node.labels, is_own).map(|labels| ("labels", labels)));
         parts.extend(
             extra_taints_to_toml_array(&node.taints, pool.map_or(&[], |pool| &pool.taints)).map(|it| ("taints", it)),
         );
@@ -164,11 +164,7 @@ impl NodeInventory {
 
     /// Converts node labels to a TOML inline table. Keeps only those that a workload refers to and `include_label`
     /// accepts.
-    fn referenced_node_labels_to_inline_toml(
-        &self,
-        labels: &Labels,
-        include_label: impl Fn(&str, &str) -> bool,
-    ) -> Option<LineValue> {
+    fn used_labels_toml(&self, labels: &Labels, include_label: impl Fn(&str, &str) -> bool) -> Option<LineValue> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && include_label(key, value));
         let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
         (!unique.is_empty()).then(|| toml_table(unique.into_iter().map(|(key, value)| (key.as_str(), value.into()))))

@@ -1,6 +1,6 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
-use super::constraints::workload_node_selector_terms;
+use super::constraints::node_terms;
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_SELECTOR_KEY, Selector, SelectorOperator};
 use crate::config::taint::{KARPENTER_TAINT_KEY, Taint, Toleration};
@@ -22,7 +22,7 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     let location = pinned_node.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
         app.table.add_from_input("tolerate_all", true, location);
-    } else if tolerations_match_any_node_taint(&tolerations, app.workload_kind, inventory) {
+    } else if tolerates_any_taint(&tolerations, app.workload_kind, inventory) {
         let value = toml_array(tolerations.iter().map(|it| it.to_string()));
         app.table.add_from_input("tolerations", value, location);
     }
@@ -42,7 +42,7 @@ fn import_node_selector(
     tolerations: &[Toleration],
     inventory: &NodeInventory,
 ) {
-    let mut terms = workload_node_selector_terms(app);
+    let mut terms = node_terms(app);
     if let Some(name) = pinned_node_name.and_then(YamlRef::text) {
         let operator = SelectorOperator::In(vec![name.to_owned()]);
         let requirement = LabelRequirement { key: NODE_NAME_SELECTOR_KEY.to_owned(), operator };
@@ -88,7 +88,7 @@ fn import_node_selector(
         app.table.unsimulated_inputs.push(gap.with_location(location));
     } else if let Some(key) = unknown {
         let reason = format!("the input has no Nodes, so the selector on `{key}` is ignored");
-        app.table.add_line_with_assumed_value("node_selector", value, reason);
+        app.table.add_assumed("node_selector", value, reason);
     } else if !terms.is_empty() {
         app.table.add_from_input("node_selector", value, location);
     }
@@ -111,7 +111,7 @@ fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
 
 /// Whether the tolerations match a taint of some node, or one that a node gets when it is disrupted or fails. The
 /// latter are ignored for a DaemonSet.
-fn tolerations_match_any_node_taint(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
+fn tolerates_any_taint(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
     let conditions = [
         Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),
         Taint::new("node.kubernetes.io/not-ready", "NoSchedule"),

@@ -78,11 +78,10 @@ pub(crate) fn quota_tables_by_namespace<'a>(
     for objects in objects.chunk_by(|one, other| one.namespace == other.namespace) {
         let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
         let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
-        let apps =
-            labels.workload_indices_in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect_vec();
+        let apps = labels.in_namespace(first.namespace).iter().map(|index| &apps[*index]).collect_vec();
         let namespace = NamespaceWorkloadsAndLimits { apps, limit_ranges: of_kind(Kind::LimitRange).collect_vec() };
         let ranges = namespace.limit_ranges.iter();
-        let mut own = ranges.filter_map(|range| namespace.limit_range_rejections_as_zero_quota(range)).collect_vec();
+        let mut own = ranges.filter_map(|range| namespace.limit_range_quota(range)).collect_vec();
         of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.resource_quota_tables(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
@@ -96,7 +95,7 @@ struct NamespaceWorkloadsAndLimits<'n, 'a> {
 
 impl NamespaceWorkloadsAndLimits<'_, '_> {
     /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
-    fn limit_range_rejections_as_zero_quota(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
+    fn limit_range_quota(&self, limit_range: &Object<'_>) -> Option<ScenarioTable> {
         let is_rejected = |pod| limit_ranges::limit_range_rejects_pod(limit_range, &self.limit_ranges, pod);
         let rejected = self.apps.iter().filter(|app| is_rejected(app.pod_spec));
         let name = format!("{}/{}", limit_range.namespace, limit_range.name);

@@ -20,7 +20,7 @@ pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'
             }
             continue;
         }
-        let default = limit_range_default_request(resource, app.object.namespace, lookup);
+        let default = limit_range_default(resource, app.object.namespace, lookup);
         // Also check live pods: admission can add containers or raise requests, and will do so for a replacement pod.
         let live = app.pods.iter().filter_map(|pod| pod.yaml.field("spec"));
         let with_request = |pod| (effective_pod_request(resource, pod, default), pod);
@@ -62,7 +62,7 @@ fn effective_pod_request(resource: &str, pod: YamlRef<'_>, container_default: Op
 /// LimitRanges applies, so this returns the largest request.
 ///
 /// Source: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_LimitRangeItem`.
-fn limit_range_default_request(resource: &str, namespace: &str, lookup: &ObjectIndex<'_>) -> Option<u32> {
+fn limit_range_default(resource: &str, namespace: &str, lookup: &ObjectIndex<'_>) -> Option<u32> {
     let ranges = lookup.all_of_kind("LimitRange").filter(|range| range.namespace == namespace);
     let default_request = |item| {
         ["defaultRequest", "default", "max", "min"].iter().find_map(|field| millicores_or_mib_at(item, field, resource))

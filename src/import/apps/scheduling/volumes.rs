@@ -8,7 +8,7 @@ use crate::import::output::ValueWithOrigin;
 use crate::import::output::tables::toml_table;
 use crate::import::syntax::tree::YamlRef;
 
-const DEFAULT_STORAGE_CLASS_ANNOTATIONS: [&str; 2] =
+const DEFAULT_CLASS_ANNOTATIONS: [&str; 2] =
     ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
 /// Substrings of the provisioner and StorageClass names of node-local volumes. Sources: Kubernetes documentation,
 /// "Local" volumes; Rancher's local-path-provisioner; OpenEBS; TopoLVM.
@@ -113,7 +113,7 @@ pub(crate) fn storage_class_of<'c, 'a>(
     let name = annotated().or(claim.text_at("spec.storageClassName"));
     let class = match name {
         Some(name) => lookup.get_cluster_scoped("StorageClass", name),
-        None => lookup.find_default_class_object("StorageClass", &DEFAULT_STORAGE_CLASS_ANNOTATIONS),
+        None => lookup.find_default_class_object("StorageClass", &DEFAULT_CLASS_ANNOTATIONS),
     };
     (name, class)
 }

@@ -19,7 +19,7 @@ const POD_CIDR_ADDRESSES_PER_NODE: u64 = 256;
 /// The default pod limit with Azure CNI Overlay. Source: AKS documentation, "IP address planning".
 const OVERLAY_MAX_PODS: u32 = 250;
 /// The drain timeouts that AKS accepts, in minutes.
-const AKS_DRAIN_TIMEOUT_MINUTES_RANGE: RangeInclusive<i64> = 5..=1440;
+const DRAIN_TIMEOUT_MINUTES: RangeInclusive<i64> = 5..=1440;
 /// The node soak durations that AKS accepts, in minutes.
 const NODE_SOAK_MINUTES_RANGE: RangeInclusive<i64> = 0..=30;
 
@@ -52,7 +52,7 @@ pub(super) fn read_aks_node_pool(reader: &mut NodePoolReader<'_>, resource: Terr
     let group = resource.group_name();
     let mut pool = reader.new_pool(resource, group, AKS_UPGRADE_STRATEGY_NAME);
     let (min, max) = (resource.u32_at("min_count"), resource.u32_at("max_count"));
-    resource.set_node_count_and_limits(&mut pool, NodePoolSize { count: resource.u32_at("node_count"), min, max });
+    resource.set_size(&mut pool, NodePoolSize { count: resource.u32_at("node_count"), min, max });
     pool.zone_count = Some(resource.with_source_location(resource.zone_count("zones").unwrap_or(1)));
     pool.max_pods = resource.max_pods("max_pods");
     pool.labels = Some(resource.labels_with_pool_label("node_labels", "kubernetes.azure.com/agentpool", group));
@@ -101,7 +101,7 @@ fn read_aks_upgrade_settings(pool: &mut NodePool, resource: TerraformClusterOrPo
         move |at: YamlRef<'_>| at.as_int().filter(|it| range.contains(it)).map(|it| format!("{it}m").into())
     };
     let timeout = unless_zero("drain_timeout_in_minutes");
-    pool.add_upgrade_tool_setting("drain_timeout", timeout, minutes(AKS_DRAIN_TIMEOUT_MINUTES_RANGE));
+    pool.add_upgrade_tool_setting("drain_timeout", timeout, minutes(DRAIN_TIMEOUT_MINUTES));
     let soak = unless_zero("node_soak_duration_in_minutes");
     pool.add_upgrade_tool_setting("node_soak_duration", soak, minutes(NODE_SOAK_MINUTES_RANGE));
     let behavior = |at: YamlRef<'_>| at.text().filter(|it| matches!(*it, "Cordon" | "Schedule")).map(LineValue::from);

@@ -35,7 +35,7 @@ pub(super) fn read_eks_node_group(
     let mut pool = reader.new_pool(resource, group, if is_minimal { "eks-managed-minimal" } else { "eks-managed" });
     let size = |key: &str| resource.u32_at(&format!("scaling_config.{key}"));
     let pool_size = NodePoolSize { count: size("desired_size"), min: size("min_size"), max: size("max_size") };
-    resource.set_node_count_and_limits(&mut pool, pool_size);
+    resource.set_size(&mut pool, pool_size);
     pool.zone_count = zone_count(resource);
     let instance_type = instance_type(resource, provider);
     pool.max_pods = max_pods::in_fields(resource.0.yaml, &["launch_template.max_pods"]);

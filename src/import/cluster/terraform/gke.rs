@@ -41,7 +41,7 @@ pub(super) fn read_gke_node_pool(reader: &mut NodePoolReader<'_>, resource: Terr
         total.or_else(|| per_zone(&format!("autoscaling.{which}_node_count")))
     };
     let count = per_zone("node_count").or(per_zone("initial_node_count").filter(|count| *count > 0));
-    resource.set_node_count_and_limits(&mut pool, NodePoolSize { count, min: limit("min"), max: limit("max") });
+    resource.set_size(&mut pool, NodePoolSize { count, min: limit("min"), max: limit("max") });
     pool.zone_count = Some(zones);
     pool.max_pods = resource.max_pods("max_pods_per_node").or_else(|| cluster?.max_pods("default_max_pods_per_node"));
     pool.set_instance_type(resource.attribute("node_config.machine_type"), NodeProvider::Gke);

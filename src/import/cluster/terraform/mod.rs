@@ -20,7 +20,7 @@ use crate::import::objects::kinds::{
 };
 use crate::import::output::{UniqueNameAllocator, UnsupportedField, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
-use crate::import::syntax::versions::parse_version_with_optional_patch;
+use crate::import::syntax::versions::parse_partial_version;
 
 /// The most zones that a `[[node_pool]]` accepts.
 pub(super) const MAX_ZONES_PER_POOL: u32 = 100;
@@ -133,7 +133,7 @@ impl<'a> TerraformClusterOrPool<'a> {
 
     /// Sets a pool's node count, which defaults to a positive minimum. If the pool can be autoscaled, also sets its
     /// limits, widened to include that count.
-    fn set_node_count_and_limits(self, pool: &mut NodePool, size: NodePoolSize) {
+    fn set_size(self, pool: &mut NodePool, size: NodePoolSize) {
         pool.count = size.count.or(size.min.filter(|min| *min > 0)).map(|count| self.with_source_location(count));
         pool.max_count = size.max.filter(|max| *max > 0);
         if let Some(max) = size.max.filter(|max| *max > size.min.unwrap_or(0)) {
@@ -220,7 +220,7 @@ pub(super) fn read_terraform_cluster(objects: &[Object<'_>]) -> Cluster {
         }
     }
     let version = |it: &TerraformClusterOrPool<'_>| {
-        parse_version_with_optional_patch(it.0.yaml.text_at("version")?)
+        parse_partial_version(it.0.yaml.text_at("version")?)
             .map(|(version, has_patch)| (it.with_source_location(version), has_patch))
     };
     let versions = definition.iter().chain(&pools).filter_map(version);

@@ -9,7 +9,7 @@ use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, AKS_NODE_POOL_TF_TYPE, 
 use crate::import::output::tables::{Origin, TomlLine, ValueWithOrigin};
 use crate::import::sources::terraform::PoolChange;
 use crate::import::syntax::tree::YamlRef;
-use crate::import::syntax::versions::parse_version_with_optional_patch;
+use crate::import::syntax::versions::parse_partial_version;
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::parts::PARALLEL_POOLS_SETTING;
 
@@ -24,7 +24,7 @@ struct Step<'a> {
 
 impl<'a> Step<'a> {
     fn of(resource: TerraformClusterOrPool<'a>) -> Step<'a> {
-        let version = |key| Some(parse_version_with_optional_patch(resource.0.yaml.text_at(key)?)?.0);
+        let version = |key| Some(parse_partial_version(resource.0.yaml.text_at(key)?)?.0);
         Step { resource, from: version("version"), to: version("target") }
     }
 

@@ -18,7 +18,7 @@ use crate::import::objects::Object;
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::helm::{Release, RenderedChart};
 use crate::import::syntax::file_names::TemplatePath;
-use crate::import::{Options, UnusableInput, import_with_objects_callback};
+use crate::import::{Options, UnusableInput, import_with};
 use search::Search;
 
 /// Says when to give up the search for values.
@@ -173,7 +173,7 @@ impl PlannedPatches {
         fixes: Vec<Fix>,
     ) -> Result<bool, UnusableInput> {
         let (files, mut planned) = (files.with_new_rendering(chart, manifests)?, None);
-        import_with_objects_callback(&files, options, &mut |input| {
+        import_with(&files, options, &mut |input| {
             let mut planner = PatchPlanner::new(input, chart.version);
             for fix in &fixes {
                 let Some(object) = input.objects.iter().copied().find(|object| fix.is_for(object)) else { return };

@@ -32,7 +32,7 @@ pub(super) fn report_list_failures(
     workload_owners: &BTreeSet<String>,
     fetch_openapi: impl FnOnce() -> Vec<u8>,
 ) -> ListFailureReport {
-    let without_pods = LazyCell::new(|| schema::crd_kinds_that_declare_no_pods(&fetch_openapi()));
+    let without_pods = LazyCell::new(|| schema::podless_kinds(&fetch_openapi()));
     let could_change_verdict = |resource: &ApiResource| {
         let (kind, name) = (resource.classify_kind(), resource.qualified_kind());
         let is_read = resource.is_built_in() || !matches!(kind, Kind::Irrelevant | Kind::Other);
@@ -66,7 +66,7 @@ fn list_failure_warning(unlisted: &FailedResourceList<'_>, role: &ClusterRole<'_
 }
 
 /// The warning for an aggregated API that is down. It names the API group, because the group's kinds are unknown.
-pub(super) fn unavailable_api_group_warning(group: &str) -> Message {
+pub(super) fn unavailable_group_warning(group: &str) -> Message {
     Message::warning(code::DENIED, group, format!("the API group {group} is unavailable, so its objects were not read"))
         .with_help("run `kubectl get apiservices` to find the unavailable APIService, and repair or delete it")
 }

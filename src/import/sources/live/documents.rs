@@ -14,7 +14,7 @@ pub(super) const LIVE_CLUSTER_FILE_LABEL: &str = "<cluster>";
 
 /// Cluster API puts this annotation on the Nodes that it manages, and the same label on a cluster's objects.
 const CAPI_CLUSTER_NAME_KEY: &str = "cluster.x-k8s.io/cluster-name";
-const CAPI_CLUSTER_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
+const CAPI_NAMESPACE_ANNOTATION: &str = "cluster.x-k8s.io/cluster-namespace";
 
 #[derive(Debug)]
 pub(super) struct InvalidKubectlListOutput;
@@ -62,7 +62,7 @@ impl CapiClusterId {
     fn from_node_annotations(object: YamlRef<'_>) -> Option<CapiClusterId> {
         let annotations = object.get("metadata.annotations").filter(|_| object.text_at("kind") == Some("Node"))?;
         let text = |key| Some(annotations.field(key)?.text()?.to_owned());
-        Some(CapiClusterId { namespace: text(CAPI_CLUSTER_NAMESPACE_ANNOTATION)?, name: text(CAPI_CLUSTER_NAME_KEY)? })
+        Some(CapiClusterId { namespace: text(CAPI_NAMESPACE_ANNOTATION)?, name: text(CAPI_CLUSTER_NAME_KEY)? })
     }
 }
 
@@ -131,7 +131,7 @@ mod tests {
             let metadata = json!({ "name": name, "namespace": "fleet" });
             json!({ "apiVersion": "cluster.x-k8s.io/v1beta1", "kind": "Cluster", "metadata": metadata })
         };
-        let annotations = json!({ CAPI_CLUSTER_NAME_KEY: "hub", CAPI_CLUSTER_NAMESPACE_ANNOTATION: "fleet" });
+        let annotations = json!({ CAPI_CLUSTER_NAME_KEY: "hub", CAPI_NAMESPACE_ANNOTATION: "fleet" });
         let metadata = json!({ "name": "n", "annotations": annotations });
         let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": metadata });
         assert!(document_names(&files_from_items(&[cluster("edge"), cluster("hub")])).is_empty());

@@ -11,7 +11,7 @@ use super::resources::{self, ApiResource, DiscoveredResources};
 use crate::base::{Collect, Version};
 use crate::import::message::{Message, code};
 use crate::import::sources::subprocess::{self, ProgramOutput};
-use crate::import::syntax::versions::parse_version_with_optional_patch;
+use crate::import::syntax::versions::parse_partial_version;
 
 /// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
 /// page.
@@ -29,7 +29,7 @@ const CONNECTION_ERROR_PREFIXES: [&str; 3] =
     ["Unable to connect to the server", "The connection to the server", "error: You must be logged in"];
 /// The text in kubectl's error output that precedes the aggregated APIs that did not answer, each as `GROUP/VERSION:
 /// cause`.
-const INCOMPLETE_API_DISCOVERY_MESSAGE: &str = "unable to retrieve the complete list of server APIs:";
+const INCOMPLETE_DISCOVERY: &str = "unable to retrieve the complete list of server APIs:";
 
 #[derive(Debug)]
 pub(super) struct FailedResourceList<'r> {
@@ -70,7 +70,7 @@ impl<'a> Kubectl<'a> {
             return Err(kubectl.connection_failed_error(&output));
         }
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_version_with_optional_patch);
+        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(parse_partial_version);
         let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output_error("version"))?;
         kubectl.harmless_stderr_lines = output.stderr.lines().map(fixed_words).collect_set();
         Ok((kubectl, server_version))
@@ -80,7 +80,7 @@ impl<'a> Kubectl<'a> {
     pub(super) fn discover_api_resources(&self) -> Result<DiscoveredResources, Message> {
         let output = self.run_with_context(&["api-resources", "--verbs=list", "--no-headers"], KUBECTL_CALL_TIMEOUT)?;
         let mut failures = self.stderr_failure_lines(&output);
-        let incomplete = failures.find_map(|line| Some(line.split_once(INCOMPLETE_API_DISCOVERY_MESSAGE)?.1));
+        let incomplete = failures.find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY)?.1));
         if !output.succeeded && incomplete.is_none() {
             return Err(self.connection_failed_error(&output));
         }

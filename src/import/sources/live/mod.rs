@@ -23,7 +23,7 @@ pub use resources::EXPORT_COMMAND;
 const RESOURCES_PER_KUBECTL_CALL: usize = 200;
 
 /// Selects the Warning Events about pods, which report a failed lifecycle hook. Other Events are numerous.
-const POD_WARNING_EVENT_SELECTOR_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
+const POD_WARNINGS_FLAG: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
 /// Selects the Events that show when a container began to stop, and so how long its preStop hook ran before it failed.
 const KILLING_EVENT_SELECTOR_FLAG: &str = "--field-selector=reason=Killing,involvedObject.kind=Pod";
 
@@ -40,7 +40,7 @@ pub(crate) fn read_live_cluster(
     let (events, built_in): (Vec<_>, Vec<_>) = built_in.into_iter().partition(|resource| resource.kind == "Event");
     let mut listing = KubectlListResults::default();
     kubectl.list_in_all_namespaces(&built_in, &[], &mut listing)?;
-    kubectl.list_in_all_namespaces(&events, &[POD_WARNING_EVENT_SELECTOR_FLAG], &mut listing)?;
+    kubectl.list_in_all_namespaces(&events, &[POD_WARNINGS_FLAG], &mut listing)?;
     if listing.unlisted.iter().all(|failed| failed.resource.kind != "Event") {
         kubectl.list_in_all_namespaces(&events, &[KILLING_EVENT_SELECTOR_FLAG], &mut listing)?;
     }
@@ -55,7 +55,7 @@ pub(crate) fn read_live_cluster(
     let report = denied::report_list_failures(&listing.unlisted, &owners, || kubectl.fetch_openapi());
     files.messages.extend(report.warnings);
     let unavailable = discovery.unavailable_groups.iter();
-    files.messages.extend(unavailable.map(|group| denied::unavailable_api_group_warning(group)));
+    files.messages.extend(unavailable.map(|group| denied::unavailable_group_warning(group)));
 
     let location = Location { file: files.file_names.len() as u32, line: 1 };
     files.file_names.push(format!("{}/version", documents::LIVE_CLUSTER_FILE_LABEL));

@@ -42,7 +42,7 @@ const BUILT_IN_API_GROUPS: [&str; 17] = [
 ];
 
 /// Built-in API groups that serve the same objects as another API group.
-const API_GROUPS_SERVING_DUPLICATE_OBJECTS: [&str; 2] = ["events.k8s.io", "extensions"];
+const DUPLICATE_API_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
 
 /// Custom resources whose lower-case kind or group contains one of these words may hold credentials, and are not
 /// fetched.
@@ -107,7 +107,7 @@ impl ApiResource {
     fn should_list(&self) -> bool {
         if self.is_built_in() {
             let is_read = built_in_resources!().split(',').any(|name| name == self.name);
-            return is_read && !API_GROUPS_SERVING_DUPLICATE_OBJECTS.contains(&self.group.as_str());
+            return is_read && !DUPLICATE_API_GROUPS.contains(&self.group.as_str());
         }
         // Do not list Argo CD and Flux resources: the objects that they deploy are listed anyway, and their Helm values
         // may be secret.

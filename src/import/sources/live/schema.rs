@@ -19,7 +19,7 @@ struct OpenApiDocument {
 }
 
 /// The kinds, each as `Kind.group`, that declare no pods in any served version. Empty if the document is unreadable.
-pub(super) fn crd_kinds_that_declare_no_pods(openapi: &[u8]) -> BTreeSet<String> {
+pub(super) fn podless_kinds(openapi: &[u8]) -> BTreeSet<String> {
     let definitions = serde_json::from_slice::<OpenApiDocument>(openapi).map(|all| all.definitions).unwrap_or_default();
     let mut may_have_pods: BTreeMap<String, bool> = BTreeMap::new();
     for schema in definitions.values() {
@@ -76,6 +76,6 @@ mod tests {
         ] {
             assert!(schema_may_declare_pods(&may), "{may}");
         }
-        assert!(crd_kinds_that_declare_no_pods(b"").is_empty());
+        assert!(podless_kinds(b"").is_empty());
     }
 }

@@ -103,9 +103,9 @@ pub(super) const EKS_ADDON_ATTRIBUTES: &str = "addon_name addon_version";
 pub(super) const AZURE_SUBNET_ATTRIBUTES: &str = "name address_prefixes";
 
 /// The attributes that hold the Kubernetes version that a cluster or node pool runs, most exact first.
-pub(super) const RUNNING_K8S_VERSION_TERRAFORM_ATTRIBUTES: &str =
+pub(super) const RUNNING_VERSION_ATTRIBUTES: &str =
     "master_version current_kubernetes_version version kubernetes_version orchestrator_version min_master_version";
 
 /// The Terraform attributes with which a configuration requests a Kubernetes version.
-pub(super) const DESIRED_K8S_VERSION_TERRAFORM_ATTRIBUTES: &str =
+pub(super) const DESIRED_VERSION_ATTRIBUTES: &str =
     "version min_master_version kubernetes_version orchestrator_version";

@@ -37,7 +37,7 @@ const CLUSTER_TF_RESOURCE_SUFFIXES: [&str; 12] = [
 ];
 
 /// Substrings of the `source` (registry or Git) of public Terraform modules that create a cluster.
-const K8S_CLUSTER_TERRAFORM_MODULE_ADDRESSES: [&str; 6] = [
+const CLUSTER_MODULES: [&str; 6] = [
     "terraform-aws-modules/eks/aws",
     "terraform-aws-modules/terraform-aws-eks",
     "/kubernetes-engine/google",
@@ -54,8 +54,8 @@ pub(crate) fn has_terraform_extension(path: &Path) -> bool {
 /// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
 pub(crate) fn is_terraform_file(file_name: &str, text: &str) -> bool {
     /// `terraform show -json` prints `terraform_version` within this many characters of the start; an estimate.
-    const TERRAFORM_VERSION_KEY_SEARCH_CHARS: usize = 100;
-    let header: String = text.chars().take(TERRAFORM_VERSION_KEY_SEARCH_CHARS).collect();
+    const HEADER_CHARS: usize = 100;
+    let header: String = text.chars().take(HEADER_CHARS).collect();
     has_terraform_extension(Path::new(file_name))
         || header.starts_with('{') && header.contains("\"terraform_version\"")
         || is_terraform_show_json(text)
@@ -77,18 +77,18 @@ impl InputFiles {
             None => show::ParsedTerraformShowOutput::default(),
         };
         let is_read = !shown.documents.is_empty() || !shown.messages.is_empty();
-        let unread = (!is_read).then(|| unsupported_terraform_file_warning(name, text)).flatten();
+        let unread = (!is_read).then(|| unread_file_warning(name, text)).flatten();
         let describes_a_cluster = is_read || unread.is_some();
         let file = self.file_names.len() as u32 - 1;
         self.documents.extend(shown.documents.into_iter().map(|node| Document { file_index: file, node }));
         self.messages.extend(shown.messages.into_iter().chain(unread));
-        self.drop_superseded_terraform_file_warnings();
+        self.prune_terraform_warnings();
         describes_a_cluster
     }
 
     /// Drops the warnings about unread Terraform configuration and state files if the output of `terraform show -json`
     /// was read instead.
-    fn drop_superseded_terraform_file_warnings(&mut self) {
+    fn prune_terraform_warnings(&mut self) {
         let resources = self.documents.iter().filter(|document| show::is_terraform_resource(&document.node));
         let read = resources.map(|document| self.file_names[document.file_index as usize].as_str()).collect_set();
         let is_unread = |file: &str| has_terraform_extension(Path::new(file)) && !read.contains(file);
@@ -100,8 +100,8 @@ impl InputFiles {
 }
 
 /// The warning for a Terraform file that is not read, if it describes a cluster.
-fn unsupported_terraform_file_warning(name: &str, text: &str) -> Option<Message> {
-    let line = text.lines().position(declares_cluster_or_node_pool)? + 1;
+fn unread_file_warning(name: &str, text: &str) -> Option<Message> {
+    let line = text.lines().position(declares_cluster)? + 1;
     let text = "this Terraform file describes a cluster, but rollproof has not seen its node pools and upgrade \
                 settings: it reads only the output of `terraform show -json`, for EKS, GKE and AKS";
     let help = "add the output of `terraform show -json` to the input, read the cluster with --context NAME, or set \
@@ -110,12 +110,12 @@ fn unsupported_terraform_file_warning(name: &str, text: &str) -> Option<Message>
 }
 
 /// Whether a line of Terraform declares a cluster or node pool. `data` blocks and IAM submodules do not count.
-fn declares_cluster_or_node_pool(line: &str) -> bool {
+fn declares_cluster(line: &str) -> bool {
     let line = line.trim_start();
     let mut strings = line.split('"').skip(1).step_by(2);
     if line.starts_with("source") {
         let is_access_only = ["aws-auth", "workload-identity", "modules/auth"].iter().any(|name| line.contains(name));
-        return !is_access_only && K8S_CLUSTER_TERRAFORM_MODULE_ADDRESSES.iter().any(|module| line.contains(module));
+        return !is_access_only && CLUSTER_MODULES.iter().any(|module| line.contains(module));
     }
     let is_cluster_type = |word: &str| CLUSTER_TF_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending));
     let may_declare_resource = line.starts_with("resource") || line.starts_with(['{', '"']);

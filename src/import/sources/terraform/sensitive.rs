@@ -12,9 +12,9 @@ use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 /// The minimum length in bytes at which a Terraform secret is also redacted from attributes that are not marked as
 /// sensitive. Shorter texts, such as "1" or "10%", equal unrelated settings by chance. Estimate.
-const MIN_SECRET_BYTES_FOR_EXACT_MATCH: usize = 4;
+const MIN_EXACT_MATCH_BYTES: usize = 4;
 /// The minimum length in bytes at which a Terraform secret is also redacted inside longer strings. Estimate.
-const MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH: usize = 8;
+const MIN_SUBSTRING_MATCH_BYTES: usize = 8;
 
 /// A JSON value with the masks that mark its sensitive parts.
 #[derive(Clone, Debug)]
@@ -78,8 +78,7 @@ impl<'j> SensitiveStrings<'j> {
         if value.masks.is_empty() {
             return;
         }
-        let text =
-            value.raw.as_str().filter(|text| value.is_sensitive() && text.len() >= MIN_SECRET_BYTES_FOR_EXACT_MATCH);
+        let text = value.raw.as_str().filter(|text| value.is_sensitive() && text.len() >= MIN_EXACT_MATCH_BYTES);
         self.0.extend(text);
         for part in value.items().chain(value.entries().map(|(_, part)| part)) {
             self.add_sensitive_strings_of(&part);
@@ -87,8 +86,7 @@ impl<'j> SensitiveStrings<'j> {
     }
 
     fn any_appears_in(&self, text: &str) -> bool {
-        self.0.contains(text)
-            || self.0.iter().any(|it| it.len() >= MIN_SECRET_BYTES_FOR_SUBSTRING_MATCH && text.contains(it))
+        self.0.contains(text) || self.0.iter().any(|it| it.len() >= MIN_SUBSTRING_MATCH_BYTES && text.contains(it))
     }
 
     /// Copies `value` without its sensitive parts. Every part of the copy is located at `line`.

@@ -12,9 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::attributes::{
-    AZURE_SUBNET_ATTRIBUTES, CLUSTER_RESOURCE_PREFIXES, DEPENDENCY_TYPES, DESIRED_K8S_VERSION_TERRAFORM_ATTRIBUTES,
+    AZURE_SUBNET_ATTRIBUTES, CLUSTER_RESOURCE_PREFIXES, DEPENDENCY_TYPES, DESIRED_VERSION_ATTRIBUTES,
     EKS_ADDON_ATTRIBUTES, MANAGED_KUBERNETES_SERVICES, ManagedKubernetesTerraformSchema, POD_OWNER_TYPES,
-    RUNNING_K8S_VERSION_TERRAFORM_ATTRIBUTES,
+    RUNNING_VERSION_ATTRIBUTES,
 };
 use super::changes::{PoolChange, dependency_chain};
 use super::related;
@@ -96,8 +96,8 @@ pub(super) fn parse_show_json(name: &str, text: &str) -> Result<ParsedTerraformS
     let output = ParsedTerraformShowOutput::default();
     let mut reader = TerraformShowReader { file_name: name, text, root: &root, resources: &resources, secrets, output };
     for service in &MANAGED_KUBERNETES_SERVICES {
-        reader.read_clusters_and_pools(service);
-        reader.warn_about_planned_deletions(&root, service);
+        reader.read_clusters(service);
+        reader.warn_deletions(&root, service);
     }
     if !reader.output.documents.is_empty() {
         reader.list_other_resources();
@@ -173,7 +173,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
 
 /// Returns the node pools that are defined inside the `cluster` resource. Excludes `standalone_pools`, which have their
 /// own Terraform resources but which a GKE cluster lists as well.
-fn inline_node_pools_of_cluster<'j>(
+fn inline_pools<'j>(
     cluster: &TerraformResource<'j>,
     service: &'j ManagedKubernetesTerraformSchema,
     standalone_pools: &[&TerraformResource<'j>],
@@ -269,7 +269,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         self.output.messages.push(warning.with_help(help));
     }
 
-    fn read_clusters_and_pools(&mut self, service: &'static ManagedKubernetesTerraformSchema) {
+    fn read_clusters(&mut self, service: &'static ManagedKubernetesTerraformSchema) {
         let (clusters, pools) =
             (self.managed_resources_of_type(service.cluster_type), self.managed_resources_of_type(service.pool_type));
         let owner =
@@ -278,12 +278,12 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             let (address, line) = (cluster.address.as_str(), self.first_line_mentioning(&cluster.address));
             let mut entries = self.document_entries(cluster, service.cluster_attributes, line);
             entries.extend(self.before_entry(cluster, service.cluster_attributes, line));
-            entries.extend(self.current_and_target_versions(cluster, line));
+            entries.extend(self.version_entries(cluster, line));
             entries.extend(flag("delegates_prefixes", related::delegates_prefixes(self.resources), line));
             entries.extend(self.root["timestamp"].as_str().map(|time| text_entry("planned_at", time, line)));
             self.output.documents.push(map(entries, line));
             let own = pools.iter().copied().filter(|pool| owner(pool) == Some(address)).collect_vec();
-            for pool in inline_node_pools_of_cluster(cluster, service, &own) {
+            for pool in inline_pools(cluster, service, &own) {
                 let mut entries = self.pool_entries(&pool, service, Some(address), line);
                 entries.extend(flag("is_inline", true, line));
                 // GKE's `node_version` upgrades the default pool, whose own `version` the plan leaves as it is.
@@ -294,7 +294,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
                 self.output.documents.push(map(entries, line));
             }
         }
-        self.warn_if_pools_span_clusters(service, &pools, clusters.len());
+        self.check_single_cluster(service, &pools, clusters.len());
         let chain = dependency_chain(self.root, &pools.iter().map(|pool| pool.address.as_str()).collect_vec());
         for pool in &pools {
             let line = self.first_line_mentioning(&pool.address);
@@ -333,7 +333,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         if let Some((user_data, limit)) = template.attribute("user_data").zip(related::max_pods(template)) {
             match self.secrets.redacted_copy(&user_data, line).node {
                 Some(_) => entries.push(("max_pods".into(), plain(limit, line))),
-                None => self.warn_about_sensitive_values(template, &["user_data"], line),
+                None => self.warn_sensitive(template, &["user_data"], line),
             }
         }
         ("launch_template".into(), map(entries, line))
@@ -391,7 +391,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
         let mut entries = self.document_entries(pool, service.pool_attributes, line);
         entries.extend(self.before_entry(pool, service.pool_attributes, line));
         entries.extend(cluster.map(|address| text_entry("cluster", address, line)));
-        entries.extend(self.current_and_target_versions(pool, line));
+        entries.extend(self.version_entries(pool, line));
         entries.push(text_entry("change", PoolChange::of(pool, service).as_str(), line));
         if let Some(path) = pool.first_changed(service.rotating_attributes) {
             let text = format!("changing `{path}` deletes and recreates {}, which is not simulated", pool.address);
@@ -410,7 +410,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
 
     /// Warns if the node pools refer to more clusters than the Terraform file describes, because they would be
     /// simulated as one cluster.
-    fn warn_if_pools_span_clusters(
+    fn check_single_cluster(
         &mut self,
         service: &ManagedKubernetesTerraformSchema,
         pools: &[&TerraformResource<'j>],
@@ -437,20 +437,19 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             entries.extend(copied.node.map(|node| (path.into(), node)));
             withheld.extend((copied.is_incomplete && (is_pool || !path.ends_with("name"))).then_some(path));
         }
-        self.warn_about_sensitive_values(resource, &withheld, line);
+        self.warn_sensitive(resource, &withheld, line);
         entries
     }
 
     /// The running version, and the target version if the plan changes it.
-    fn current_and_target_versions(&mut self, resource: &TerraformResource<'j>, line: u32) -> YamlMapEntries {
+    fn version_entries(&mut self, resource: &TerraformResource<'j>, line: u32) -> YamlMapEntries {
         let old = resource.values_before_apply.as_ref().unwrap_or(&resource.values);
-        let running =
-            RUNNING_K8S_VERSION_TERRAFORM_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
+        let running = RUNNING_VERSION_ATTRIBUTES.split(' ').find_map(|path| Some((path, text_at(old, path)?)));
         let mut entries = YamlMapEntries::new();
         if let Some((path, value)) = running {
             entries.extend(self.copy_version(resource, path, &value, line).map(|node| ("version".into(), node)));
         }
-        if let Some(path) = resource.first_changed(DESIRED_K8S_VERSION_TERRAFORM_ATTRIBUTES) {
+        if let Some(path) = resource.first_changed(DESIRED_VERSION_ATTRIBUTES) {
             entries.extend(self.target_version(resource, path, line));
         }
         entries
@@ -475,12 +474,12 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     ) -> Option<YamlNode> {
         let node = self.secrets.redacted_copy(value, line).node;
         if node.is_none() {
-            self.warn_about_sensitive_values(resource, &[path], line);
+            self.warn_sensitive(resource, &[path], line);
         }
         node
     }
 
-    fn warn_about_sensitive_values(&mut self, resource: &TerraformResource<'j>, paths: &[&str], line: u32) {
+    fn warn_sensitive(&mut self, resource: &TerraformResource<'j>, paths: &[&str], line: u32) {
         if !paths.is_empty() {
             let text = format!("{} has sensitive values in {}, which are not read", resource.address, paths.join(", "));
             self.add_warning(line, text, "set the corresponding keys in the imported scenario");
@@ -488,7 +487,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     }
 
     /// Warns about each cluster and node pool that a plan deletes or replaces, which no rolling upgrade does.
-    fn warn_about_planned_deletions(&mut self, root: &Value, service: &ManagedKubernetesTerraformSchema) {
+    fn warn_deletions(&mut self, root: &Value, service: &ManagedKubernetesTerraformSchema) {
         for change in json_array_items(&root["resource_changes"]) {
             let is_ours = change["type"] == service.cluster_type || change["type"] == service.pool_type;
             if is_ours && has_action(change, "delete") {

@@ -13,7 +13,7 @@ use crate::scenario::{self, Scenario};
 /// The top-level tables of a scenario's TOML file that describe the cluster, its node pools and its workloads.
 const INFRASTRUCTURE_TOML_TABLES: [&str; 3] = ["cluster", "node_pool", "app"];
 /// The keys that mark a table as a probability distribution, which is compared as a single value.
-const PROBABILITY_DISTRIBUTION_TOML_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
+const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 /// Why a setting differs between variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -60,14 +60,13 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
         SettingDifference { key, kind, values: named.collect_map(), message }
     };
     let ignored = ignored.into_iter().map(|(key, values)| describe(key.to_owned(), DifferenceKind::Ignored, &values));
-    let defaults = differing_default_setting_values(variants)
-        .into_iter()
-        .map(|(key, values)| describe(key, DifferenceKind::Default, &values));
+    let defaults =
+        differing_defaults(variants).into_iter().map(|(key, values)| describe(key, DifferenceKind::Default, &values));
     ignored.chain(defaults).collect_vec()
 }
 
 /// Each variant's value of every setting whose default differs.
-fn differing_default_setting_values(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
+fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     let scenarios = || variants.iter().map(|it| &it.variant.plan);
     if scenarios().map(|scenario| scenario.strategy.name()).collect_set().len() < 2 {
         return BTreeMap::new();
@@ -97,11 +96,11 @@ fn differing_default_setting_values(variants: &[VariantRuns<'_>]) -> BTreeMap<St
         let mut settings = effective_settings(scenario);
         values.iter_mut().for_each(|(path, values)| values.push(settings.remove(path)));
     }
-    merge_setting_paths_into_wildcards(values, values_by_path.keys())
+    merge_into_wildcards(values, values_by_path.keys())
 }
 
 /// Merges the settings that differ in the same way in all node pools, or in all workloads.
-fn merge_setting_paths_into_wildcards<'p>(
+fn merge_into_wildcards<'p>(
     mut values: BTreeMap<String, Vec<Option<String>>>,
     all_paths: impl Iterator<Item = &'p String>,
 ) -> BTreeMap<String, Vec<Option<String>>> {
@@ -149,7 +148,7 @@ fn infrastructure_settings(root: &Table) -> SettingsByPath {
 
 fn flatten_into_settings(path: String, value: &Value, settings: &mut SettingsByPath) {
     if let ValueKind::Table(table) = &value.kind
-        && !table.names().any(|key| PROBABILITY_DISTRIBUTION_TOML_KEYS.contains(&key))
+        && !table.names().any(|key| DISTRIBUTION_KEYS.contains(&key))
     {
         // Skip `strategy` keys, which configure the upgrade, not the cluster. Directly under `app`, it names a
         // workload.

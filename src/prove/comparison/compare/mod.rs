@@ -17,7 +17,7 @@ use crate::base::{Collect, DynSort, Version};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_fixed_seed_run_failure};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::prove::runs::cases::Cases;
 use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;
@@ -221,7 +221,7 @@ pub fn compare_risks(
     let versions = |it: &Scenario| (it.spec.control_plane.from, it.spec.control_plane.to);
     Ok(Comparison {
         versions: Some(versions(scenario)).filter(|first| variants.iter().all(|it| versions(&it.plan) == *first)),
-        caveats: catch_fixed_seed_run_failure(|| review.caveats(scenario, simulated, monitor))?,
+        caveats: catch_enumerated_failure(|| review.caveats(scenario, simulated, monitor))?,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -308,8 +308,8 @@ fn review_variant_assumptions(
     scenarios.dyn_sort_by_key(|&scenario| &scenario.hash);
     let mut review = AssumptionReview::with_no_assumption_blamed(ENUMERATED_SEED);
     for scenario in scenarios {
-        review = catch_fixed_seed_run_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
-        if review.blames_failure_on_guessed_infrastructure() {
+        review = catch_enumerated_failure(|| AssumptionReview::new(scenario, Some(stop)))?;
+        if review.blames_infrastructure() {
             break;
         }
     }

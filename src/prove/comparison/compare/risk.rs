@@ -44,8 +44,8 @@ pub(super) fn measure_single_fault_risk(
     let ExecOptions { jobs, progress, stop, over, .. } = *outer;
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
-    let prove_options = options.proof.with_single_fault_and_no_static_checks();
-    let mode = FaultSearchConfig::full_search_with_analysis_depth(FaultAnalysisDepth::VulnerableWindows);
+    let prove_options = options.proof.for_helper_search();
+    let mode = FaultSearchConfig::full(FaultAnalysisDepth::VulnerableWindows);
     let mut proof = search_for_violation(&variant.plan, &prove_options, mode, &mut exec)?;
     proof.risks.assume(options.failure_rate);
     let Risks { flaw_total, residual_total, flaws, residual_risks, .. } = proof.risks;

@@ -142,7 +142,7 @@ pub struct FinalState {
 
 impl VariantResult {
     /// The number of seeds on which the variant actually upgraded the cluster.
-    pub(crate) const fn seeds_with_completed_upgrade(&self) -> u64 {
+    pub(crate) const fn upgraded_seeds(&self) -> u64 {
         if self.skips_upgrade { 0 } else { self.completed }
     }
 
@@ -200,7 +200,7 @@ impl VariantRuns<'_> {
             endings: sum_by_key(runs.iter().map(|run| (run.ending, 1))),
             skips_upgrade: self.skips_upgrade,
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
-            faults_missed: self.count_seeds_where_each_fault_never_fired(),
+            faults_missed: self.unfired_faults(),
             lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
             exposed_s: percentiles(runs.iter().map(|run| run.exposed), nanos_to_seconds),
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
@@ -214,7 +214,7 @@ impl VariantRuns<'_> {
             extra_cost: runs.iter().map(RunMetrics::cost_of_extra_node_hours).sum::<Option<f64>>().map(mean),
             no_return_s: no_return.map(nanos_to_seconds).filter(|_| !is_managed),
             risk: None,
-            final_state: self.final_state_of_first_incomplete_run(stop)?,
+            final_state: self.first_incomplete_state(stop)?,
             sweep,
             front: false,
             mechanism: self.explanation_lines(&by_cause, stop)?,
@@ -227,7 +227,7 @@ impl VariantRuns<'_> {
 
     /// Counts the seeds on which each scheduled fault did not fire during the upgrade. A fault that fires after the
     /// upgrade in every variant is not counted, because it treats all variants equally.
-    fn count_seeds_where_each_fault_never_fired(&self) -> BTreeMap<String, u64> {
+    fn unfired_faults(&self) -> BTreeMap<String, u64> {
         let mut missed = Vec::new();
         for run in self.runs {
             let late = run.late.iter().filter(|fault| self.faults_fired_in_any_variant.contains(fault.as_str()));
@@ -272,7 +272,7 @@ impl VariantRuns<'_> {
         run_seed(&self.variant.plan.stressed(self.stress(seed)), seed, trace, stop)
     }
 
-    fn final_state_of_first_incomplete_run(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
+    fn first_incomplete_state(&self, stop: &AtomicBool) -> Result<Option<FinalState>, SearchFailure> {
         let Some(seed) = self.first_seed_where(|run| !run.is_completed()) else { return Ok(None) };
         let outcome = self.rerun(seed, false, stop)?.outcome;
         let pools = self.variant.plan.spec.pools.iter();

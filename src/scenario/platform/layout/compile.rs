@@ -94,10 +94,9 @@ impl<'k> LayoutCompiler<'k> {
     fn new(keys: &'k ParsedSchedulingConfig<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> LayoutCompiler<'k> {
         let nodes = keys.node_groups().flat_map(|(_, group)| &group.nodes);
         let zones = nodes.filter_map(|node| node.zone.as_deref()).collect_set();
-        let topologies =
-            keys.apps.iter().flat_map(|app| app.affinity_and_spread_terms()).map(|term| term.topology.as_str());
+        let topologies = keys.apps.iter().flat_map(|app| app.topology_terms()).map(|term| term.topology.as_str());
         let topologies = topologies.filter(|key| *key != HOSTNAME_LABEL).collect_set();
-        let classes = keys.apps.iter().map(|app| selectors_and_tolerations(app)).collect_set();
+        let classes = keys.apps.iter().map(|app| node_constraints(app)).collect_set();
         LayoutCompiler {
             spec,
             problems,
@@ -133,8 +132,7 @@ impl<'k> LayoutCompiler<'k> {
                 memory: node.memory.unwrap_or(capacity.memory),
                 pods: node.max_pods.unwrap_or(capacity.pods),
             };
-            let profile =
-                self.compile_node_scheduling_profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
+            let profile = self.compile_profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
             let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
             nodes.push(InitialNode {
                 name,
@@ -156,7 +154,7 @@ impl<'k> LayoutCompiler<'k> {
                 let mut labels = self.labels_for_new_node(group, *zone, &labels);
                 let names = labels.iter_mut().filter(|(key, _)| POOL_NAME_LABELS.contains(&key.as_str()));
                 names.for_each(|(_, value)| *value = pool_name.unwrap_or(value).clone());
-                (*zone, self.compile_node_scheduling_profile(&labels, &taints, capacity))
+                (*zone, self.compile_profile(&labels, &taints, capacity))
             };
             zones.iter().map(profile).collect_vec()
         };
@@ -200,12 +198,7 @@ impl<'k> LayoutCompiler<'k> {
         shared
     }
 
-    fn compile_node_scheduling_profile(
-        &mut self,
-        labels: &Labels,
-        taints: &[Taint],
-        capacity: NodeCapacity,
-    ) -> NodeSchedulingProfile {
+    fn compile_profile(&mut self, labels: &Labels, taints: &[Taint], capacity: NodeCapacity) -> NodeSchedulingProfile {
         let pairs = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect_vec();
         let access = |(selectors, tolerations): &SelectorsAndTolerations<'_>| NodeEligibility {
             selected: selectors.is_empty() || selectors.iter().any(|selector| selector.fits(&pairs)),
@@ -282,7 +275,7 @@ impl<'k> LayoutCompiler<'k> {
         }
         let tolerates = |key: &str, effect: &str| Taint::new(key, effect).allows_scheduling(&placement.tolerations);
         WorkloadSchedulingProfile {
-            eligibility_class: self.classes.binary_search(&selectors_and_tolerations(placement)).unwrap_or_default(),
+            eligibility_class: self.classes.binary_search(&node_constraints(placement)).unwrap_or_default(),
             tolerates_cordon: tolerates("node.kubernetes.io/unschedulable", "NoSchedule"),
             tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),
             tolerates_unreachable: tolerates("node.kubernetes.io/unreachable", "NoExecute"),
@@ -319,7 +312,7 @@ impl<'k> LayoutCompiler<'k> {
     }
 }
 
-fn selectors_and_tolerations(app: &ParsedPodPlacement) -> SelectorsAndTolerations<'_> {
+fn node_constraints(app: &ParsedPodPlacement) -> SelectorsAndTolerations<'_> {
     (&app.node_selector, &app.tolerations)
 }
 

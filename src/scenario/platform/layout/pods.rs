@@ -164,7 +164,7 @@ impl ParsedPodPlacement {
         }
     }
 
-    pub(super) fn affinity_and_spread_terms(&self) -> impl Iterator<Item = &ParsedTopologyTerm> {
+    pub(super) fn topology_terms(&self) -> impl Iterator<Item = &ParsedTopologyTerm> {
         self.affinity.iter().chain(&self.anti_affinity).chain(self.spreads.iter().map(|spread| &spread.term))
     }
 }

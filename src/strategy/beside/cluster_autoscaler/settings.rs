@@ -4,7 +4,7 @@ use crate::base::{Ratio, Span};
 use crate::config::constructors::setting;
 use crate::config::{CatalogEntry, SettingKind, settings};
 
-pub(super) static CLUSTER_AUTOSCALER_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
+pub(super) static AUTOSCALER_ENTRY: CatalogEntry = CatalogEntry {
     name: "cluster-autoscaler",
     about: "Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.",
     details: "The Cluster Autoscaler manages the node pools that have a `max_size`. On every scan it looks for Pending \

@@ -16,7 +16,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::WatchedState;
 
 impl NodeGroupUpgrade {
-    pub(super) fn startable_node_upgrade_count(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> usize {
+    pub(super) fn startable_count(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> usize {
         let under_way = self.running_node_upgrades.len();
         if pdb_check_schedule(stage).is_some_and(|poll| !poll.ticks_at(turn.now())) {
             return 0;
@@ -56,7 +56,7 @@ impl NodeGroupUpgrade {
     fn unready_node_count(&self, turn: &ActorTurn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
             let upgrades = self.running_node_upgrades.iter();
-            let mut own = upgrades.flat_map(|unit| unit.original_and_replacement_nodes(turn)).collect_vec();
+            let mut own = upgrades.flat_map(|unit| unit.own_nodes(turn)).collect_vec();
             own.sort_unstable();
             own
         });
@@ -74,7 +74,7 @@ impl NodeGroupUpgrade {
                     pdb_checks::first_pdb_blocked_eviction(*node, annotations, turn.seen).is_none()
                 }
             };
-            is_evictable && annotations.annotation_blocking_node_replacement(*node, turn.seen).is_none()
+            is_evictable && annotations.replacement_blocker(*node, turn.seen).is_none()
         };
         match (stage.pace, stage.order) {
             (Concurrency::Lock { .. }, _) => self
@@ -92,7 +92,7 @@ impl NodeGroupUpgrade {
     }
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
-    fn wake_when_node_protection_ends(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
+    fn wake_when_unprotected(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let annotations = self.drain_options.honored_annotations;
         if annotations == DoNotDisruptAnnotationPolicy::Nothing
             || self.pending_nodes.is_empty()
@@ -101,10 +101,10 @@ impl NodeGroupUpgrade {
             return;
         }
         let seen = turn.seen;
-        let protection_of = |node: &NodeId| annotations.annotation_blocking_node_replacement(*node, seen);
+        let protection_of = |node: &NodeId| annotations.replacement_blocker(*node, seen);
         let mut protections = self.pending_nodes.iter().filter_map(protection_of).peekable();
         if protections.peek().is_some() {
-            turn.poll(Poll { phase: turn.now(), period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Anything);
+            turn.poll(Poll { phase: turn.now(), period: BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Anything);
         }
         for protection in protections {
             turn.until(protection.expires_at);
@@ -114,9 +114,9 @@ impl NodeGroupUpgrade {
 
     /// Wakes the upgrade tool when a node that is waiting for its upgrade may be able to start, for example when a lock
     /// expires or a PodDisruptionBudget changes.
-    pub(super) fn register_pending_node_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
+    pub(super) fn register_pending_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
-        self.wake_when_node_protection_ends(stage, turn);
+        self.wake_when_unprotected(stage, turn);
         if let Some(poll) = pdb_check_schedule(stage).filter(|_| !self.pending_nodes.is_empty()) {
             turn.poll(poll, WatchedState::Anything);
             match self.next_pending_node_index(stage, turn) {
@@ -143,13 +143,13 @@ impl NodeGroupUpgrade {
                 }
             }
             Concurrency::Window { brake: true, .. } if !self.pending_nodes.is_empty() => {
-                turn.poll(Poll { phase: now, period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Machines);
+                turn.poll(Poll { phase: now, period: BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Machines);
                 if self.running_node_upgrades.is_empty() {
                     turn.blocked(WaitReason::Gate("some nodes in the node group are not ready".to_owned()));
                 }
             }
             Concurrency::Budget { most, during } if !self.pending_nodes.is_empty() => {
-                turn.poll(Poll { phase: now, period: UPGRADE_BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Machines);
+                turn.poll(Poll { phase: now, period: BLOCKING_NODE_POLL_INTERVAL }, WatchedState::Machines);
                 if let Some(closes) = during.and_then(|(window, _)| window.closing_time_if_open(now)) {
                     turn.until(closes);
                 }
@@ -192,4 +192,4 @@ fn allowed_node_disruptions(
 }
 
 /// How often a controller rechecks a node that is holding up the upgrade. Estimate: real controllers use a watch.
-const UPGRADE_BLOCKING_NODE_POLL_INTERVAL: Span = Span::secs(1);
+const BLOCKING_NODE_POLL_INTERVAL: Span = Span::secs(1);

@@ -5,7 +5,7 @@ use super::{NodeGroupState, NodeGroupUpgrade};
 use crate::base::Collect;
 use crate::strategy::machinery::arrival::InstanceRef;
 use crate::strategy::machinery::command_batch::NodeApiRequestBatch;
-use crate::strategy::machinery::condition::instance_not_launched_reason;
+use crate::strategy::machinery::condition::not_launched_reason;
 use crate::strategy::machinery::health_check::RunningHealthCheck;
 use crate::strategy::machinery::plan::*;
 use crate::strategy::machinery::surge;
@@ -15,25 +15,17 @@ use crate::world::messages::{Command, StepPhase};
 
 impl NodeGroupUpgrade {
     /// Starts preparing the group once its initial health check has passed.
-    pub(super) fn start_surge_or_taint_or_cordon(
-        &mut self,
-        stage: &Stage,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> NodeGroupState {
-        if stage.marks_first { self.taint_or_cordon_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
+    pub(super) fn start_preparing(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
+        if stage.marks_first { self.mark_old_nodes(stage, turn) } else { self.start_surge(stage, turn) }
     }
 
     /// The state that follows tainting or cordoning the old nodes.
-    pub(super) fn next_state_after_tainting_or_cordoning(
-        &mut self,
-        stage: &Stage,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> NodeGroupState {
+    pub(super) fn after_marking(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         if stage.marks_first { self.start_surge(stage, turn) } else { NodeGroupState::Rolling }
     }
 
     fn state_after_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
-        if stage.marks_first { NodeGroupState::Rolling } else { self.taint_or_cordon_old_nodes(stage, turn) }
+        if stage.marks_first { NodeGroupState::Rolling } else { self.mark_old_nodes(stage, turn) }
     }
 
     fn start_surge(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
@@ -75,7 +67,7 @@ impl NodeGroupUpgrade {
         let seen = turn.seen;
         let refused = |machine: &InstanceRef| machine.refused(seen).is_some();
         let decided = |machine: &InstanceRef| refused(machine) || machine.node(seen).is_some();
-        let why = instance_not_launched_reason(self.surge_nodes.iter().copied().find(refused)?, seen)?;
+        let why = not_launched_reason(self.surge_nodes.iter().copied().find(refused)?, seen)?;
         let keeps_one = match stage.scarce {
             OnSurgeShortage::Waits => return None,
             OnSurgeShortage::Fails => false,
@@ -106,10 +98,10 @@ impl NodeGroupUpgrade {
     }
 
     /// Taints or cordons the old nodes, if the stage asks for it.
-    fn taint_or_cordon_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
+    fn mark_old_nodes(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> NodeGroupState {
         let nodes = self.nodes_to_upgrade.as_slice();
         let batch = match stage.premark {
-            Premark::None => return self.next_state_after_tainting_or_cordoning(stage, turn),
+            Premark::None => return self.after_marking(stage, turn),
             Premark::SoftTaint => NodeApiRequestBatch::for_nodes(nodes, Command::TaintForUpdate, turn),
             Premark::Cordon => NodeApiRequestBatch::for_nodes(nodes, Command::Cordon, turn),
             Premark::CordonAndExclude => {

@@ -20,10 +20,7 @@ impl NodeGroupUpgrade {
 
     /// Rolls this node group back after another group in the same upgrade stage has rolled back. Does nothing unless
     /// this group is upgrading, has surge nodes and still has all its old nodes.
-    pub(in crate::strategy::machinery) fn roll_back_after_other_group_rolled_back(
-        &mut self,
-        turn: &mut ActorTurn<'_, '_>,
-    ) {
+    pub(in crate::strategy::machinery) fn join_rollback(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let has_old_nodes =
             !self.old_nodes_deleted && self.nodes_to_upgrade.iter().all(|node| turn.seen.instance(*node).running);
         if self.state.is_upgrading() && has_old_nodes && !self.surge_nodes.is_empty() {
@@ -49,10 +46,10 @@ impl NodeGroupUpgrade {
         }
         turn.begin(self.group.unit(), StepPhase::Rollback);
         let (new, orders) = if self.group == UpgradeGroup::Masters {
-            (rollback_steps::revert_control_plane_template(turn), Vec::new())
+            (rollback_steps::revert_control_plane(turn), Vec::new())
         } else {
             let new = self.surge_nodes.iter().filter_map(|machine| machine.node(turn.seen)).collect_vec();
-            let orders = rollback_steps::commands_to_restore_old_nodes(&self.nodes_to_upgrade, &new, turn);
+            let orders = rollback_steps::restore_commands(&self.nodes_to_upgrade, &new, turn);
             (new, orders)
         };
         self.pending_nodes = new.into_iter().collect();

@@ -19,8 +19,8 @@ use crate::strategy::descriptor::{Descriptor, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::shell::{
-    COMMAND_TIME, DELETE_EMPTYDIR_DATA_SETTING, DRAIN, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING, DRAIN_TIMEOUT,
-    EXTRA_EVICTION_RETRY_DELAY_SETTING, SHELL_COMMAND_STARTUP_TIME_SETTING, manual_drain_settings,
+    COMMAND_TIME, COMMAND_TIME_SETTING, DELETE_EMPTYDIR_DATA_SETTING, DRAIN, DRAIN_FORCE_SETTING, DRAIN_METHOD_SETTING,
+    DRAIN_TIMEOUT, RETRY_TIME_SETTING, manual_drain_settings,
 };
 use crate::strategy::start::{START, START_DELAY, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
@@ -60,7 +60,7 @@ static MANUAL_RESTART_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION: &str =
+const DOWNTIME_CITATION: &str =
     "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
@@ -75,9 +75,9 @@ const fn duration_setting(
 
 settings! { static MANUAL_RESTART_SETTINGS = [
     START,
-    SHELL_COMMAND_STARTUP_TIME_SETTING,
+    COMMAND_TIME_SETTING,
     DRAIN_METHOD_SETTING,
-    EXTRA_EVICTION_RETRY_DELAY_SETTING,
+    RETRY_TIME_SETTING,
     HALF: &str = setting(
         "half",
         SettingKind::Choice(&["both", "masters", "workers"]),
@@ -96,7 +96,7 @@ settings! { static MANUAL_RESTART_SETTINGS = [
         "master_down",
         "\"10s\"",
         "Time from stopping the first process on a control-plane node until its processes are started again.",
-        NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION,
+        DOWNTIME_CITATION,
     ),
     MASTER_EXIT: Span = duration_setting(
         "master_exit",
@@ -138,7 +138,7 @@ settings! { static MANUAL_RESTART_SETTINGS = [
         "worker_down",
         "\"5s\"",
         "Time from stopping a worker's processes until the first one is started again.",
-        NODE_PROCESS_DOWNTIME_ESTIMATE_CITATION,
+        DOWNTIME_CITATION,
     ),
     SERVICE_START: Span = duration_setting(
         "service_start",

@@ -113,7 +113,7 @@ impl WorkerRestart {
                 if then != Finish {
                     self.await_shell_command_delay(settings, turn)?;
                 }
-                self.run_next_node_startup_action(then, settings, turn)
+                self.run_action(then, settings, turn)
             }
             RestartState::AwaitingReady { poll } if poll.ticks_at(now) && ready => match settings.drain {
                 Some(_) => {
@@ -141,7 +141,7 @@ impl WorkerRestart {
         Some(Ok(next))
     }
 
-    fn run_next_node_startup_action(
+    fn run_action(
         &self,
         action: DelayedRestartAction,
         settings: &RestartScriptSettings,

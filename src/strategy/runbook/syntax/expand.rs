@@ -21,7 +21,7 @@ pub(super) const OVERHEAD_BYTES: usize = 64;
 /// The deepest nesting of `ssh` commands, which bounds the recursion when a runbook is expanded.
 const MAX_SSH_DEPTH: usize = 3;
 
-const IGNORED_SSH_FLAGS_WITHOUT_VALUE: [&str; 6] = ["-t", "-tt", "-T", "-n", "-q", "-A"];
+const IGNORED_SSH_SWITCHES: [&str; 6] = ["-t", "-tt", "-T", "-n", "-q", "-A"];
 const IGNORED_SSH_FLAGS_WITH_VALUE: [&str; 5] = ["-i", "-l", "-p", "-o", "-J"];
 /// The arguments of `sudo` that only open a root shell or keep the environment.
 const IGNORED_SUDO_ARGUMENTS: [&str; 6] = ["-i", "-s", "-E", "-n", "su", "-"];
@@ -457,7 +457,7 @@ fn split_ssh_arguments(mut arguments: &[String]) -> Result<(&str, &[String]), Us
     let mut destination = None;
     loop {
         arguments = match arguments {
-            [switch, rest @ ..] if IGNORED_SSH_FLAGS_WITHOUT_VALUE.contains(&switch.as_str()) || switch == "--" => rest,
+            [switch, rest @ ..] if IGNORED_SSH_SWITCHES.contains(&switch.as_str()) || switch == "--" => rest,
             [option, _, rest @ ..] if IGNORED_SSH_FLAGS_WITH_VALUE.contains(&option.as_str()) => rest,
             [option, rest @ ..]
                 if option.len() > 2 && IGNORED_SSH_FLAGS_WITH_VALUE.iter().any(|flag| option.starts_with(flag)) =>

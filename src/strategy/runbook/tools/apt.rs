@@ -4,8 +4,7 @@ use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
-    running_command_as_start_result,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::NodeId;
@@ -202,7 +201,7 @@ impl AptInstallCommand {
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Premarked);
         let unpacked_at = context.turn.now() + context.config.package_install_time;
-        running_command_as_start_result(RunningAptInstall { node, changes, unpacked_at, request_id: None })
+        still_running(RunningAptInstall { node, changes, unpacked_at, request_id: None })
     }
 }
 

@@ -4,7 +4,7 @@ use super::CommandAwaitingApiResponse;
 use super::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, running_command_as_start_result,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, still_running,
 };
 use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::ids::{MasterId, NodeId};
@@ -74,7 +74,7 @@ impl EtcdctlCommand {
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
                 context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
-                return running_command_as_start_result(CommandAwaitingApiResponse {
+                return still_running(CommandAwaitingApiResponse {
                     request_id: context.turn.give(Command::Snapshot),
                     success_output: format!("Snapshot saved at {path}"),
                     map_api_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
@@ -120,7 +120,7 @@ fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext
         return Err(failure.with_suggested_fix("restore the snapshot that was saved last"));
     }
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
-    running_command_as_start_result(CommandAwaitingApiResponse {
+    still_running(CommandAwaitingApiResponse {
         request_id: context.turn.give(Command::Restore),
         success_output: format!(
             "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"

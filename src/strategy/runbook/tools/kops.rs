@@ -15,7 +15,7 @@ use crate::strategy::runbook::cluster::{
 };
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
-    running_command_as_start_result,
+    still_running,
 };
 use crate::strategy::runbook::side_effects::KopsSpecAndTemplateVersions;
 use crate::strategy::self_hosted::kops::{
@@ -47,11 +47,11 @@ pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand
     arguments.take_subcommand(&["cluster"])?;
     let has_yes_flag = !matches!(verb, "edit" | "set" | "validate") && arguments.take_bool_flag(&["--yes", "-y"])?;
     let command = match verb {
-        "edit" => KopsCommand::SetVersion(parse_kops_set_version_flag(&arguments.take_flag_values(&["--set"])?)?),
+        "edit" => KopsCommand::SetVersion(parse_set_version(&arguments.take_flag_values(&["--set"])?)?),
         "set" => {
             let operands = arguments.take_operands(1..=2, "spec.kubernetesVersion=VERSION")?;
             let assignments = operands.into_iter().filter(|word| word.contains('=')).collect_vec();
-            KopsCommand::SetVersion(parse_kops_set_version_flag(&assignments)?)
+            KopsCommand::SetVersion(parse_set_version(&assignments)?)
         }
         "upgrade" => KopsCommand::Upgrade {
             version: arguments.take_flag_value(&["--kubernetes-version"])?.as_deref().map(parse_version).transpose()?,
@@ -74,7 +74,7 @@ pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand
 }
 
 /// Parses the version from kOps `--set` assignments, which must set only `spec.kubernetesVersion`.
-fn parse_kops_set_version_flag(assignments: &[String]) -> Result<Version, UsageError> {
+fn parse_set_version(assignments: &[String]) -> Result<Version, UsageError> {
     let text = match assignments {
         [only] => only.trim_start_matches("cluster.").strip_prefix("spec.kubernetesVersion="),
         _ => None,
@@ -184,7 +184,7 @@ impl KopsCommand {
                 let now = context.turn.now();
                 context.print("Validating cluster");
                 let poll_schedule = PollScheduleWithDeadline::new(now, KOPS_API_WAIT_POLL_INTERVAL, Some(*wait));
-                return running_command_as_start_result(RunningKopsValidation {
+                return still_running(RunningKopsValidation {
                     poll_schedule,
                     required_successes: *count,
                     consecutive_successes: 0,
@@ -348,8 +348,8 @@ fn start_rolling_update(
     };
     let (plane, nodes) = (state.control_plane_template_version, state.worker_template_version);
     let goal = TargetVersions { plane, nodes, ..seen.goal };
-    let update = release.new_rolling_update_with_defaults(options);
-    running_command_as_start_result(RunningRollingUpdate { update, goal })
+    let update = release.rolling_update(options);
+    still_running(RunningRollingUpdate { update, goal })
 }
 
 #[derive(Clone, Debug)]
@@ -404,7 +404,7 @@ impl RunningCommand for RunningKopsValidation {
         let failure = first_validation_failure(seen, ValidatedInstanceGroups::All).map(|failure| failure.message(seen));
         self.consecutive_successes = if failure.is_some() { 0 } else { self.consecutive_successes + 1 };
         let waits = match &failure {
-            Some(why) => context.schedule_recheck_unless_timed_out(self.poll_schedule, WaitReason::Gate(why.clone())),
+            Some(why) => context.keep_waiting(self.poll_schedule, WaitReason::Gate(why.clone())),
             None => {
                 self.next_validation_at = self.poll_schedule.poll.after(seen.now);
                 self.consecutive_successes < self.required_successes && !context.sleep_until(self.next_validation_at)

@@ -11,8 +11,7 @@ use crate::strategy::runbook::cluster::{
     control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
-    running_command_as_start_result,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
@@ -230,7 +229,7 @@ impl KubeadmUpgradeCommand {
         let pull_time = context.config.image_pull_time;
         let steps = control_plane_steps(pull_time, self.upgrades_etcd, None, Some(STATIC_POD_READY_TIMEOUT));
         let run = SingleNodeStepRunner::new(node, steps, context.turn.now());
-        running_command_as_start_result(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
+        still_running(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }
 
     fn check_version_policy(

@@ -17,8 +17,7 @@ pub(super) use arguments::UsageError;
 pub(crate) use kubectl::PodOverrides;
 
 use super::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
-    running_command_as_start_result,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::base::{Span, Time};
 use crate::config::quantity;
@@ -123,9 +122,9 @@ impl RunbookCommandKind {
             }
             Sleep(span) => {
                 context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
-                running_command_as_start_result(SleepUntil(context.turn.now() + *span))
+                still_running(SleepUntil(context.turn.now() + *span))
             }
-            Fault(fault) => running_command_as_start_result(CommandAwaitingApiResponse {
+            Fault(fault) => still_running(CommandAwaitingApiResponse {
                 request_id: context.turn.give(Command::InjectFault(*fault)),
                 success_output: String::new(),
                 map_api_error: CommandError::from_api_error,

@@ -4,7 +4,7 @@ use super::SleepUntil;
 use super::arguments::{CommandArguments, UsageError};
 use crate::base::Span;
 use crate::strategy::machinery::restart_node_processes;
-use crate::strategy::runbook::context::{CommandContext, CommandStartResult, running_command_as_start_result};
+use crate::strategy::runbook::context::{CommandContext, CommandStartResult, still_running};
 use crate::strategy::runbook::side_effects::NodePackages;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Command, NodeProcess, StepPhase, UpgradeUnit};
@@ -53,13 +53,11 @@ impl SystemdCommand {
                 context.print(format!("Connection to {} closed by remote host.", context.node_name(node)));
             }
         }
-        if context.state.kubelets_awaiting_restart.remove(&node).is_some()
-            && is_minor_upgrade_of_undrained_node(node, context)
-        {
+        if context.state.kubelets_awaiting_restart.remove(&node).is_some() && needs_drain(node, context) {
             context.state.undrained_kubelet_upgrade.get_or_insert((context.log_index, node));
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
-        running_command_as_start_result(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
+        still_running(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
     }
 }
 
@@ -67,7 +65,7 @@ impl SystemdCommand {
 ///
 /// Source: Kubernetes documentation, "Version Skew Policy": pods must be drained first, because in-place minor version
 /// kubelet upgrades are not supported.
-fn is_minor_upgrade_of_undrained_node(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> bool {
+fn needs_drain(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> bool {
     let seen = context.turn.seen;
     let stays = |pod: PodId| !seen.is_of_daemon_set(pod) && seen.pod(pod).is_some_and(|pod| pod.deleting.is_none());
     let installed = NodePackages::kubelet_version(node, context);

@@ -147,7 +147,7 @@ impl InstanceGroupUpdate {
             }
             Detach => Some(self.detach_instances_for_surge(turn)),
             DetachInterval { until } => (turn.now() >= *until).then(|| {
-                let validation = ValidationLoop::start(settings, self.key, self.node_or_pool_shown_in_timeline(), turn);
+                let validation = ValidationLoop::start(settings, self.key, self.timeline_unit(), turn);
                 ValidateAfterDetach(validation)
             }),
             ValidateAfterDetach(validation) => {
@@ -160,7 +160,7 @@ impl InstanceGroupUpdate {
                 Some(self.on_instance_finished(finished_index, settings, turn))
             }
             ValidateAfterInstance(validation) => match run_validation(validation, settings, turn)? {
-                Ok(()) => Some(self.remove_finished_instance_updates(StartNextInstance)),
+                Ok(()) => Some(self.remove_finished(StartNextInstance)),
                 Err(error) => Some(Abort(error)),
             },
             WaitForRemaining => self.await_remaining_instances(settings, turn),
@@ -173,7 +173,7 @@ impl InstanceGroupUpdate {
         }
     }
 
-    fn node_or_pool_shown_in_timeline(&self) -> UpgradeUnit {
+    fn timeline_unit(&self) -> UpgradeUnit {
         match self.key {
             InstanceGroupKey::Pool(pool) => UpgradeUnit::Pool(pool),
             InstanceGroupKey::ControlPlane(_) => {
@@ -189,8 +189,7 @@ impl InstanceGroupUpdate {
         if settings.cloudonly {
             return StartNextInstance;
         }
-        let validation =
-            ValidationLoop::start_before_group_update(settings, self.key, self.node_or_pool_shown_in_timeline(), turn);
+        let validation = ValidationLoop::start_before_group_update(settings, self.key, self.timeline_unit(), turn);
         ValidateBefore(validation)
     }
 
@@ -261,7 +260,7 @@ impl InstanceGroupUpdate {
         let update = self.running_updates.remove(running_index);
         match update.result() {
             Some(Err(error)) => Abort(error.clone()),
-            Some(Ok(())) | None if settings.cloudonly => self.remove_finished_instance_updates(StartNextInstance),
+            Some(Ok(())) | None if settings.cloudonly => self.remove_finished(StartNextInstance),
             Some(Ok(())) | None => {
                 let unit = UpgradeUnit::Node(update.node());
                 ValidateAfterInstance(ValidationLoop::start(settings, self.key, unit, turn))
@@ -270,7 +269,7 @@ impl InstanceGroupUpdate {
     }
 
     /// Removes finished instance updates from the running list. Returns `next_state`, or `Abort` if any of them failed.
-    fn remove_finished_instance_updates(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
+    fn remove_finished(&mut self, next_state: GroupUpdateState) -> GroupUpdateState {
         let failed =
             self.running_updates.iter().find_map(|update| update.result().and_then(|result| result.clone().err()));
         self.running_updates.retain(|update| update.result().is_none());
@@ -285,7 +284,7 @@ impl InstanceGroupUpdate {
         let Some(last) = self.running_updates.last().map(InstanceUpdate::node) else {
             return Some(Finished(Ok(())));
         };
-        if let Abort(error) = self.remove_finished_instance_updates(WaitForRemaining) {
+        if let Abort(error) = self.remove_finished(WaitForRemaining) {
             return Some(Abort(error));
         }
         match (self.running_updates.is_empty(), settings.cloudonly) {

@@ -16,7 +16,7 @@ use crate::world::store::ApiError;
 
 /// Polling interval while waiting for a load balancer to deregister an instance. kOps drains the node only once the
 /// target is unused. Source: kops `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`.
-const LB_DEREGISTRATION_POLL_INTERVAL: Span = Span::secs(5);
+const DEREGISTER_POLL_INTERVAL: Span = Span::secs(5);
 
 /// Why an instance group's rolling update failed. The variant determines whether kOps continues with other groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,7 +113,7 @@ impl InstanceUpdate {
     fn next_state(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> Option<InstanceUpdateState> {
         let now = turn.now();
         match &mut self.state {
-            InstanceUpdateState::Begin => Some(self.begin_cordon_or_terminate(settings, turn)),
+            InstanceUpdateState::Begin => Some(self.begin_removal(settings, turn)),
             InstanceUpdateState::Cordon(order) => {
                 turn.answer(*order).map(|result| self.on_cordoned(result, settings, turn))
             }
@@ -121,7 +121,7 @@ impl InstanceUpdate {
                 turn.answer(*order).map(|result| self.on_excluded_from_lb(result, settings, turn))
             }
             InstanceUpdateState::Deregister { control_plane_node: master, since } => {
-                let is_poll_due = Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.ticks_at(now);
+                let is_poll_due = Poll { phase: *since, period: DEREGISTER_POLL_INTERVAL }.ticks_at(now);
                 (is_poll_due && !turn.seen.is_balanced(*master)).then(|| self.start_drain(settings, turn))
             }
             InstanceUpdateState::Drain(drain) => {
@@ -138,11 +138,7 @@ impl InstanceUpdate {
     }
 
     /// Cordons the node, or goes straight to termination with `cloudonly` or without a Node object.
-    fn begin_cordon_or_terminate(
-        &mut self,
-        settings: &KopsSettings,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> InstanceUpdateState {
+    fn begin_removal(&mut self, settings: &KopsSettings, turn: &mut ActorTurn<'_, '_>) -> InstanceUpdateState {
         if settings.cloudonly || !self.instance.has_node_object {
             return InstanceUpdateState::Terminate;
         }
@@ -256,7 +252,7 @@ impl InstanceUpdate {
                 turn.pause_until(*until)
             }
             InstanceUpdateState::Deregister { since, .. } => {
-                turn.pause_until(Poll { phase: *since, period: LB_DEREGISTRATION_POLL_INTERVAL }.after(turn.now()))
+                turn.pause_until(Poll { phase: *since, period: DEREGISTER_POLL_INTERVAL }.after(turn.now()))
             }
             InstanceUpdateState::Begin
             | InstanceUpdateState::Cordon(_)

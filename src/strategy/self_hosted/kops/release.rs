@@ -78,7 +78,7 @@ impl KopsReleaseRange {
 
     /// Creates a rolling update that starts immediately, with this kOps release's defaults for options that are not
     /// set. While it runs, the caller must set the upgrade's target versions to those in the kOps launch templates.
-    pub(in crate::strategy) fn new_rolling_update_with_defaults(self, options: RollingUpdateOptions) -> RollingUpdate {
+    pub(in crate::strategy) fn rolling_update(self, options: RollingUpdateOptions) -> RollingUpdate {
         let defaults = &self.0.defaults;
         RollingUpdate::new(KopsSettings {
             start_delay: Span::ZERO,

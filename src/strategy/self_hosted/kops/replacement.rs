@@ -91,7 +91,7 @@ fn find_replacement_instance(
     let same = |machine: &Instance| {
         machine.running && (machine.pool, machine.master, machine.slot) == (gone.pool, gone.master, gone.slot)
     };
-    let same_slot = cluster_view.instance_index.instances_with_node_group_index(gone.slot);
+    let same_slot = cluster_view.instance_index.at_slot(gone.slot);
     let mut unchecked = same_slot.take_while(|node| node.index() >= min_instance_index);
     unchecked.find(|node| same(cluster_view.instance(*node)))
 }

@@ -131,7 +131,7 @@ impl RollingUpdate {
             return;
         }
         self.stage = RollingUpdateStage::Rolling;
-        update_worker_launch_templates(turn);
+        update_worker_templates(turn);
         if turn.seen.api.is_err() && !self.settings.cloudonly {
             self.finish(Err("kOps stopped because it cannot reach the API server".to_owned()), turn);
             return;
@@ -172,7 +172,7 @@ impl RollingUpdate {
     fn advance_current_group(&mut self, turn: &mut ActorTurn<'_, '_>) -> bool {
         let Some(group) = self.remaining_groups.first_mut() else {
             if std::mem::take(&mut self.workers_still_to_update) {
-                update_worker_launch_templates(turn);
+                update_worker_templates(turn);
                 self.list_groups_to_update(turn);
                 return true;
             }
@@ -231,7 +231,7 @@ impl RollingUpdate {
     }
 }
 
-fn update_worker_launch_templates(turn: &mut ActorTurn<'_, '_>) {
+fn update_worker_templates(turn: &mut ActorTurn<'_, '_>) {
     let version = turn.seen.goal.nodes;
     for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
         turn.give(Command::SetTemplate { pool: Some(pool), version });
@@ -264,8 +264,7 @@ fn groups_to_update(
         is_group_selected(*key, roles, cluster_view) && (requested.is_empty() || requested.contains(name))
     });
     keys.dyn_sort();
-    let update_of =
-        |(_, name, key)| group_update_if_instances_outdated(key, name, update.settings_of(key), cluster_view);
+    let update_of = |(_, name, key)| group_update(key, name, update.settings_of(key), cluster_view);
     Ok(keys.into_iter().filter_map(update_of).collect_vec())
 }
 
@@ -280,7 +279,7 @@ fn is_group_selected(key: InstanceGroupKey, roles: InstanceGroupRoles, cluster_v
 
 /// Returns an instance group's rolling update, or `None` if it has no instance to replace. kOps replaces outdated and
 /// detached instances, and all instances with `force`.
-fn group_update_if_instances_outdated(
+fn group_update(
     key: InstanceGroupKey,
     name: String,
     settings: &KopsSettings,

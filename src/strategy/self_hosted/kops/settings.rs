@@ -9,7 +9,7 @@ use crate::strategy::start::{START, START_DELAY};
 pub(super) const KOPS_VALIDATE_RETRY_DELAY: Span = Span::secs(30);
 /// Delay between consecutive successful kOps cluster validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
 /// ValidateSuccessDuration (kops PR 8088).
-pub(super) const KOPS_VALIDATION_SUCCESS_INTERVAL: Span = Span::secs(10);
+pub(super) const VALIDATE_SUCCESS_INTERVAL: Span = Span::secs(10);
 
 /// Behavior that differs between kOps releases, other than flag defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,7 +165,7 @@ pub(super) struct KopsPresetDefaults {
 }
 
 const KOPS_CLI_FLAGS_CITATION: &str = "kops cmd/kops/rolling-update_cluster.go";
-const KOPS_ROLLING_UPDATE_SPEC_CITATION: &str = "kops pkg/instancegroups/settings.go";
+const SPEC_CITATION: &str = "kops pkg/instancegroups/settings.go";
 
 const DURATION_SETTING_KIND: SettingKind = SettingKind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
 
@@ -173,13 +173,8 @@ const fn cli_flag_setting(key: &'static str, kind: SettingKind, default: &'stati
     Setting { key, about, kind, default, unit: "", source: KOPS_CLI_FLAGS_CITATION }
 }
 
-const fn setting_for_kops_rolling_update_field(
-    key: &'static str,
-    kind: SettingKind,
-    default: &'static str,
-    help_text: &'static str,
-) -> Setting {
-    Setting { key, about: help_text, kind, default, unit: "", source: KOPS_ROLLING_UPDATE_SPEC_CITATION }
+const fn spec_setting(key: &'static str, kind: SettingKind, default: &'static str, help_text: &'static str) -> Setting {
+    Setting { key, about: help_text, kind, default, unit: "", source: SPEC_CITATION }
 }
 
 const CONTROL_PLANE_INTERVAL_HELP: &str =
@@ -266,19 +261,19 @@ settings! { pub(super) const fn kops_settings_for_preset(defaults: &KopsPresetDe
     ),
     CLOUDONLY: bool = cli_flag_setting("cloudonly", SettingKind::Bool, "false", CLOUDONLY_FLAG_HELP),
     FORCE: bool = cli_flag_setting("force", SettingKind::Bool, "false", KOPS_FORCE_FLAG_HELP),
-    MAX_SURGE: IntOrPercent = setting_for_kops_rolling_update_field(
+    MAX_SURGE: IntOrPercent = spec_setting(
         "max_surge",
         SettingKind::IntOrPercent,
         defaults.max_surge,
         MAX_SURGE_SETTING_HELP,
     ),
-    MAX_UNAVAILABLE: IntOrPercent = setting_for_kops_rolling_update_field(
+    MAX_UNAVAILABLE: IntOrPercent = spec_setting(
         "max_unavailable",
         SettingKind::IntOrPercent,
         defaults.max_unavailable,
         MAX_UNAVAILABLE_HELP,
     ),
-    DRAIN_AND_TERMINATE: bool = setting_for_kops_rolling_update_field(
+    DRAIN_AND_TERMINATE: bool = spec_setting(
         "drain_and_terminate",
         SettingKind::Bool,
         "true",

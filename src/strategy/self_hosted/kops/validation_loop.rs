@@ -4,7 +4,7 @@
 //! Source: kops `pkg/instancegroups/instancegroups.go`, `validateClusterWithTimeout`. Its 2018 and 2019 predecessor,
 //! `ValidateClusterWithDuration`, uses a ticker that starts at the first attempt, and gives up exactly at the timeout.
 
-use super::settings::{KOPS_VALIDATE_RETRY_DELAY, KOPS_VALIDATION_SUCCESS_INTERVAL, KopsSettings};
+use super::settings::{KOPS_VALIDATE_RETRY_DELAY, KopsSettings, VALIDATE_SUCCESS_INTERVAL};
 use crate::base::Time;
 use crate::strategy::checks::validation::{
     InstanceGroupKey, KopsValidationCache, KopsValidationFailure, ValidatedInstanceGroups,
@@ -85,9 +85,7 @@ impl ValidationLoop {
         let now = turn.now();
         let due = match self.next_validation {
             NextValidationTime::At(at) => now >= at,
-            NextValidationTime::Retry { since } => {
-                now > since && kops_validate_cluster_retry_schedule(since).ticks_at(now)
-            }
+            NextValidationTime::Retry { since } => now > since && retry_schedule(since).ticks_at(now),
         };
         let result = if self.required_successes == 0 {
             Some(Ok(()))
@@ -113,7 +111,7 @@ impl ValidationLoop {
         }
         let Some(failure) = found else {
             self.consecutive_successes += 1;
-            self.next_validation = NextValidationTime::At(now + KOPS_VALIDATION_SUCCESS_INTERVAL);
+            self.next_validation = NextValidationTime::At(now + VALIDATE_SUCCESS_INTERVAL);
             return (self.consecutive_successes >= self.required_successes).then_some(Ok(()));
         };
         self.consecutive_successes = 0;
@@ -139,14 +137,14 @@ impl ValidationLoop {
         match self.next_validation {
             NextValidationTime::At(at) => turn.pause_until(at),
             NextValidationTime::Retry { since } => {
-                let retries = kops_validate_cluster_retry_schedule(since);
+                let retries = retry_schedule(since);
                 turn.poll(retries, WatchedState::Anything);
                 turn.until(if self.stops_exactly_at_deadline {
                     self.deadline
                 } else {
                     retries.from(self.deadline).max(retries.after(now))
                 });
-                match self.cache.find_failure_checking_last_one_first(turn.seen, self.relevant_groups) {
+                match self.cache.find_failure(turn.seen, self.relevant_groups) {
                     Some(failure) => {
                         self.last_failure.take_if(|(previous, _)| *previous != failure);
                         let (_, message) =
@@ -161,6 +159,6 @@ impl ValidationLoop {
     }
 }
 
-fn kops_validate_cluster_retry_schedule(first_attempt_at: Time) -> Poll {
+fn retry_schedule(first_attempt_at: Time) -> Poll {
     Poll { phase: first_attempt_at, period: KOPS_VALIDATE_RETRY_DELAY }
 }

@@ -88,7 +88,7 @@ pub fn operation_and_resource(change: &Change, ctx: &Ctx<'_>) -> Option<(&'stati
 
 /// Returns the workload that the written object belongs to, for matching a webhook's `namespaceSelector`. `None` if
 /// there is no such workload; the selector never excludes those writes.
-fn workload_owning_written_object(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
+fn owning_workload(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
     match change {
         Change::CreatePod { set } | Change::CreatePodAt { set, .. } | Change::ScaleSet { set, .. } => {
             Some(ctx.store.sets().now(*set).app)
@@ -149,7 +149,7 @@ impl Api {
         let Some(pending) = self.requests.get_mut(id) else { return false };
         let (server, change) = (pending.server, pending.change.clone());
         let Some(write) = operation_and_resource(&change, ctx) else { return false };
-        let workload = workload_owning_written_object(&change, ctx);
+        let workload = owning_workload(&change, ctx);
         let applies = |spec: &WebhookSpec| {
             spec.rules.iter().any(|rule| rule.matches(write.0, write.1))
                 && !workload.is_some_and(|app| spec.exempt.contains(&app))
@@ -180,7 +180,7 @@ impl Api {
         let (mutating, validating): (Vec<WebhookId>, Vec<WebhookId>) =
             webhooks.iter().partition(|webhook| ctx.spec.webhooks[**webhook].mutating);
         for webhook in mutating {
-            let (duration, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
+            let (duration, failure) = self.call_webhook(server, webhook, api_operation, ctx);
             wait += duration;
             failed.extend(failure);
             if failure.is_some_and(|failure| !failure.failure_policy_ignore) {
@@ -189,7 +189,7 @@ impl Api {
         }
         let mut longest = Span::ZERO;
         for webhook in validating {
-            let (duration, failure) = self.call_and_record_webhook(server, webhook, api_operation, ctx);
+            let (duration, failure) = self.call_webhook(server, webhook, api_operation, ctx);
             longest = longest.max(duration);
             failed.extend(failure);
         }
@@ -197,7 +197,7 @@ impl Api {
     }
 
     /// Calls a webhook, and records whether it now blocks writes.
-    fn call_and_record_webhook(
+    fn call_webhook(
         &mut self,
         server: MasterId,
         webhook: WebhookId,
@@ -288,10 +288,7 @@ impl Api {
 
     /// If request `request_id` is an eviction, returns its pod and the webhooks that failed under `failurePolicy:
     /// Ignore`. Returns `None` for any other request, or if a failed webhook call rejects the eviction.
-    pub(crate) fn eviction_pod_and_failed_open_webhooks(
-        &mut self,
-        request_id: RequestId,
-    ) -> Option<(PodId, Vec<WebhookId>)> {
+    pub(crate) fn admitted_eviction(&mut self, request_id: RequestId) -> Option<(PodId, Vec<WebhookId>)> {
         let pending = self.requests.get_mut(request_id)?;
         let Change::Evict { pod, .. } = pending.change else { return None };
         let all_failed_open = pending.failed.iter().all(|call| call.failure_policy_ignore);

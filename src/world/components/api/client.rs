@@ -26,7 +26,7 @@ const WATCH_RECONNECT_BACKOFF_BASE: Span = Span::millis(800);
 /// A reflector's maximum reconnect backoff, before jitter.
 const WATCH_RECONNECT_BACKOFF_MAX: Span = Span::secs(30);
 /// A reflector's fixed reconnect interval before 1.18. Source: client-go `tools/cache/reflector.go`, `period`.
-const PRE_1_18_WATCH_RECONNECT_INTERVAL: Span = Span::secs(1);
+const LEGACY_RECONNECT_INTERVAL: Span = Span::secs(1);
 /// Timeout of one kubelet heartbeat attempt. Source: kubelet `cmd/kubelet/app/server.go` (the heartbeat client's
 /// timeout equals the status update frequency).
 const KUBELET_HEARTBEAT_TIMEOUT: Span = Span::secs(10);
@@ -118,7 +118,7 @@ struct WriteRateLimiter {
 }
 
 /// Id of the token bucket for API writes that have no client-side rate limit, such as Lease renewals.
-const UNTHROTTLED_WRITES_TOKEN_BUCKET_ID: u8 = 8;
+const UNTHROTTLED_BUCKET: u8 = 8;
 
 /// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn dead_connection_timeout_of(version: Version) -> Span {
@@ -149,12 +149,12 @@ impl ApiClient {
             qps_and_burst: (0, 0),
             rate_limit_classes: Vec::new(),
         };
-        client.configure_for_kubernetes_version(version);
+        client.set_version(version);
         client
     }
 
     /// Applies the client behaviour and rate limits of the Kubernetes version that the process starts with.
-    pub(super) fn configure_for_kubernetes_version(&mut self, version: Version) {
+    pub(super) fn set_version(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
         self.status_needs_get = behaviour.status_needs_get;
@@ -179,14 +179,14 @@ impl ApiClient {
         self.qps_and_burst = qps_and_burst;
         let full = TokenBucket::new(qps_and_burst.0, qps_and_burst.1);
         let classes = self.rate_limit_classes.iter_mut();
-        for class in classes.filter(|class| class.class_id != UNTHROTTLED_WRITES_TOKEN_BUCKET_ID) {
+        for class in classes.filter(|class| class.class_id != UNTHROTTLED_BUCKET) {
             class.bucket = full;
         }
     }
 
     fn write_rate_limiter_mut(&mut self, class_id: u8) -> &mut WriteRateLimiter {
         let place = self.rate_limit_classes.iter().position(|class| class.class_id == class_id).unwrap_or_else(|| {
-            let (qps, burst) = if class_id == UNTHROTTLED_WRITES_TOKEN_BUCKET_ID { (0, 0) } else { self.qps_and_burst };
+            let (qps, burst) = if class_id == UNTHROTTLED_BUCKET { (0, 0) } else { self.qps_and_burst };
             let bucket = TokenBucket::new(qps, burst);
             self.rate_limit_classes.reserve_exact(1);
             self.rate_limit_classes.push(WriteRateLimiter { class_id, bucket, last_arrival_at: Time::ZERO });
@@ -197,12 +197,7 @@ impl ApiClient {
 
     /// Takes rate-limit tokens for `change`, and returns when the request leaves the client and when it reaches the API
     /// server.
-    pub(super) fn rate_limited_send_and_arrival_times(
-        &mut self,
-        change: &Change,
-        now: Time,
-        network_delay: Span,
-    ) -> (Time, Time) {
+    pub(super) fn throttle(&mut self, change: &Change, now: Time, network_delay: Span) -> (Time, Time) {
         let (class, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
             Change::PodStatus { .. } | Change::RemovePod { .. } => (0, 1),
@@ -212,7 +207,7 @@ impl ApiClient {
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
             | Change::Renew { .. }
-            | Change::Lease { .. } => (UNTHROTTLED_WRITES_TOKEN_BUCKET_ID, 1),
+            | Change::Lease { .. } => (UNTHROTTLED_BUCKET, 1),
             Change::NodeTaints { .. } | Change::DeleteNode { .. } => (1, 1),
             Change::CreatePod { .. } | Change::CreatePodAt { .. } | Change::DeletePod { .. } => (2, 1),
             Change::Endpoints { .. } => (3, 1),
@@ -263,7 +258,7 @@ impl ApiClient {
     /// Returns when a kubelet whose writes are failing closes its connection: after two failed attempts of its next
     /// heartbeat, or after one more attempt if it already closed the previous connection for this reason. Returns
     /// `None` if the client does not close connections on failed heartbeats.
-    pub(super) fn failed_heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
+    pub(super) fn heartbeat_disconnect_at(&self, ctx: &Ctx<'_>) -> Option<Time> {
         let ClientKind::Kubelet(node) = self.kind else { return None };
         if !Behaviour::of(self.version).heartbeat_closes {
             return None;
@@ -293,7 +288,7 @@ impl ApiClient {
                     .min(WATCH_RECONNECT_BACKOFF_MAX);
                 base + jitter(base)
             }
-            false => PRE_1_18_WATCH_RECONNECT_INTERVAL,
+            false => LEGACY_RECONNECT_INTERVAL,
         };
         match self.kind {
             // A kubelet also reconnects for its next Lease renewal, so it never waits longer than that interval.

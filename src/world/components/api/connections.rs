@@ -15,10 +15,10 @@ use crate::world::tables::ClientKind;
 impl Api {
     /// Starts a client's process at `version` and connects it to an API server.
     pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
-        self.backfill_failed_reconnect_attempts(client, ctx);
+        self.backfill_reconnects(client, ctx);
         self.awaits(client, ctx);
         let api_client = &mut self.clients[client];
-        api_client.configure_for_kubernetes_version(version);
+        api_client.set_version(version);
         api_client.running = true;
         api_client.consecutive_dial_failures = 0;
         api_client.closed_dead_connection = false;
@@ -26,7 +26,7 @@ impl Api {
         api_client.connection = ConnectionState::Disconnected;
         api_client.writes_failing_since = ctx.now;
         self.reconnect(client, ctx);
-        self.trace_client_api_availability_change(client, ctx);
+        self.trace_availability(client, ctx);
     }
 
     /// Sets up a client that is already running and connected at the start of a run.
@@ -36,12 +36,12 @@ impl Api {
             self.clients[client].connection = ConnectionState::Connected(master);
             self.clients[client].can_write = true;
         }
-        self.trace_client_api_availability_change(client, ctx);
+        self.trace_availability(client, ctx);
     }
 
     /// Emits a trace event if the client has become able or unable to write to the API. Upgrade tools are skipped,
     /// because they connect only on demand.
-    fn trace_client_api_availability_change(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    fn trace_availability(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let api_client = &mut self.clients[client];
         let served = api_client.can_write && api_client.is_connected();
         if api_client.last_traced_can_write != served && !matches!(api_client.kind, ClientKind::Operator(_)) {
@@ -52,7 +52,7 @@ impl Api {
 
     /// Stops a client's process and closes its connection.
     pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
-        self.backfill_failed_reconnect_attempts(client, ctx);
+        self.backfill_reconnects(client, ctx);
         self.awaits(client, ctx);
         let api_client = &mut self.clients[client];
         api_client.running = false;
@@ -83,7 +83,7 @@ impl Api {
 
     /// Connects the client to an API server. On failure, returns the error and how long the attempt took.
     pub(super) fn dial(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<MasterId, (ApiError, Span)> {
-        self.backfill_failed_reconnect_attempts(client, ctx);
+        self.backfill_reconnects(client, ctx);
         match self.pick_server(client, ctx) {
             Ok(master) => {
                 self.on_connected(client, master, ctx);
@@ -113,7 +113,7 @@ impl Api {
         {
             ctx.note(Fact::SkewBroken { master: server_id, server, client: client_version });
         }
-        self.update_api_availability_for_client(client, ctx);
+        self.update_availability(client, ctx);
         self.resume_watch(client, ctx);
     }
 
@@ -129,7 +129,7 @@ impl Api {
         api_client.unanswered_dial = (error == ApiError::Timeout).then_some(ctx.now);
         api_client.consecutive_dial_failures += 1;
         if ctx.now.since(api_client.writes_failing_since) >= API_OUTAGE_DETECTION_DELAY {
-            self.set_api_availability_for_client(client, false, ctx);
+            self.set_availability(client, false, ctx);
         }
         let next_attempt_at = ctx.now + self.sample_reconnect_delay(client, dial_time, ctx);
         let api_client = &mut self.clients[client];
@@ -154,12 +154,12 @@ impl Api {
     /// Counts the failed connection attempts so far of a client whose local API server is down. The attempts are
     /// counted afterwards, because they are not scheduled as events (see `DeferredReconnect`).
     #[inline]
-    pub(super) fn backfill_failed_reconnect_attempts(&mut self, client: ClientId, ctx: &Ctx<'_>) {
+    pub(super) fn backfill_reconnects(&mut self, client: ClientId, ctx: &Ctx<'_>) {
         let api_client = &self.clients[client];
         if let Some(deferred) = api_client.deferred_reconnect.filter(|deferred| deferred.next_attempt_at < ctx.now) {
             let is_current = deferred.generation == api_client.generation;
             self.clients[client].deferred_reconnect = is_current.then(|| DeferredReconnect {
-                next_attempt_at: self.backfill_failed_dials_until_now(client, deferred.next_attempt_at, ctx),
+                next_attempt_at: self.backfill_dials(client, deferred.next_attempt_at, ctx),
                 ..deferred
             });
         }
@@ -167,7 +167,7 @@ impl Api {
 
     /// Counts the client's failed connection attempts from `next_dial_at` until now, and returns the time of the
     /// following attempt.
-    fn backfill_failed_dials_until_now(&mut self, client: ClientId, mut next_dial_at: Time, ctx: &Ctx<'_>) -> Time {
+    fn backfill_dials(&mut self, client: ClientId, mut next_dial_at: Time, ctx: &Ctx<'_>) -> Time {
         let dial_time = self.sample_network_delay(client, ctx) * 2;
         while next_dial_at < ctx.now {
             self.clients[client].dial_count += 1;
@@ -183,7 +183,7 @@ impl Api {
             if self.clients[client].route != Route::Local(server_id) {
                 continue;
             }
-            self.backfill_failed_reconnect_attempts(client, ctx);
+            self.backfill_reconnects(client, ctx);
             let api_client = &mut self.clients[client];
             let (deferred, generation) = (api_client.deferred_reconnect.take(), api_client.generation);
             if let Some(deferred) = deferred.filter(|deferred| deferred.generation == generation && api_client.running)
@@ -204,7 +204,7 @@ impl Api {
 
     /// Moves every connected, load-balanced client to one API server. In a real cluster, repeated reconnections can
     /// cause this imbalance.
-    pub(crate) fn move_all_lb_clients_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn move_lb_clients_to(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let is_balanced = self.clients[client].route == Route::Balanced;
             if is_balanced && self.clients[client].is_connected() && self.servers[server_id].accepts_connections() {
@@ -234,14 +234,14 @@ impl Api {
         if !api_client.running {
             return;
         }
-        self.trace_client_api_availability_change(client, ctx);
+        self.trace_availability(client, ctx);
         if fail_in_flight {
             for request in self.requests.ids_matching(|pending| pending.client == client && pending.taken) {
                 self.fail_request(request, ApiError::Reset, ctx);
             }
         }
         if matches!(self.clients[client].kind, ClientKind::Elected(..)) {
-            self.set_api_availability_for_client(client, false, ctx);
+            self.set_availability(client, false, ctx);
         }
         if self.clients[client].keeps_watch_open() {
             let (soon, generation) = (self.sample_network_delay(client, ctx), self.clients[client].generation);
@@ -274,10 +274,10 @@ impl Api {
             api_client.writes_failing_since = ctx.now;
         }
         let (generation, silent) = (api_client.generation, ctx.now + dead_connection_timeout_of(api_client.version));
-        let at = self.clients[client].failed_heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
+        let at = self.clients[client].heartbeat_disconnect_at(ctx).map_or(silent, |at| at.min(silent));
         ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
-        self.set_api_availability_for_client(client, false, ctx);
-        self.trace_client_api_availability_change(client, ctx);
+        self.set_availability(client, false, ctx);
+        self.trace_availability(client, ctx);
     }
 
     /// Handles a restored network path: a connection or connection attempt that the client has not given up succeeds.
@@ -298,7 +298,7 @@ impl Api {
     }
 
     /// Recomputes whether the API client's writes succeed, and notifies the client's component if that changed.
-    pub(super) fn update_api_availability_for_client(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_availability(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let api_client = &self.clients[client];
         let served = match api_client.connection {
             ConnectionState::Connected(master) => {
@@ -312,12 +312,12 @@ impl Api {
             api_client.generation += 1;
             api_client.closed_dead_connection &= !served;
             let generation = api_client.generation;
-            if !served && let Some(at) = api_client.failed_heartbeat_disconnect_at(ctx) {
+            if !served && let Some(at) = api_client.heartbeat_disconnect_at(ctx) {
                 ctx.at(at, Event::Api(ApiEvent::FindsSilence { client, generation }));
             }
         }
-        self.set_api_availability_for_client(client, served, ctx);
-        self.trace_client_api_availability_change(client, ctx);
+        self.set_availability(client, served, ctx);
+        self.trace_availability(client, ctx);
     }
 
     pub(super) fn close_dead_connection(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
@@ -326,21 +326,21 @@ impl Api {
     }
 
     /// Recomputes whether writes succeed for each client that is connected to this API server.
-    pub(super) fn update_api_availability_for_clients_of(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_clients_of(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].connection == ConnectionState::Connected(server_id) {
-                self.update_api_availability_for_client(client, ctx);
+                self.update_availability(client, ctx);
             }
         }
     }
 
     /// Tells the controller managers and schedulers connected to this API server whether their writes succeed. They
     /// notice an outage before other clients do, because they renew their leader election Lease every two seconds.
-    pub(super) fn notify_kcm_and_scheduler_of_api_health(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn update_elected_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let is_elected = matches!(self.clients[client].kind, ClientKind::Elected(..));
             if is_elected && self.clients[client].connection == ConnectionState::Connected(server_id) {
-                self.update_api_availability_for_client(client, ctx);
+                self.update_availability(client, ctx);
             }
         }
     }
@@ -358,7 +358,7 @@ impl Api {
             }
         }
         for master in self.servers.ids() {
-            self.update_lb_health_check_result(master, ctx);
+            self.update_health_check(master, ctx);
         }
     }
 
@@ -382,7 +382,7 @@ impl Api {
         }
         for master in self.servers.ids() {
             if self.servers[master].node == node {
-                self.update_lb_health_check_result(master, ctx);
+                self.update_health_check(master, ctx);
             }
         }
     }

@@ -59,9 +59,9 @@ impl Api {
         self.etcd_full = full;
         for master in self.servers.ids() {
             if full {
-                self.record_client_write_outage_start(master, ctx.now);
+                self.mark_writes_failing(master, ctx.now);
             }
-            self.update_api_availability_for_clients_of(master, ctx);
+            self.update_clients_of(master, ctx);
         }
     }
 
@@ -84,17 +84,17 @@ impl Api {
         // Clear any forced health check failure. A new flapping fault inverts this flag below, so it starts by failing.
         server.forced_unhealthy = false;
         match turns {
-            Some(_) => self.toggle_flapping_health_check(master, self.servers[master].flap_generation, ctx),
-            None => self.update_lb_health_check_result(master, ctx),
+            Some(_) => self.flap_health_check(master, self.servers[master].flap_generation, ctx),
+            None => self.update_health_check(master, ctx),
         }
     }
 
-    pub(super) fn toggle_flapping_health_check(&mut self, server_id: MasterId, generation: u32, ctx: &mut Ctx<'_>) {
+    pub(super) fn flap_health_check(&mut self, server_id: MasterId, generation: u32, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
         let Some((fail, pass)) = server.flap_durations.filter(|_| server.flap_generation == generation) else { return };
         server.forced_unhealthy = !server.forced_unhealthy;
         let duration = if server.forced_unhealthy { fail } else { pass };
         ctx.after(duration, Event::Api(ApiEvent::Flaps { master: server_id, generation }));
-        self.update_lb_health_check_result(server_id, ctx);
+        self.update_health_check(server_id, ctx);
     }
 }

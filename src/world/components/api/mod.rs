@@ -243,7 +243,7 @@ impl Api {
             (backend.in_rotation, backend.passes_health_check) = (true, true);
         }
         self.assign_virtual_ip(ctx);
-        self.trace_available_server_counts(ctx);
+        self.trace_server_counts(ctx);
     }
 
     /// Handles a scheduled API event, ignoring it if it is stale. Watch deliveries (`ApiEvent::Delivers`) are the
@@ -287,12 +287,12 @@ impl Api {
             ApiEvent::EtcdMissed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
                     self.servers[master].etcd_check_failing = true;
-                    self.update_lb_health_check_result(master, ctx);
+                    self.update_health_check(master, ctx);
                 }
             }
             ApiEvent::StallNoticed { master, generation } => {
                 if self.servers[master].liveness_generation == generation {
-                    self.update_api_availability_for_clients_of(master, ctx);
+                    self.update_clients_of(master, ctx);
                 }
             }
             ApiEvent::Deregistered { master, generation } => {
@@ -308,7 +308,7 @@ impl Api {
                     self.set_in_lb_rotation(master, used, ctx);
                 }
             }
-            ApiEvent::Flaps { master, generation } => self.toggle_flapping_health_check(master, generation, ctx),
+            ApiEvent::Flaps { master, generation } => self.flap_health_check(master, generation, ctx),
             ApiEvent::Listens { .. }
             | ApiEvent::Readies { .. }
             | ApiEvent::StopsListening { .. }
@@ -329,9 +329,9 @@ impl Api {
     }
 
     /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
-    fn trace_available_server_counts(&mut self, ctx: &mut Ctx<'_>) {
+    fn trace_server_counts(&mut self, ctx: &mut Ctx<'_>) {
         let (mut answering, mut in_rotation) = (0, 0);
-        for master in self.possible_connection_targets(ctx).filter(|_| !ctx.net.api_cut) {
+        for master in self.connection_targets(ctx).filter(|_| !ctx.net.api_cut) {
             answering += u32::from(self.is_responsive(master, ctx));
             in_rotation += 1;
         }
@@ -411,7 +411,7 @@ impl Api {
 
     /// Re-evaluates the load balancer's health check of an API server. If the result changed, schedules the time at
     /// which the target is marked healthy or unhealthy.
-    fn update_lb_health_check_result(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn update_health_check(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let server = &self.servers[server_id];
         let reachable = ctx.net.reaches(server.node) && !ctx.net.api_cut;
@@ -429,11 +429,11 @@ impl Api {
             backend.health_generation += 1;
             let generation = backend.health_generation;
             if backend.in_rotation != passes {
-                let at = self.lb_health_change_effective_at(server_id, reachable, ctx);
+                let at = self.rotation_changes_at(server_id, reachable, ctx);
                 ctx.at(at, Event::Api(ApiEvent::Marked { master: server_id, generation, used: passes }));
             }
         }
-        self.trace_available_server_counts(ctx);
+        self.trace_server_counts(ctx);
     }
 
     fn set_in_lb_rotation(&mut self, server_id: MasterId, in_rotation: bool, ctx: &mut Ctx<'_>) {
@@ -442,11 +442,11 @@ impl Api {
         match ctx.spec.control_plane.load_balancer.balance {
             BalancingPolicy::Held { preferred } => self.fail_over_virtual_ip(preferred, ctx),
             BalancingPolicy::Random | BalancingPolicy::RoundRobin if !in_rotation => {
-                self.maybe_close_lb_connections_to_server(server_id, ctx)
+                self.maybe_cut_lb_connections(server_id, ctx)
             }
             BalancingPolicy::Random | BalancingPolicy::RoundRobin => {}
         }
-        self.trace_available_server_counts(ctx);
+        self.trace_server_counts(ctx);
     }
 
     /// Deregisters a control-plane node from the load balancer. New connections avoid it after the deregistration
@@ -463,7 +463,7 @@ impl Api {
         ctx.after(lag, Event::Api(ApiEvent::Deregistered { master, generation }));
     }
 
-    fn set_api_availability_for_client(&mut self, client: ClientId, is_available: bool, ctx: &mut Ctx<'_>) {
+    fn set_availability(&mut self, client: ClientId, is_available: bool, ctx: &mut Ctx<'_>) {
         if self.clients[client].can_write != is_available {
             self.clients[client].can_write = is_available;
             ctx.notify(Notice::Api(ApiNotice::ClientServed(client, is_available)));

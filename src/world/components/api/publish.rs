@@ -86,7 +86,7 @@ impl Api {
                 ModifiedObject::Pod(pod) => {
                     controllers = true;
                     let (old, current) = (ctx.store.pods().at(pod, before), ctx.store.pods().now(pod));
-                    let status_only = old.is_some_and(|old| same_node_and_deletion_state(&old, &current));
+                    let status_only = old.is_some_and(|old| is_status_only_update(&old, &current));
                     scheduler |= !status_only;
                     // Skip the kubelet's watch event for a status-only pod change, because it normally wrote that
                     // status itself. Send the event if a webhook can reject Lease renewals: the node lifecycle
@@ -192,6 +192,6 @@ impl Api {
 
 /// Whether an update left the pod's node, deletion state and grace period unchanged. Neither its kubelet nor the
 /// scheduler acts on such an update.
-fn same_node_and_deletion_state(old: &PodObject, new: &PodObject) -> bool {
+fn is_status_only_update(old: &PodObject, new: &PodObject) -> bool {
     old.node == new.node && old.deleting == new.deleting && old.grace == new.grace && old.gone == new.gone
 }

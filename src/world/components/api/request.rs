@@ -68,7 +68,7 @@ pub struct Requests {
 
 /// `Requests::recent_indexes` may hold this many entries for each API request in flight. Beyond that, its oldest
 /// entries move to `Requests::older_indexes`, so that one slow request cannot make it grow without limit.
-const MAX_LOOKUP_SLOTS_PER_IN_FLIGHT_REQUEST: usize = 32;
+const MAX_SLOTS_PER_REQUEST: usize = 32;
 
 impl Requests {
     #[inline]
@@ -96,7 +96,7 @@ impl Requests {
         };
         self.in_flight_count -= 1;
         while self.recent_indexes.back() == Some(&None)
-            || self.recent_indexes.len() > self.in_flight_count * MAX_LOOKUP_SLOTS_PER_IN_FLIGHT_REQUEST
+            || self.recent_indexes.len() > self.in_flight_count * MAX_SLOTS_PER_REQUEST
         {
             if let Some(Some(long_lived)) = self.recent_indexes.pop_back() {
                 self.older_indexes.insert(self.next_id - 1 - self.recent_indexes.len() as u32, long_lived);
@@ -133,7 +133,7 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        for _ in 0..2 * MAX_LOOKUP_SLOTS_PER_IN_FLIGHT_REQUEST {
+        for _ in 0..2 * MAX_SLOTS_PER_REQUEST {
             let brief = requests.add(pending.clone());
             requests.remove(brief);
         }

@@ -92,7 +92,7 @@ impl ApiLoadBalancer {
 
     /// Returns when the target reaches the healthy or unhealthy threshold, given that its health check result changed
     /// at `now`. `checks_time_out` means that failing checks time out rather than being refused.
-    pub(super) fn health_threshold_reached_at(
+    pub(super) fn threshold_reached_at(
         &self,
         target: MasterId,
         spec: &ApiBalancerSpec,

@@ -49,7 +49,7 @@ impl Api {
 
     /// Returns the API servers that a new connection through the load balancer can reach. Servers that do not accept
     /// connections are left out if the load balancer retries often enough to skip all of them.
-    pub(super) fn possible_connection_targets(&self, ctx: &Ctx<'_>) -> impl Iterator<Item = MasterId> {
+    pub(super) fn connection_targets(&self, ctx: &Ctx<'_>) -> impl Iterator<Item = MasterId> {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let candidates = || self.load_balancer.candidate_servers(balancer);
         let closed = candidates().filter(|master| !self.accepts_connections(*master, ctx)).count();

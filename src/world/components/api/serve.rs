@@ -4,8 +4,7 @@ use super::client::{API_OUTAGE_DETECTION_DELAY, API_OVERLOAD_RETRY_AFTER, API_RE
 use super::faults::is_allowed_when_etcd_full;
 use super::request::PendingRequest;
 use super::server::{
-    API_SERVER_ETCD_HEALTH_CHECK_TIMEOUT, API_STARTUP_ETCD_DIAL_TIMEOUT, ApiConcurrencyDecision, ApiServerStage,
-    ApiServerState,
+    API_STARTUP_ETCD_DIAL_TIMEOUT, ApiConcurrencyDecision, ApiServerStage, ApiServerState, ETCD_CHECK_TIMEOUT,
 };
 use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
@@ -21,10 +20,10 @@ impl Api {
         if !self.clients[client].running {
             return;
         }
-        self.backfill_failed_reconnect_attempts(client, ctx);
+        self.backfill_reconnects(client, ctx);
         self.clients[client].requests_sent += 1;
         let one_way = self.sample_network_delay(client, ctx);
-        let (departs, arrives) = self.clients[client].rate_limited_send_and_arrival_times(&change, ctx.now, one_way);
+        let (departs, arrives) = self.clients[client].throttle(&change, ctx.now, one_way);
         let (server, hung) = match self.clients[client].connection {
             ConnectionState::Connected(master) => (master, false),
             ConnectionState::Hung(master) => (master, true),
@@ -58,7 +57,7 @@ impl Api {
             return self.fail_request(id, ApiError::Reset, ctx);
         }
         let is_lease_renewal = matches!(pending.change, Change::Lease { .. } | Change::Renew { .. });
-        match server.admit_queue_or_reject_request(is_lease_renewal) {
+        match server.concurrency_decision(is_lease_renewal) {
             ApiConcurrencyDecision::Admit => {}
             ApiConcurrencyDecision::Queue => return server.queued_requests.push_back(id),
             ApiConcurrencyDecision::Reject => {
@@ -221,15 +220,15 @@ impl Api {
             ctx.note(Fact::SkewBroken { master: server_id, server, client });
         }
         match self.servers[server_id].etcd_available {
-            true => self.schedule_api_server_ready_event(server_id, ctx),
+            true => self.schedule_ready(server_id, ctx),
             false => self.schedule_liveness_restart(server_id, ctx),
         }
-        self.update_lb_health_check_result(server_id, ctx);
+        self.update_health_check(server_id, ctx);
         self.resume_deferred_reconnects(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
-    fn schedule_api_server_ready_event(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    fn schedule_ready(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let wait = ctx.spec.control_plane.api_server.ready.sample(&mut self.server_startup_rng(server_id, 1, ctx));
         let generation = self.servers[server_id].generation;
         ctx.after(wait, Event::Api(ApiEvent::Readies { master: server_id, generation }));
@@ -240,7 +239,7 @@ impl Api {
             self.servers[server_id].stage = ApiServerStage::Ready;
             ctx.note(Fact::ServerReady { master: server_id });
             ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
-            self.update_lb_health_check_result(server_id, ctx);
+            self.update_health_check(server_id, ctx);
         }
     }
 
@@ -258,7 +257,7 @@ impl Api {
                 ctx.note(Fact::ServerStopping { master });
                 ctx.after(ctx.spec.control_plane.api_server.grace, Event::Api(ApiEvent::Killed { master, generation }));
                 self.schedule_listener_close(master, ctx);
-                self.update_lb_health_check_result(master, ctx);
+                self.update_health_check(master, ctx);
                 ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
             }
         }
@@ -297,7 +296,7 @@ impl Api {
         for request in self.requests.ids_matching(is_reset) {
             self.fail_request(request, ApiError::Reset, ctx);
         }
-        self.update_lb_health_check_result(server_id, ctx);
+        self.update_health_check(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
     }
 
@@ -315,18 +314,18 @@ impl Api {
             server.etcd_check_failing = false;
             self.refill_watch_caches(master, ctx);
             if self.servers[master].stage == ApiServerStage::Listening {
-                self.schedule_api_server_ready_event(master, ctx);
+                self.schedule_ready(master, ctx);
             }
-            self.update_api_availability_for_clients_of(master, ctx);
+            self.update_clients_of(master, ctx);
         } else {
-            ctx.after(API_SERVER_ETCD_HEALTH_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
+            ctx.after(ETCD_CHECK_TIMEOUT, Event::Api(ApiEvent::EtcdMissed { master, generation }));
             ctx.after(API_OUTAGE_DETECTION_DELAY, Event::Api(ApiEvent::StallNoticed { master, generation }));
             self.schedule_liveness_restart(master, ctx);
-            self.record_client_write_outage_start(master, ctx.now);
-            self.notify_kcm_and_scheduler_of_api_health(master, ctx);
+            self.mark_writes_failing(master, ctx.now);
+            self.update_elected_clients(master, ctx);
         }
-        self.reschedule_api_server_endpoint_removal(master, ctx);
-        self.update_lb_health_check_result(master, ctx);
+        self.reschedule_endpoint_removal(master, ctx);
+        self.update_health_check(master, ctx);
     }
 
     /// Schedules the restart of an API server that has no etcd, unless its liveness probe is disabled. A ready server
@@ -348,7 +347,7 @@ impl Api {
 
     /// Records `now` as the time at which writes began to fail for this API server's clients. Does not notify the
     /// clients, because most of them never notice a short outage.
-    pub(super) fn record_client_write_outage_start(&mut self, server_id: MasterId, now: Time) {
+    pub(super) fn mark_writes_failing(&mut self, server_id: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
             if client.connection == ConnectionState::Connected(server_id) && client.can_write {
                 client.writes_failing_since = now;

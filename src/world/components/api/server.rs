@@ -13,7 +13,7 @@ pub(super) const API_LIVENESS_PROBE_PERIOD: Span = Span::secs(10);
 pub(super) const API_STARTUP_ETCD_DIAL_TIMEOUT: Span = Span::secs(20);
 /// Timeout of the API server's etcd health and readiness checks. Source: apiserver
 /// `pkg/storage/storagebackend/config.go` DefaultHealthcheckTimeout, DefaultReadinessTimeout.
-pub(super) const API_SERVER_ETCD_HEALTH_CHECK_TIMEOUT: Span = Span::secs(2);
+pub(super) const ETCD_CHECK_TIMEOUT: Span = Span::secs(2);
 /// Initial restart backoff: from the second restart on, the kubelet waits 10 s, 20 s, and so on up to 300 s.
 /// Source: kubelet `MaxContainerBackOff`.
 const CONTAINER_RESTART_BACKOFF_BASE: Span = Span::secs(10);
@@ -135,7 +135,7 @@ impl ApiServerState {
 
     /// Decides whether a new request is processed, queued or rejected. Under API Priority and Fairness, Lease renewals
     /// (`is_lease_renewal`) have their own seats. Source: KEP-1040, priority levels leader-election and node-high.
-    pub(super) fn admit_queue_or_reject_request(&self, is_lease_renewal: bool) -> ApiConcurrencyDecision {
+    pub(super) fn concurrency_decision(&self, is_lease_renewal: bool) -> ApiConcurrencyDecision {
         if self.in_flight < MAX_INFLIGHT_WRITES {
             return ApiConcurrencyDecision::Admit;
         }

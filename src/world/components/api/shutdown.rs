@@ -28,13 +28,13 @@ use crate::world::tables::ClientKind;
 const MIN_API_SERVER_EXIT_TIME: Span = Span::millis(1300);
 /// Interval at which a terminating API server checks whether its last connection has closed.
 /// Source: Go `net/http/server.go`, shutdownPollIntervalMax.
-const SHUTDOWN_CONNECTION_POLL_INTERVAL: Span = Span::millis(500);
+const SHUTDOWN_POLL_INTERVAL: Span = Span::millis(500);
 /// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
 /// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
-const MAX_API_SERVER_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
+const MAX_ENDPOINT_REMOVAL_TIME: Span = Span::millis(100);
 /// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
 /// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
-const API_SERVER_ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
+const ENDPOINT_REMOVAL_TIMEOUT: Span = Span::secs(20);
 /// Maximum time that a terminating API server waits for open watches.
 /// Source: `secure_serving.go` RunServer, the shutdown timeout.
 const WATCH_SHUTDOWN_TIMEOUT: Span = Span::secs(60);
@@ -49,8 +49,8 @@ impl Api {
         server.shutdown_deadlines.endpoint_removed_at =
             match (Behaviour::of(server.version).deregisters_first, server.etcd_available) {
                 (false, _) => ctx.now,
-                (true, true) => ctx.now + server.sample_kubernetes_service_removal_time(ctx),
-                (true, false) => ctx.now + API_SERVER_ENDPOINT_REMOVAL_TIMEOUT,
+                (true, true) => ctx.now + server.endpoint_removal_time(ctx),
+                (true, false) => ctx.now + ENDPOINT_REMOVAL_TIMEOUT,
             };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -58,15 +58,15 @@ impl Api {
 
     /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
     /// unavailable.
-    pub(super) fn reschedule_api_server_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn reschedule_endpoint_removal(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
         let removed_at = server.shutdown_deadlines.endpoint_removed_at;
         if server.stage != ApiServerStage::ShutdownDelay || removed_at <= ctx.now {
             return;
         }
         server.shutdown_deadlines.endpoint_removed_at = match server.etcd_available {
-            true => removed_at.min(ctx.now + server.sample_kubernetes_service_removal_time(ctx)),
-            false => ctx.now + API_SERVER_ENDPOINT_REMOVAL_TIMEOUT,
+            true => removed_at.min(ctx.now + server.endpoint_removal_time(ctx)),
+            false => ctx.now + ENDPOINT_REMOVAL_TIMEOUT,
         };
         let (closes_at, generation) = (server.shutdown_deadlines.listener_closes_at(), server.generation);
         ctx.at(closes_at, Event::Api(ApiEvent::StopsListening { master: server_id, generation }));
@@ -80,7 +80,7 @@ impl Api {
             return;
         }
         server.stage = ApiServerStage::Draining;
-        self.update_lb_health_check_result(server_id, ctx);
+        self.update_health_check(server_id, ctx);
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(server_id)));
         self.disconnect_clients(server_id, ctx);
         self.exit_if_drained(server_id, ctx);
@@ -106,7 +106,7 @@ impl Api {
                     if self.clients[client].can_write {
                         self.clients[client].writes_failing_since = ctx.now;
                     }
-                    self.update_api_availability_for_client(client, ctx);
+                    self.update_availability(client, ctx);
                 }
             }
         }
@@ -117,7 +117,7 @@ impl Api {
     /// Moves load-balanced clients off a deregistered API server of a managed control plane, before its etcd member is
     /// removed. The simulation runs both on one machine, but a cloud provider retires an API server without first
     /// cutting it off from etcd. This is an estimate: providers do not document the procedure.
-    pub(crate) fn move_clients_off_retired_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn hand_off_clients(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if !ctx.spec.control_plane.managed || self.load_balancer.backends[server_id].registered {
             return;
         }
@@ -156,7 +156,7 @@ impl Api {
 
     /// Closes the existing connections to an API server that was taken out of rotation, if the load balancer is
     /// configured to do so (`OnDown::Cut`).
-    pub(super) fn maybe_close_lb_connections_to_server(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
+    pub(super) fn maybe_cut_lb_connections(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         if ctx.spec.control_plane.load_balancer.on_down == OnDown::Cut {
             self.servers[server_id].has_lingering_watches = false;
             self.exit_if_drained(server_id, ctx);
@@ -179,8 +179,7 @@ impl Api {
             |client: ClientId| self.clients[client].is_local_client_of(server_id) && self.has_open_watches(client);
         if !server.has_lingering_watches && !self.clients.ids().any(delays_exit) {
             let (generation, closed) = (server.generation, server.shutdown_deadlines.listener_closes_at());
-            let at =
-                ctx.now.next_tick(closed, SHUTDOWN_CONNECTION_POLL_INTERVAL).max(closed + MIN_API_SERVER_EXIT_TIME);
+            let at = ctx.now.next_tick(closed, SHUTDOWN_POLL_INTERVAL).max(closed + MIN_API_SERVER_EXIT_TIME);
             ctx.at(at, Event::Api(ApiEvent::Killed { master: server_id, generation }));
         }
     }
@@ -198,9 +197,8 @@ impl Api {
 }
 
 impl ApiServerState {
-    fn sample_kubernetes_service_removal_time(&self, ctx: &Ctx<'_>) -> Span {
-        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts))
-            .span_below(MAX_API_SERVER_ENDPOINT_REMOVAL_TIME)
+    fn endpoint_removal_time(&self, ctx: &Ctx<'_>) -> Span {
+        ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(MAX_ENDPOINT_REMOVAL_TIME)
     }
 }
 

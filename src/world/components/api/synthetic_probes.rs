@@ -47,7 +47,7 @@ impl Api {
         if !server.is_running() {
             return Err(ApiError::Reset);
         }
-        if server.admit_queue_or_reject_request(false) == ApiConcurrencyDecision::Reject {
+        if server.concurrency_decision(false) == ApiConcurrencyDecision::Reject {
             return Err(ApiError::TooManyRequests);
         }
         if self.etcd_full {

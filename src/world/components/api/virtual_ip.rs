@@ -24,13 +24,13 @@ impl Api {
     pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if let BalancingPolicy::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             self.load_balancer.backends[master].released_virtual_ip = true;
-            self.update_lb_health_check_result(master, ctx);
+            self.update_health_check(master, ctx);
         }
     }
 
     /// Returns when the load balancer starts or stops sending new connections to an API server whose health check
     /// result has just changed.
-    pub(super) fn lb_health_change_effective_at(&self, server_id: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
+    pub(super) fn rotation_changes_at(&self, server_id: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
         let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.load_balancer.backends[server_id]);
         let name = Name::new("api-balancer").part(server_id.index() as u64);
         let mut draw = ctx.draw(Purpose::Balancer, name, u64::from(backend.health_generation));
@@ -40,7 +40,7 @@ impl Api {
             }
             BalancingPolicy::Held { .. } if !reachable => ctx.now + balancer.lease.sample(&mut draw),
             BalancingPolicy::Held { .. } | BalancingPolicy::Random | BalancingPolicy::RoundRobin => {
-                self.load_balancer.health_threshold_reached_at(server_id, balancer, ctx.now, !reachable)
+                self.load_balancer.threshold_reached_at(server_id, balancer, ctx.now, !reachable)
                     + balancer.propagation.sample(&mut draw)
             }
         };
@@ -53,7 +53,7 @@ impl Api {
         let (before, now) = (self.load_balancer.last_picked_server, self.load_balancer.virtual_ip_holder(prefer_first));
         self.load_balancer.last_picked_server = now;
         if let Some(last) = before.filter(|_| before != now) {
-            self.maybe_close_lb_connections_to_server(last, ctx);
+            self.maybe_cut_lb_connections(last, ctx);
         }
     }
 }
@@ -95,6 +95,6 @@ mod tests {
         let now = world.now();
         let mut api = world.api.clone();
         api.load_balancer.backends[MasterId(0)].passes_health_check = false;
-        assert_eq!(api.lb_health_change_effective_at(MasterId(0), false, &world.ctx()), now + Span::secs(50));
+        assert_eq!(api.rotation_changes_at(MasterId(0), false, &world.ctx()), now + Span::secs(50));
     }
 }

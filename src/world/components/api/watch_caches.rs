@@ -15,7 +15,7 @@ use crate::world::purpose::Purpose;
 
 /// Number of election timeouts without a leader after which etcd cancels watches.
 /// Source: `interceptor.go` maxNoLeaderCnt.
-const LEADERLESS_TIMEOUTS_BEFORE_WATCH_CANCEL: u64 = 3;
+const MAX_LEADERLESS_TIMEOUTS: u64 = 3;
 /// Interval between a watch cache's attempts to relist from etcd. Source: `cacher.go` NewCacherFromConfig.
 const WATCH_CACHE_RELIST_PERIOD: Span = Span::secs(1);
 /// `Retry-After` value with which an API server rejects watches while its cache is initializing. Source: KEP-4568.
@@ -32,7 +32,7 @@ impl Api {
     pub(super) fn refill_watch_caches(&mut self, server_id: MasterId, ctx: &Ctx<'_>) {
         let server = &mut self.servers[server_id];
         let Some(since) = server.etcd_leaderless_since.take() else { return };
-        if ctx.now.since(since) >= ctx.spec.control_plane.etcd.election * LEADERLESS_TIMEOUTS_BEFORE_WATCH_CANCEL {
+        if ctx.now.since(since) >= ctx.spec.control_plane.etcd.election * MAX_LEADERLESS_TIMEOUTS {
             let mut draw = ctx.draw(Purpose::CacheSync, server.name, u64::from(server.liveness_generation));
             server.watch_caches_ready_at = ctx.now + draw.span_below(WATCH_CACHE_RELIST_PERIOD);
         }

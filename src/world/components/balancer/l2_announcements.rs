@@ -90,7 +90,7 @@ impl L2AnnouncementState {
     /// Elects the node that announces each layer 2 Service address when the simulation starts. With
     /// `externalTrafficPolicy: Local`, prefers nodes that have an endpoint, so that the Service works before the
     /// upgrade.
-    pub(super) fn elect_initial_announcing_nodes(&mut self, ctx: &Ctx<'_>) {
+    pub(super) fn elect_initial_nodes(&mut self, ctx: &Ctx<'_>) {
         self.nodes.iter_mut().for_each(|node| node.pod_network_ready_at = Time::ZERO);
         for (app, address) in self.addresses.clone() {
             let works = |node: NodeId| !has_local_traffic_policy(app, ctx) || has_endpoint_on(node, app, ctx);
@@ -115,7 +115,7 @@ impl L2AnnouncementState {
             self.nodes[node].pod_network_ready_at = Time::NEVER;
         }
         for app in self.addresses.keys().copied().collect::<Vec<_>>() {
-            self.schedule_election_if_needed(app, Some(node), ctx);
+            self.maybe_schedule_election(app, Some(node), ctx);
         }
     }
 
@@ -140,15 +140,15 @@ impl L2AnnouncementState {
     /// Rechecks which node announces the Service's layer 2 address after the workload's EndpointSlices change.
     pub(super) fn on_endpoints_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let Some(address) = self.addresses.get(&app) else { return };
-        if only_nodes_with_local_pod_may_announce(app, &address.spec, ctx) {
-            self.schedule_election_if_needed(app, None, ctx);
+        if needs_local_pod(app, &address.spec, ctx) {
+            self.maybe_schedule_election(app, None, ctx);
         }
     }
 
     /// Schedules an election if the Service's layer 2 address should move to another node. `changed_node` is the only
     /// node whose eligibility may have changed, or `None` if any node's may have.
-    pub(super) fn schedule_election_if_needed(&mut self, app: AppId, changed_node: Option<NodeId>, ctx: &mut Ctx<'_>) {
-        self.update_node_receiving_service_traffic(app, ctx);
+    pub(super) fn maybe_schedule_election(&mut self, app: AppId, changed_node: Option<NodeId>, ctx: &mut Ctx<'_>) {
+        self.update_traffic_target(app, ctx);
         let Some(address) = self.addresses.get(&app).filter(|address| !address.is_election_scheduled) else { return };
         let has_candidate = |is_wanted: &dyn Fn(NodeId) -> bool| match changed_node {
             Some(node) => is_wanted(node) && self.can_announce(node, app, ctx),
@@ -199,13 +199,13 @@ impl L2AnnouncementState {
         let elected =
             L2ServiceAddress { announcing_node, has_no_eligible_node, is_election_scheduled: false, ..address };
         self.addresses.insert(app, elected);
-        self.update_node_receiving_service_traffic(app, ctx);
+        self.update_traffic_target(app, ctx);
         if let Some(previous) = address.announcing_node.filter(|previous| announcing_node != Some(*previous)) {
             ctx.notify(Notice::Severed(app, LbTarget::Node(previous)));
         }
     }
 
-    fn update_node_receiving_service_traffic(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+    fn update_traffic_target(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let holder = self.addresses.get(&app).and_then(|address| address.announcing_node);
         let target = holder.filter(|node| !ctx.net.reaches(*node) || self.has_pod_network(*node, ctx));
         if let Some(address) = self.addresses.get_mut(&app).filter(|address| address.traffic_target != target) {
@@ -223,7 +223,7 @@ impl L2AnnouncementState {
     fn elect_announcing_node(&self, app: AppId, is_wanted: impl Fn(NodeId) -> bool, ctx: &Ctx<'_>) -> Option<NodeId> {
         let is_candidate = |node: &NodeId| is_wanted(*node) && self.can_announce(*node, app, ctx);
         let rank = |node: &NodeId| self.election_rank(*node, app, ctx);
-        if only_nodes_with_local_pod_may_announce(app, &self.addresses.get(&app)?.spec, ctx) {
+        if needs_local_pod(app, &self.addresses.get(&app)?.spec, ctx) {
             let nodes = ctx.store.pods_of(app).iter().filter_map(|pod| ctx.store.pods().now(*pod).node);
             return nodes.filter(is_candidate).min_by_key(rank);
         }
@@ -254,7 +254,7 @@ impl L2AnnouncementState {
             && !(spec.honors_exclude_label && object.excluded_from_balancers)
             && (!spec.waits_for_network || has_rules && self.has_pod_network(node, ctx))
             && spec.speaker.map_or(has_rules, runs)
-            && (!only_nodes_with_local_pod_may_announce(app, spec, ctx) || has_endpoint_on(node, app, ctx))
+            && (!needs_local_pod(app, spec, ctx) || has_endpoint_on(node, app, ctx))
     }
 }
 
@@ -263,7 +263,7 @@ fn has_local_traffic_policy(app: AppId, ctx: &Ctx<'_>) -> bool {
 }
 
 /// Whether only nodes with a pod of the workload may announce its Service's layer 2 address.
-fn only_nodes_with_local_pod_may_announce(app: AppId, spec: &L2Announcement, ctx: &Ctx<'_>) -> bool {
+fn needs_local_pod(app: AppId, spec: &L2Announcement, ctx: &Ctx<'_>) -> bool {
     spec.requires_local_endpoint && has_local_traffic_policy(app, ctx)
 }
 

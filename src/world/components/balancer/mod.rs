@@ -150,7 +150,7 @@ impl Balancers {
         let behaviour = Behaviour::of(version);
         self.service_controller = Some((behaviour, client));
         if let Some(announced) = self.l2_announcements_mut() {
-            announced.elect_initial_announcing_nodes(ctx);
+            announced.elect_initial_nodes(ctx);
         }
         let nodes = self.nodes.recompute_lb_target_nodes(&behaviour, ctx);
         for &app in self.apps_with_balancer.iter() {
@@ -226,7 +226,7 @@ impl Balancers {
                 self.announced_addresses.elect_address_holder(app, ctx)
             }
             BalancerEvent::AsksHealth { app, target } if self.announced_addresses.has_address_for(app) => {
-                self.announced_addresses.schedule_election_if_needed(app, Some(NodeId(target)), ctx)
+                self.announced_addresses.maybe_schedule_election(app, Some(NodeId(target)), ctx)
             }
             BalancerEvent::Settles { app, target, generation } => {
                 self.complete_registration(app, target, ctx);
@@ -346,7 +346,7 @@ impl Balancers {
         let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
         let mut apps: Vec<AppId> =
             touched.filter(|app| self.apps[*app].is_some() && lb_targets_are_nodes(&ctx.spec.apps[*app])).collect();
-        apps.extend(self.nodes.take_workloads_with_newly_deleted_pods(node));
+        apps.extend(self.nodes.take_pod_removals(node));
         apps.sort_unstable();
         apps.dedup();
         for app in apps {
@@ -358,7 +358,7 @@ impl Balancers {
     /// this into account after that node's next kube-proxy sync.
     pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
         if lb_targets_are_nodes(&ctx.spec.apps[app]) && self.apps[app].is_some() {
-            self.nodes.record_workload_pod_deletion(app);
+            self.nodes.record_pod_removal(app);
         }
     }
 

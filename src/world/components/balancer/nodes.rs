@@ -104,12 +104,12 @@ impl LoadBalancerNodeTargets {
         node.index
     }
 
-    pub(super) fn record_workload_pod_deletion(&mut self, app: AppId) {
+    pub(super) fn record_pod_removal(&mut self, app: AppId) {
         self.workloads_of_removed_pods.push(app);
     }
 
     /// Returns the load-balanced workloads that have had a pod removed since the previous call for `node`.
-    pub(super) fn take_workloads_with_newly_deleted_pods(&mut self, node: NodeId) -> &[AppId] {
+    pub(super) fn take_pod_removals(&mut self, node: NodeId) -> &[AppId] {
         let seen = std::mem::replace(&mut self.nodes[node].pod_removals_seen, self.workloads_of_removed_pods.len());
         &self.workloads_of_removed_pods[seen..]
     }

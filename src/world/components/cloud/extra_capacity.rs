@@ -32,7 +32,7 @@ fn node_group_index(pool: Option<PoolId>) -> usize {
 }
 
 /// False only for the nodes of a managed control plane.
-fn counts_toward_extra_capacity(pool: Option<PoolId>, ctx: &Ctx<'_>) -> bool {
+fn is_extra_capacity_counted(pool: Option<PoolId>, ctx: &Ctx<'_>) -> bool {
     pool.is_some() || !ctx.spec.control_plane.managed
 }
 
@@ -47,7 +47,7 @@ impl SurgeCapacityUsage {
 
     /// Records that a node group launched (`1`) or terminated (`-1`) an instance.
     pub(super) fn record_resize(&mut self, pool: Option<PoolId>, instance_delta: i32, ctx: &Ctx<'_>) {
-        if counts_toward_extra_capacity(pool, ctx) {
+        if is_extra_capacity_counted(pool, ctx) {
             self.usage_mut(pool).net_added_instances += instance_delta;
             let extra = self.group_usage.iter().map(|group| group.net_added_instances.max(0).unsigned_abs()).sum();
             self.peak_extra_instances = self.peak_extra_instances.max(extra);
@@ -77,7 +77,7 @@ impl Cloud {
 
     /// Starts counting an instance's running time as extra (surge) capacity.
     pub fn surged(&mut self, node: NodeId, ctx: &Ctx<'_>) {
-        if counts_toward_extra_capacity(self.instances[node].pool, ctx) {
+        if is_extra_capacity_counted(self.instances[node].pool, ctx) {
             self.extra_capacity.surge_start_times.push((node, ctx.now));
         }
     }
@@ -85,7 +85,7 @@ impl Cloud {
     /// Records that one surge instance is no longer needed because `removed_node`, detached from its node group, has
     /// powered off. Stops counting the running time of `removed_node` if it was a surge instance, or else of one added
     /// to the same group.
-    pub(super) fn stop_counting_surge_instance_time(&mut self, removed_node: NodeId, ctx: &Ctx<'_>) {
+    pub(super) fn end_surge(&mut self, removed_node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[removed_node].pool;
         if !self.instances[removed_node].detached {
             // `removed_node` is still in its node group, which will replace it, so the number of surge instances is

@@ -77,7 +77,7 @@ impl Cloud {
         self.health.instance_defects.iter().find(|(other, _)| *other == node).map(|(_, flaw)| *flaw)
     }
 
-    pub(super) fn inherit_defect_from_machine_image(&mut self, node: NodeId) {
+    pub(super) fn inherit_image_defect(&mut self, node: NodeId) {
         let pool = self.instances[node].pool;
         let flaw = self.health.image_defects.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
         self.health.instance_defects.extend(flaw.map(|flaw| (node, flaw)));
@@ -94,7 +94,7 @@ impl Cloud {
     }
 
     /// An instance's stable name and boot sequence number. `None` if its boot is hanging or it does not exist.
-    pub(crate) fn instance_name_and_boot_number(&self, node: NodeId) -> Option<(Name, u32)> {
+    pub(crate) fn boot_id(&self, node: NodeId) -> Option<(Name, u32)> {
         let boots = self.boot_counts.get(node).filter(|_| !self.health.boot_hang_faults.contains(&(node, true)))?;
         Some((self.names[node], *boots))
     }

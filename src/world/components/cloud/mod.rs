@@ -136,8 +136,8 @@ impl Cloud {
     }
 
     /// Every instance, past or present, whose zero-based index within its own node group is `slot`.
-    fn instances_at_node_group_position(&self, slot: u32) -> impl Iterator<Item = &Instance> {
-        self.instance_index.instances_with_node_group_index(slot).map(|node| &self.instances[node])
+    fn instances_at_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+        self.instance_index.at_slot(slot).map(|node| &self.instances[node])
     }
 
     /// A counter that changes whenever a node group gains or loses an instance.
@@ -182,7 +182,7 @@ impl Cloud {
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
-        let incarnation = self.instances_at_node_group_position(old.slot).filter(same_place).count() as u32;
+        let incarnation = self.instances_at_slot(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.control_plane_template, |pool| self.pool_templates[pool]);
         // Replacements are labelled `LABEL.N`. Strip that suffix only if the old instance is itself a replacement,
         // because a real node name may contain dots too.
@@ -195,8 +195,7 @@ impl Cloud {
     /// Builds, but does not launch, a new instance with index `slot` in a node pool, at the version of the pool's
     /// launch template. Also returns how many earlier instances of the pool had that index.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
-        let incarnation =
-            self.instances_at_node_group_position(slot).filter(|other| other.pool == Some(pool)).count() as u32;
+        let incarnation = self.instances_at_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.pool_templates[pool];
@@ -230,7 +229,7 @@ impl Cloud {
                 if !self.instances[node].detached {
                     self.schedule_replacement(node, ctx);
                 }
-                self.stop_counting_surge_instance_time(node, ctx);
+                self.end_surge(node, ctx);
             }
             CloudEvent::Launches(node) => {
                 let Some(zone) = self.try_launch(LaunchRequest::Replace(node), ctx) else { return };
@@ -274,7 +273,7 @@ impl Cloud {
     pub fn launched(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::MachineLaunched { node });
         self.extra_capacity.record_resize(self.instances[node].pool, 1, ctx);
-        self.inherit_defect_from_machine_image(node);
+        self.inherit_image_defect(node);
         self.boots(node, ctx);
         self.schedule_health_check(node, ctx);
         if let Some(pool) = self.instances[node].pool {

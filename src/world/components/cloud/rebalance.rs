@@ -43,11 +43,11 @@ impl Cloud {
 
     /// Puts the pool's future instances in a second node group. Each group starts out balanced, so the pool is not
     /// rebalanced while it has both.
-    pub(crate) fn put_future_instances_in_new_node_group(&mut self, pool: PoolId) {
+    pub(crate) fn start_second_group(&mut self, pool: PoolId) {
         self.rebalancing.second_group_first_index.insert(pool, self.instances.len());
     }
 
-    fn has_old_and_new_node_groups(&self, pool: PoolId) -> bool {
+    fn has_two_groups(&self, pool: PoolId) -> bool {
         let older = self.rebalancing.second_group_first_index.get(&pool).copied().unwrap_or(0);
         self.instances.iter().take(older).any(|instance| instance.running && instance.pool == Some(pool))
     }
@@ -90,7 +90,7 @@ impl Cloud {
     /// Returns the zone with the fewest of the pool's instances, if the pool should rebalance into it. The pool must be
     /// at its desired size, another zone must have at least two more instances, and the launch must be possible.
     fn zone_to_rebalance_into(&self, pool: PoolId, ctx: &Ctx<'_>) -> Option<ZoneId> {
-        if !node_group_spec(Some(pool), ctx).rebalance || self.has_old_and_new_node_groups(pool) {
+        if !node_group_spec(Some(pool), ctx).rebalance || self.has_two_groups(pool) {
             return None;
         }
         let spec = &ctx.spec.pools[pool];

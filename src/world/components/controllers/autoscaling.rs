@@ -16,15 +16,15 @@ use crate::world::store::Change;
 const HPA_SYNC_PERIOD: Span = Span::secs(15);
 /// Reciprocal of the HPA tolerance: a metric within one tenth of its target causes no scaling.
 /// Source: `--horizontal-pod-autoscaler-tolerance` 0.1.
-const HPA_METRIC_TOLERANCE_DENOMINATOR: u128 = 10;
+const TOLERANCE_DENOMINATOR: u128 = 10;
 /// Scale-down stabilization window: the HPA scales down only to the highest recommendation within this time.
 /// Source: `--horizontal-pod-autoscaler-downscale-stabilization`.
-const SCALE_DOWN_STABILIZATION_WINDOW: Span = Span::mins(5);
+const SCALE_DOWN_WINDOW: Span = Span::mins(5);
 /// Delay until a change in load appears in the metrics. Source: metrics-server `--metric-resolution`.
 const METRICS_SERVER_RESOLUTION: Span = Span::secs(15);
 /// Scale-up limit per sync, as (pods to add, factor to multiply by). The larger result applies.
 /// Source: `autoscaling/v2` `defaults.go` scaleUp policies.
-const HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR: (u32, u32) = (4, 2);
+const SCALE_UP_LIMIT: (u32, u32) = (4, 2);
 
 #[derive(Clone, Debug)]
 struct HpaState {
@@ -57,7 +57,7 @@ impl HpaObservedLoad {
     fn desired_replicas(self, current_replicas: u32, target: u64) -> u32 {
         let on_target = |pods: u32| {
             let target_rate = u128::from(pods) * u128::from(target);
-            target_rate.abs_diff(u128::from(self.request_rate_micros)) * HPA_METRIC_TOLERANCE_DENOMINATOR <= target_rate
+            target_rate.abs_diff(u128::from(self.request_rate_micros)) * TOLERANCE_DENOMINATOR <= target_rate
         };
         let above_target = |pods: u32| u128::from(self.request_rate_micros) > u128::from(pods) * u128::from(target);
         let all_pods = self.ready_pods + self.unready_pods;
@@ -148,8 +148,7 @@ impl HpaController {
         // ones are too many.
         let floor = if is_partial { spec.apps[app].replicas.min(current) } else { 0 };
         let desired = load.desired_replicas(current, hpa.target.micros()).max(floor);
-        let limit =
-            (current + HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR.0).max(current * HPA_SCALE_UP_LIMIT_PODS_AND_FACTOR.1);
+        let limit = (current + SCALE_UP_LIMIT.0).max(current * SCALE_UP_LIMIT.1);
         let (stabilized, held_until) = self.scalers[index].stabilize_recommendation(desired, ctx.now);
         let next = if desired > current { desired.min(limit) } else { stabilized.min(current) }.clamp(hpa.min, hpa.max);
         if let Some(until) = held_until {
@@ -173,9 +172,9 @@ impl HpaState {
         // Returns when the HPA's replica recommendation at `index` leaves the scale-down stabilization window. The
         // window counts from the last sync that made it, which is one sync period before the next entry in `history`.
         let expiry_of = |index: usize, history: &[(Time, u32)]| {
-            history.get(index + 1).map(|(next, _)| {
-                Time::ZERO + (*next + SCALE_DOWN_STABILIZATION_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD)
-            })
+            history
+                .get(index + 1)
+                .map(|(next, _)| Time::ZERO + (*next + SCALE_DOWN_WINDOW).since(Time::ZERO + HPA_SYNC_PERIOD))
         };
         while expiry_of(0, &self.recommendations).is_some_and(|expiry| expiry <= now) {
             self.recommendations.remove(0);

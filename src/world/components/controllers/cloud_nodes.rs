@@ -39,7 +39,7 @@ impl CloudNodeLifecycle {
     pub(super) fn delete_node_if_gone(&self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         if should_delete_node(node, manager, ctx) {
             let change = Change::DeleteNode { node };
-            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::NodeDeletion, node, change, ctx);
+            manager.send_unqueued_write(NonWorkqueueWrite::NodeDeletion, node, change, ctx);
         }
     }
     /// Retries a failed Node deletion at the next periodic check.

@@ -71,13 +71,13 @@ impl ControllerContext<'_> {
         ctx.store.nodes().at(node, self.watch_revision).filter(|object| object.exists)
     }
     /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
-    pub(super) fn is_out_of_service_taint_in_effect(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         Behaviour::of(self.process.version).out_of_service
             && self.cached_node(node, ctx).is_some_and(|node| node.out_of_service)
     }
     /// Whether the Node object exists and is not out of service.
     pub(super) fn is_node_in_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
-        self.cached_node(node, ctx).is_some() && !self.is_out_of_service_taint_in_effect(node, ctx)
+        self.cached_node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
 
     /// Syncs the workload again at `at`, when a pod has been Ready for `minReadySeconds`. Ignores `Time::NEVER`.
@@ -89,7 +89,7 @@ impl ControllerContext<'_> {
     /// Sends an API write for the object `key` that a controller is reconciling, tagged as
     /// [`ControllerWriteOrigin::Reconcile`] to route the response. Controllers call `Workqueue::send_write`, which also
     /// counts the write as in flight.
-    pub(super) fn send_api_write_for_reconcile(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
+    pub(super) fn send_reconcile_write(&self, key: ReconcileKey, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             ReconcileKey::Deployment(app) => (1, app.index()),
             ReconcileKey::Endpoints(app) => (2, app.index()),
@@ -101,7 +101,7 @@ impl ControllerContext<'_> {
     }
     /// Sends a controller's API write about `node` directly, bypassing the controller's work queue. The controller gets
     /// a response only if the write fails; it is tagged as [`ControllerWriteOrigin::Unqueued`].
-    pub(super) fn send_api_write_bypassing_workqueue(
+    pub(super) fn send_unqueued_write(
         &self,
         write_kind: NonWorkqueueWrite,
         node: NodeId,
@@ -122,8 +122,8 @@ impl ControllerContext<'_> {
 }
 
 /// Identifies the controller write that an API response belongs to. `write_kind_code` (the type of write) and
-/// `object_index` (the object's id) are the numbers that [`ControllerContext::send_api_write_for_reconcile`] or
-/// [`ControllerContext::send_api_write_bypassing_workqueue`] attached to the request.
+/// `object_index` (the object's id) are the numbers that [`ControllerContext::send_reconcile_write`] or
+/// [`ControllerContext::send_unqueued_write`] attached to the request.
 pub(super) fn decode_api_write_origin(write_kind_code: u32, object_index: usize) -> Option<ControllerWriteOrigin> {
     let node = NodeId::from_index(object_index);
     Some(match write_kind_code {

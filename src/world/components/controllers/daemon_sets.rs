@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use super::ReconcileKey;
 use super::cache::{PodCache, PodChange};
 use super::context::ControllerContext;
-use super::deployment::find_or_create_newest_revision;
+use super::deployment::ensure_newest_revision;
 use super::workqueue::Workqueue;
 use crate::base::{IdVec, IntOrPercent, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
@@ -114,7 +114,7 @@ impl DaemonSetController {
         ctx: &mut Ctx<'_>,
     ) {
         let Some(daemon_set) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
-        let Some(newest) = find_or_create_newest_revision(app, daemon_set, queue, manager, ctx) else { return };
+        let Some(newest) = ensure_newest_revision(app, daemon_set, queue, manager, ctx) else { return };
         let Some(daemon) = self.state_mut(app) else { return };
         if !daemon.expected_creations.is_empty() || !daemon.expected_deletions.is_empty() {
             return;
@@ -122,7 +122,7 @@ impl DaemonSetController {
         // Any non-zero `maxSurge` rounds up to at least one pod, so the real node count does not matter here.
         let surge = ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1) > 0;
         let mut sync = DaemonSetSync { app, newest_revision: newest, queue, manager };
-        let mut deletes = daemon.create_missing_and_list_surplus_pods(surge, &mut sync, ctx);
+        let mut deletes = daemon.sync_dirty_nodes(surge, &mut sync, ctx);
         if daemon.expected_creations.is_empty() && deletes.is_empty() && is_rolling_out(daemon_set, newest, cache) {
             let snapshot = DaemonRolloutSnapshot::from_cache(app, newest, manager, ctx);
             deletes = match ctx.spec.apps[app].rollout.kind {
@@ -164,20 +164,14 @@ impl DaemonSetState {
     }
 
     /// Creates missing pods on the nodes that changed, and returns the surplus pods to delete from them.
-    fn create_missing_and_list_surplus_pods(
-        &mut self,
-        has_max_surge: bool,
-        sync: &mut DaemonSetSync<'_>,
-        ctx: &mut Ctx<'_>,
-    ) -> Vec<PodId> {
+    fn sync_dirty_nodes(&mut self, has_max_surge: bool, sync: &mut DaemonSetSync<'_>, ctx: &mut Ctx<'_>) -> Vec<PodId> {
         let DaemonSetSync { app, manager, .. } = *sync;
         let mut surplus = Vec::new();
         let mut creations_left = MAX_POD_WRITES_PER_SYNC;
         while let Some(node) = self.dirty_nodes.pop_first() {
             // Per-node pods that an operator owns, such as a storage system's, are simulated as a DaemonSet, but a
             // drain evicts them. Do not recreate them while the node is cordoned.
-            let stays_drained =
-                |object: &NodeObject| object.unschedulable && ctx.store.is_daemon_set_evicted_by_drain(app);
+            let stays_drained = |object: &NodeObject| object.unschedulable && ctx.store.is_evictable_daemon_set(app);
             if manager.cached_node(node, ctx).is_none_or(stays_drained)
                 || !ctx.store.node_allows_workload(ctx.spec, app, node, manager.instances[node].pool)
             {
@@ -269,14 +263,14 @@ impl DaemonRolloutSnapshot {
     }
 
     /// Resolves a percentage against the number of nodes, rounding up.
-    fn resolve_int_or_percent_of_nodes(&self, limit: IntOrPercent) -> usize {
+    fn resolve_limit(&self, limit: IntOrPercent) -> usize {
         limit.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
     /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
     /// `maxUnavailable` allows.
     fn old_pods_to_delete(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
-        let limit = self.resolve_int_or_percent_of_nodes(ctx.spec.apps[app].rollout.max_unavailable);
+        let limit = self.resolve_limit(ctx.spec.apps[app].rollout.max_unavailable);
         let (mut unavailable, mut broken, mut candidates) = (0, Vec::new(), Vec::new());
         for (_, pair) in &self.nodes {
             match (pair.old_pod_and_is_available, pair.new_pod_and_is_available) {
@@ -302,7 +296,7 @@ impl DaemonRolloutSnapshot {
         sync: &mut DaemonSetSync<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Vec<PodId> {
-        let limit = self.resolve_int_or_percent_of_nodes(ctx.spec.apps[sync.app].rollout.max_surge);
+        let limit = self.resolve_limit(ctx.spec.apps[sync.app].rollout.max_surge);
         let (mut surging, mut creates, mut candidates, mut deletes) = (0, Vec::new(), Vec::new(), Vec::new());
         for (node, pair) in &self.nodes {
             match (pair.old_pod_and_is_available, pair.new_pod_and_is_available) {

@@ -55,7 +55,7 @@ fn observed_replica_sets(
 
 /// Returns the revision of a StatefulSet or DaemonSet that has its current pod template. If that revision does not
 /// exist yet, sends the write that creates it and returns `None`.
-pub(super) fn find_or_create_newest_revision(
+pub(super) fn ensure_newest_revision(
     app: AppId,
     workload: &DeploymentObject,
     queue: &mut Workqueue,
@@ -72,14 +72,14 @@ pub(super) fn find_or_create_newest_revision(
 
 /// Whether the Deployment controller manages this workload. False for Jobs, bare pods and workloads managed by a
 /// progressive delivery tool.
-fn is_managed_by_deployment_controller(app: &AppSpec) -> bool {
+fn is_controller_managed(app: &AppSpec) -> bool {
     !app.delivered && app.keeper == PodController::Controller
 }
 
 /// Whether the Deployment's ReplicaSets are not yet at their final sizes. Pod changes matter to the controller only
 /// then.
 pub(super) fn is_rolling_out(app: AppId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> bool {
-    if !is_managed_by_deployment_controller(&ctx.spec.apps[app]) {
+    if !is_controller_managed(&ctx.spec.apps[app]) {
         return false;
     }
     let Some(deployment) = ctx.store.deployments().at(app, manager.watch_revision) else { return false };
@@ -105,7 +105,7 @@ impl DeploymentController {
         ctx: &mut Ctx<'_>,
     ) {
         let key = ReconcileKey::Deployment(app);
-        if !is_managed_by_deployment_controller(&ctx.spec.apps[app]) {
+        if !is_controller_managed(&ctx.spec.apps[app]) {
             return;
         }
         let Some(deployment) = ObservedDeployment::from_cache(app, manager, ctx) else { return };
@@ -117,8 +117,8 @@ impl DeploymentController {
             let change = Change::CreateSet { app, template: deployment.template_revision };
             return queue.send_write(key, change, manager, ctx);
         }
-        let (surge, unavailable) = rolling::resolve_surge_and_unavailable(rollout, deployment.replicas);
-        if let Some(targets) = self.proportional_replica_set_sizes(app, &deployment, rollout) {
+        let (surge, unavailable) = rolling::resolve_limits(rollout, deployment.replicas);
+        if let Some(targets) = self.proportional_sizes(app, &deployment, rollout) {
             return scale_replica_sets(key, &deployment.replica_sets, &targets, queue, manager, ctx);
         }
         let (mut new, mut old_sets, mut old_counts) = (None, Vec::new(), Vec::new());
@@ -142,7 +142,7 @@ impl DeploymentController {
 
     /// Returns the proportionally scaled size of each ReplicaSet if `spec.replicas` changed while several are active,
     /// and `None` otherwise.
-    fn proportional_replica_set_sizes(
+    fn proportional_sizes(
         &mut self,
         app: AppId,
         deployment: &ObservedDeployment,
@@ -155,7 +155,7 @@ impl DeploymentController {
             return None;
         }
         // Proportional scaling compares replica totals that include `maxSurge`, as in the `max-replicas` annotation.
-        let with_surge = |replicas| replicas + rolling::resolve_surge_and_unavailable(rollout, replicas).0;
+        let with_surge = |replicas| replicas + rolling::resolve_limits(rollout, replicas).0;
         Some(rolling::scale_proportionally(&sizes, with_surge(previous), with_surge(deployment.replicas)))
     }
 }

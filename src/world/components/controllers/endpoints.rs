@@ -23,7 +23,7 @@ struct PendingSliceChanges {
 /// Returns the state that the pod should have in the EndpointSlice, which is absent if the Service does not select it.
 fn desired_endpoint(id: PodId, pod: &PodObject, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Endpoint {
     let selected = ctx.store.routes().at(pod.app, manager.watch_revision).and_then(|route| route.selected);
-    if selected.is_some_and(|set| set != pod.set) || !ctx.store.has_role_selected_by_service(pod.app, id) {
+    if selected.is_some_and(|set| set != pod.set) || !ctx.store.has_selected_role(pod.app, id) {
         Endpoint::Absent
     } else if ctx.store.ext().app(pod.app).publishes_unready {
         // Every pod with an address is a ready endpoint, even a terminating one. Source: kubernetes
@@ -48,7 +48,7 @@ impl EndpointSliceController {
     }
 
     /// Records a pod's existing endpoint state, as found in a new leader's initial list.
-    pub(super) fn record_endpoint_from_initial_list(&mut self, pod: PodId, endpoint: Endpoint) {
+    pub(super) fn record_listed(&mut self, pod: PodId, endpoint: Endpoint) {
         *self.last_written_endpoint_mut(pod) = endpoint;
     }
 

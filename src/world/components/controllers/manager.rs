@@ -119,7 +119,7 @@ impl ControllerManager {
                     self.daemon_sets.on_pod_changed(object.app, change, ctx);
                 }
                 let endpoint = ctx.store.pods().endpoint_at(pod, manager.watch_revision);
-                self.endpoints.record_endpoint_from_initial_list(pod, endpoint);
+                self.endpoints.record_listed(pod, endpoint);
             }
         }
         for node in instances.ids() {
@@ -192,11 +192,11 @@ impl ControllerManager {
             }
             ModifiedObject::Set(set) => {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx);
-                self.enqueue_workload_and_track_rollout(ctx.store.sets().now(set).app, &manager, ctx);
+                self.on_workload_changed(ctx.store.sets().now(set).app, &manager, ctx);
             }
             ModifiedObject::Deployment(app) => {
                 self.endpoints.on_service_changed(app, &mut self.queue, &manager, ctx);
-                self.enqueue_workload_and_track_rollout(app, &manager, ctx);
+                self.on_workload_changed(app, &manager, ctx);
             }
             ModifiedObject::Volume(volume) => self.volumes.reconcile(volume, &manager, ctx),
             ModifiedObject::Endpoint(_) | ModifiedObject::Lease(_) => {}
@@ -204,7 +204,7 @@ impl ControllerManager {
     }
 
     /// Records a Deployment's rollout progress, and queues the workload unless it is a Deployment with no rollout.
-    fn enqueue_workload_and_track_rollout(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn on_workload_changed(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         match ctx.spec.apps[app].kind {
             WorkloadKind::Deployment => {
                 let rolling = deployment::is_rolling_out(app, manager, ctx);
@@ -227,7 +227,7 @@ impl ControllerManager {
         let is_orphaning = |node| !self.in_service_nodes.contains(node) && !manager.is_node_in_service(node, ctx);
         let (app, set) = (object.app, object.set);
         if let Some(node) = object.node.filter(|node| is_orphaning(*node)) {
-            self.gc.schedule_or_cancel_orphan_pod_gc(node, &manager, ctx);
+            self.gc.reschedule_orphan_gc(node, &manager, ctx);
         }
         if let Some(volume) = ctx.store.volume_of(pod) {
             self.volumes.reconcile(volume, &manager, ctx);
@@ -258,7 +258,7 @@ impl ControllerManager {
             WorkloadKind::DaemonSet { .. } => self.daemon_sets.on_pod_changed(app, change, ctx),
         };
         if affects_workload {
-            self.enqueue_workload_and_track_rollout(app, &manager, ctx);
+            self.on_workload_changed(app, &manager, ctx);
         }
     }
 
@@ -268,7 +268,7 @@ impl ControllerManager {
         self.nodes.on_node_changed(node, &mut self.queue, &manager, ctx);
         self.taints.on_node_changed(node, &manager, ctx);
         self.daemon_sets.on_node_changed(node, &mut self.queue, &manager, ctx);
-        self.gc.schedule_or_cancel_orphan_pod_gc(node, &manager, ctx);
+        self.gc.reschedule_orphan_gc(node, &manager, ctx);
         self.cloud.schedule_instance_check(node, ctx.now, &manager, ctx);
     }
 
@@ -310,7 +310,7 @@ impl ControllerManager {
                     self.reconcile_queued_keys(key, &manager, ctx);
                 }
             }
-            ControllersEvent::RolloutRecheck { app, .. } => self.enqueue_workload_and_track_rollout(app, &manager, ctx),
+            ControllersEvent::RolloutRecheck { app, .. } => self.on_workload_changed(app, &manager, ctx),
             ControllersEvent::JobGoesOn { set, .. } => {
                 self.replica_sets.enqueue_if_needed(set, &self.cache, &mut self.queue, &manager, ctx)
             }
@@ -421,7 +421,7 @@ impl ControllerManager {
         match key {
             ReconcileKey::Endpoints(app) => self.endpoints.on_write_finished(app, &mut outcome, manager, ctx),
             ReconcileKey::Set(set) => {
-                if !self.replica_sets.send_next_pod_batch_or_finish_sync(set, outcome, &mut self.queue, manager, ctx) {
+                if !self.replica_sets.continue_sync(set, outcome, &mut self.queue, manager, ctx) {
                     return;
                 }
             }

@@ -19,7 +19,7 @@ impl NodeHealthCheckList {
 
     /// Moves nodes from the known-healthy set to the set that the next node health check examines: those already marked
     /// for checking, and those that are not renewing their Lease (not in `renewing_lease`).
-    pub(super) fn select_nodes_to_health_check(&mut self, renewing_lease: &IdSet<NodeId>) {
+    pub(super) fn select_suspects(&mut self, renewing_lease: &IdSet<NodeId>) {
         for healthy in self.healthy_by_zone.iter_mut() {
             for word in 0..healthy.bit_word_count() {
                 let suspect = self.needs_check.bit_word_at(word) | !renewing_lease.bit_word_at(word);

@@ -128,7 +128,7 @@ impl NodeLifecycle {
 
     /// Schedules the health check that will detect that the node has stopped renewing its Lease.
     pub(super) fn on_heartbeat_stopped(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        if let Some(at) = self.time_when_node_will_become_unreachable(node, manager, ctx) {
+        if let Some(at) = self.pending_unreachable_at(node, manager, ctx) {
             self.schedule_health_check_from(at, manager, ctx);
         }
     }
@@ -158,7 +158,7 @@ impl NodeLifecycle {
             return;
         }
         self.next_check_at = Time::NEVER;
-        self.check_list.select_nodes_to_health_check(ctx.pulses.renewing_nodes());
+        self.check_list.select_suspects(ctx.pulses.renewing_nodes());
         let known_healthy = |zone: usize| (self.check_list.healthy_node_count_in_zone(ZoneId::from_index(zone)), 0);
         let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(known_healthy).collect();
         let mut queued = IdSet::default();
@@ -208,7 +208,7 @@ impl NodeLifecycle {
             self.discount_provider(&mut counts, manager);
         }
         self.update_zone_eviction_rates(&counts, queue, manager, ctx);
-        self.schedule_eviction_queue_runs(manager, ctx);
+        self.schedule_evictions(manager, ctx);
         self.schedule_next_health_check(manager, ctx);
     }
 
@@ -237,7 +237,7 @@ impl NodeLifecycle {
             return;
         }
         self.zones[index].next_queue_run_at = Time::NEVER;
-        while let Some(node) = self.zones[index].pop_node_if_rate_limit_allows(ctx.now) {
+        while let Some(node) = self.zones[index].try_pop(ctx.now) {
             if manager.cached_node(node, ctx).is_some_and(|object| object.ready != NodeReady::True) {
                 self.node_health_mut(node).wants_no_execute_taint = true;
                 match self.eviction_mode(ctx) {
@@ -250,7 +250,7 @@ impl NodeLifecycle {
                 self.schedule_health_check_from(ctx.now + Span::nanos(1), manager, ctx);
             }
         }
-        self.schedule_eviction_queue_runs(manager, ctx);
+        self.schedule_evictions(manager, ctx);
     }
 
     pub(super) fn reconcile_taints(
@@ -286,7 +286,7 @@ impl NodeLifecycle {
         health.ready = Some(NodeReady::Unknown);
         health.retry_marking_pods = false;
         let change = Change::NodeStatus { node, ready: NodeReady::Unknown };
-        manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
+        manager.send_unqueued_write(NonWorkqueueWrite::MarkNodeUnknown, node, change, ctx);
         if object.ready == NodeReady::True {
             match ctx.spec.may_refuse("UPDATE", "nodes/status") {
                 true => self.node_health_mut(node).should_mark_pods_not_ready = true,
@@ -338,13 +338,13 @@ impl NodeLifecycle {
         if !all_disrupted {
             for (zone, count) in self.zones.iter_mut().zip(ready_and_unready_per_zone) {
                 if was_all_disrupted || zone.state != state(count) {
-                    zone.set_zone_state_and_eviction_rate(state(count), count.0 + count.1, ctx.now);
+                    zone.set_state(state(count), count.0 + count.1, ctx.now);
                 }
             }
         }
     }
 
-    fn schedule_eviction_queue_runs(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
+    fn schedule_evictions(&mut self, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         for (index, zone) in self.zones.iter_mut().enumerate() {
             let Some(at) = zone.next_eviction_at(ctx.now) else { continue };
             // Process a zone's eviction queue at its next tick, but never at the instant when a node is queued, because
@@ -365,7 +365,7 @@ impl NodeLifecycle {
         let known = || self.check_list.nodes_to_health_check().filter(|node| self.nodes[*node].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
-            .filter_map(|node| self.time_when_node_will_become_unreachable(node, manager, ctx))
+            .filter_map(|node| self.pending_unreachable_at(node, manager, ctx))
             .min();
         let evictions = match self.eviction_mode(ctx) {
             Eviction::Taints => None,
@@ -397,12 +397,7 @@ impl NodeLifecycle {
 
     /// Returns when a node that stopped renewing its Lease will be considered unreachable. Returns `None` if it is
     /// still renewing or is already marked Unknown.
-    fn time_when_node_will_become_unreachable(
-        &self,
-        node: NodeId,
-        manager: &ControllerContext<'_>,
-        ctx: &Ctx<'_>,
-    ) -> Option<Time> {
+    fn pending_unreachable_at(&self, node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Option<Time> {
         if ctx.pulses.is_beating(node) {
             return None;
         }
@@ -475,7 +470,7 @@ fn mark_pods_not_ready(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
     for (pod, object) in manager.cached_pods_on(node, ctx) {
         if object.ready {
             let change = Change::PodStatus { pod, phase: object.phase, ready: false };
-            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
+            manager.send_unqueued_write(NonWorkqueueWrite::MarkPodNotReady, node, change, ctx);
         }
     }
 }
@@ -486,7 +481,7 @@ fn delete_pods_on_node(node: NodeId, manager: &ControllerContext<'_>, ctx: &mut 
     for (pod, object) in manager.cached_pods_on(node, ctx) {
         if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
             let change = Change::DeletePod { pod, grace: None };
-            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::PodEviction, node, change, ctx);
+            manager.send_unqueued_write(NonWorkqueueWrite::PodEviction, node, change, ctx);
         }
     }
 }

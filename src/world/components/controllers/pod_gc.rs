@@ -12,7 +12,7 @@ use crate::world::store::{Change, NodeReady};
 
 const POD_GC_PERIOD: Span = Span::secs(20);
 /// How long a Node must be missing before pod garbage collection removes its pods. Older versions do not wait.
-const POD_GC_MISSING_NODE_GRACE_PERIOD: Span = Span::secs(40);
+const MISSING_NODE_GRACE_PERIOD: Span = Span::secs(40);
 
 /// The pod garbage collector's state: for each node, when its orphaned pods are removed.
 #[derive(Clone, Debug)]
@@ -27,18 +27,13 @@ impl PodGc {
         PodGc { gc_offset, collection_time_by_node: IdVec::new() }
     }
     /// Schedules or cancels the removal of a node's orphaned pods, after a change to the Node or one of its pods.
-    pub(super) fn schedule_or_cancel_orphan_pod_gc(
-        &mut self,
-        node: NodeId,
-        manager: &ControllerContext<'_>,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn reschedule_orphan_gc(&mut self, node: NodeId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let missing = manager.cached_node(node, ctx).is_none();
         let next_gc_at = ctx.now.next_tick(self.gc_offset, POD_GC_PERIOD);
         match (!orphaned_pods(node, manager, ctx).is_empty(), *self.orphan_gc_time_mut(node)) {
             (true, None) => {
                 let quarantine = missing && Behaviour::of(manager.process.version).orphan_quarantine;
-                let wait = if quarantine { POD_GC_MISSING_NODE_GRACE_PERIOD } else { Span::ZERO };
+                let wait = if quarantine { MISSING_NODE_GRACE_PERIOD } else { Span::ZERO };
                 self.schedule_orphan_pod_gc(node, next_gc_at + wait, manager, ctx);
             }
             (false, Some(_)) => *self.orphan_gc_time_mut(node) = None,
@@ -52,7 +47,7 @@ impl PodGc {
         }
         for pod in orphaned_pods(node, manager, ctx) {
             let change = Change::RemovePod { pod };
-            manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::OrphanPodDeletion, node, change, ctx);
+            manager.send_unqueued_write(NonWorkqueueWrite::OrphanPodDeletion, node, change, ctx);
         }
     }
     /// Retries a failed pod removal in the next garbage collection run.
@@ -75,7 +70,7 @@ impl PodGc {
 /// node that is not Ready and out of service.
 fn orphaned_pods(node: NodeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
     let ready = manager.cached_node(node, ctx).map(|object| object.ready);
-    let out_of_service = ready != Some(NodeReady::True) && manager.is_out_of_service_taint_in_effect(node, ctx);
+    let out_of_service = ready != Some(NodeReady::True) && manager.is_out_of_service(node, ctx);
     if ready.is_some() && !out_of_service {
         return Vec::new();
     }

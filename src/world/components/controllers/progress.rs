@@ -60,8 +60,7 @@ impl RolloutProgressTracker {
         if tracked.is_none() && !start_tracking {
             return;
         }
-        let Some((template_revision, counts, _)) = rollout_revision_counts_and_is_complete(app, cache, manager, ctx)
-        else {
+        let Some((template_revision, counts, _)) = observe_rollout(app, cache, manager, ctx) else {
             return;
         };
         match tracked {
@@ -84,7 +83,7 @@ impl RolloutProgressTracker {
     ) -> Option<Change> {
         let index = self.rollouts.iter().position(|rollout| rollout.app == app)?;
         let due = self.rollouts[index].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
-        let (_, _, complete) = rollout_revision_counts_and_is_complete(app, cache, manager, ctx)?;
+        let (_, _, complete) = observe_rollout(app, cache, manager, ctx)?;
         if !complete && due > ctx.now {
             schedule_deadline_check(app, due, manager, ctx);
             return None;
@@ -99,7 +98,7 @@ fn schedule_deadline_check(app: AppId, at: Time, manager: &ControllerContext<'_>
 }
 
 /// Returns the desired pod template's revision, the rollout's pod counts, and whether the rollout is complete.
-fn rollout_revision_counts_and_is_complete(
+fn observe_rollout(
     app: AppId,
     cache: &PodCache,
     manager: &ControllerContext<'_>,

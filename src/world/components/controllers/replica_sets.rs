@@ -89,7 +89,7 @@ impl ReplicaSetController {
         if app.kind != WorkloadKind::Deployment || app.keeper == PodController::Nobody {
             return;
         }
-        if !self.state_mut(set).has_pending_expectations_or_job_backoff(ctx.now)
+        if !self.state_mut(set).must_wait(ctx.now)
             && desired_pods(set, replica_set.replicas, cache, ctx) != cache.replica_set_counts(set).active
         {
             queue.add(ReconcileKey::Set(set), manager, ctx);
@@ -108,7 +108,7 @@ impl ReplicaSetController {
         let replicas = desired_pods(set, replica_set.replicas, cache, ctx);
         let active = cache.replica_set_counts(set).active;
         let state = self.state_mut(set);
-        if state.has_pending_expectations_or_job_backoff(ctx.now) {
+        if state.must_wait(ctx.now) {
             return;
         }
         if active < replicas {
@@ -127,7 +127,7 @@ impl ReplicaSetController {
 
     /// Called when all writes of a batch are answered. Sends the next batch of creations, or cancels the remaining
     /// batches if a write failed. Returns whether the sync is finished.
-    pub(super) fn send_next_pod_batch_or_finish_sync(
+    pub(super) fn continue_sync(
         &mut self,
         set: SetId,
         outcome: ReconcileOutcome,
@@ -168,7 +168,7 @@ fn desired_pods(set: SetId, replicas: u32, cache: &PodCache, ctx: &Ctx<'_>) -> u
 
 impl ReplicaSetState {
     /// Whether the next sync must wait for the watch to confirm earlier writes, or for a Job's backoff to end.
-    fn has_pending_expectations_or_job_backoff(&self, now: Time) -> bool {
+    fn must_wait(&self, now: Time) -> bool {
         self.expected_creations > 0 || !self.expected_deletions.is_empty() || self.job_backoff_until > now
     }
 

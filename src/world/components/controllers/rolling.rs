@@ -24,7 +24,7 @@ pub(super) enum RolloutStep {
 
 /// Resolves `maxSurge` (rounded up) and `maxUnavailable` (rounded down) to pod counts. If both are 0, `maxUnavailable`
 /// becomes 1. Source: `deployment_util.go` `ResolveFenceposts`.
-pub(super) fn resolve_surge_and_unavailable(rollout: &RolloutSpec, replicas: u32) -> (u32, u32) {
+pub(super) fn resolve_limits(rollout: &RolloutSpec, replicas: u32) -> (u32, u32) {
     let surge = rollout.max_surge.of_rounding_up(replicas);
     let unavailable = rollout.max_unavailable.of_rounding_down(replicas);
     if surge == 0 && unavailable == 0 { (0, 1) } else { (surge, unavailable.min(replicas)) }
@@ -235,9 +235,9 @@ mod tests {
             max_unavailable: IntOrPercent::Percent(unavailable),
             ..RolloutSpec::DEFAULT
         };
-        assert_eq!(resolve_surge_and_unavailable(&rollout(25, 25), 3), (1, 0));
-        assert_eq!(resolve_surge_and_unavailable(&rollout(25, 25), 10), (3, 2));
-        assert_eq!(resolve_surge_and_unavailable(&rollout(0, 25), 3), (0, 1));
+        assert_eq!(resolve_limits(&rollout(25, 25), 3), (1, 0));
+        assert_eq!(resolve_limits(&rollout(25, 25), 10), (3, 2));
+        assert_eq!(resolve_limits(&rollout(0, 25), 3), (0, 1));
     }
 
     #[test]

@@ -10,7 +10,7 @@
 
 use super::cache::is_terminal_phase;
 use super::context::ControllerContext;
-use super::deployment::find_or_create_newest_revision;
+use super::deployment::ensure_newest_revision;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey};
 use crate::world::behaviour::{Behaviour, stateful_sets_replace_broken_pods_first};
@@ -50,7 +50,7 @@ pub(super) fn reconcile_stateful_set(
     ctx: &mut Ctx<'_>,
 ) {
     let Some(stateful_set) = ctx.store.deployments().at(app, manager.watch_revision) else { return };
-    let Some(newest) = find_or_create_newest_revision(app, stateful_set, queue, manager, ctx) else { return };
+    let Some(newest) = ensure_newest_revision(app, stateful_set, queue, manager, ctx) else { return };
     let by_ordinal = PodsByOrdinal::from_cache(app, stateful_set.replicas, manager, ctx);
     let mut sync =
         StatefulSetSync { app, update_revision: newest, oldest_revision: stateful_set.sets[0], queue, manager, ctx };

@@ -52,7 +52,7 @@ impl TaintEviction {
             // (`util/daemonset_util.go`).
             if is_pod_active(&object) && !ctx.spec.apps[object.app].is_daemon() {
                 let change = Change::DeletePod { pod, grace: None };
-                manager.send_api_write_bypassing_workqueue(NonWorkqueueWrite::TaintEviction, node, change, ctx);
+                manager.send_unqueued_write(NonWorkqueueWrite::TaintEviction, node, change, ctx);
             }
         }
     }

@@ -67,7 +67,7 @@ impl AttachDetachController {
         let object = *ctx.store.volume(volume);
         let operation = *self.current_operations.entry(volume, VolumeOperation::None);
         let users = nodes_of_pods_using_volume(volume, manager, ctx);
-        let keeps_mounted = |node| object.mounted && !manager.is_out_of_service_taint_in_effect(node, ctx);
+        let keeps_mounted = |node| object.mounted && !manager.is_out_of_service(node, ctx);
         match (object.attached, operation) {
             (_, Attaching(..) | Detaching(_) | DetachStuck(_)) => {}
             (Some(node), _) if users.iter().any(|(on, _)| *on == node) => {
@@ -111,7 +111,7 @@ impl AttachDetachController {
         };
         self.current_operations[volume] = VolumeOperation::None;
         let write_kind = NonWorkqueueWrite::VolumeAttachDetach;
-        manager.send_api_write_bypassing_workqueue(write_kind, NodeId(volume.0), change, ctx);
+        manager.send_unqueued_write(write_kind, NodeId(volume.0), change, ctx);
     }
 
     /// Resumes the node's hanging detach operations, each at its next retry.

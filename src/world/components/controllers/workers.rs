@@ -85,7 +85,7 @@ impl WorkerPools {
 
     /// Called when a worker finishes an object. Returns the next waiting key for it, or frees the worker if there is
     /// none.
-    pub(super) fn next_key_or_release_worker(&mut self, controller: ControllerKind) -> Option<ReconcileKey> {
+    pub(super) fn finish_key(&mut self, controller: ControllerKind) -> Option<ReconcileKey> {
         let next = self.waiting_keys[controller as usize].pop_front();
         self.busy_workers[controller as usize] -= u32::from(next.is_none());
         next
@@ -112,7 +112,7 @@ mod tests {
             limits
         ));
         assert_eq!(
-            [(); 3].map(|()| workers.next_key_or_release_worker(ControllerKind::Disruption)),
+            [(); 3].map(|()| workers.finish_key(ControllerKind::Disruption)),
             [Some(budgets[1]), Some(budgets[2]), None]
         );
         assert!(workers.assign_worker_or_queue(ControllerKind::Disruption, budgets[0], limits));

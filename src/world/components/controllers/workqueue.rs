@@ -18,7 +18,7 @@ use WorkqueueItemProcessingState::{Processing, Queued, Unassigned};
 const WORKQUEUE_RETRY_BASE_DELAY: Span = Span::millis(5);
 /// Initial retry delay of the EndpointSlice controller.
 /// Source: `pkg/controller/endpointslice/endpointslice_controller.go` defaultSyncBackOff.
-const ENDPOINT_SLICE_RETRY_BASE_DELAY: Span = Span::secs(1);
+const ENDPOINT_SLICE_BACKOFF: Span = Span::secs(1);
 /// Maximum retry delay for an object whose writes failed.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
 const WORKQUEUE_RETRY_MAX_DELAY: Span = Span::secs(1000);
@@ -135,7 +135,7 @@ impl Workqueue {
             return None;
         };
         item.worker_assignment = Unassigned;
-        let next = self.workers.next_key_or_release_worker(controller)?;
+        let next = self.workers.finish_key(controller)?;
         self.item_mut(next).worker_assignment = Processing(controller);
         Some(next)
     }
@@ -148,7 +148,7 @@ impl Workqueue {
         ctx: &mut Ctx<'_>,
     ) {
         self.item_mut(key).writes_in_flight += 1;
-        manager.send_api_write_for_reconcile(key, change, ctx);
+        manager.send_reconcile_write(key, change, ctx);
     }
     /// Records the response to one write for this object. After the last response, returns the
     /// outcome of the sync.
@@ -184,7 +184,7 @@ impl Workqueue {
     fn retry_with_backoff(&mut self, key: ReconcileKey, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
         let uses_slice_backoff = matches!(key, ReconcileKey::Endpoints(_))
             && Behaviour::of(manager.process.version).slices_wait_for_their_echo;
-        let base_delay = if uses_slice_backoff { ENDPOINT_SLICE_RETRY_BASE_DELAY } else { WORKQUEUE_RETRY_BASE_DELAY };
+        let base_delay = if uses_slice_backoff { ENDPOINT_SLICE_BACKOFF } else { WORKQUEUE_RETRY_BASE_DELAY };
         let item = self.item_mut(key);
         let delay = (base_delay * (1 << item.failures.min(20))).min(WORKQUEUE_RETRY_MAX_DELAY);
         item.failures += 1;

@@ -12,13 +12,13 @@ use crate::world::ids::NodeId;
 /// Minimum time between node evictions in a zone: `--node-eviction-rate` of 0.1 nodes per second, with burst 1.
 const NODE_EVICTION_INTERVAL: Span = Span::secs(10);
 /// Minimum time between node evictions in a large, partially disrupted zone: `--secondary-node-eviction-rate` of 0.01.
-const SECONDARY_NODE_EVICTION_INTERVAL: Span = Span::secs(100);
+const SECONDARY_EVICTION_INTERVAL: Span = Span::secs(100);
 /// `--large-cluster-size-threshold`. A partially disrupted zone with at most this many nodes stops evictions entirely.
 const LARGE_ZONE_NODE_THRESHOLD: u32 = 50;
 /// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
-const UNHEALTHY_ZONE_THRESHOLD_PERCENT: u32 = 55;
+const UNHEALTHY_ZONE_PERCENT: u32 = 55;
 /// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
-const ZONE_DISRUPTION_UNREADY_COUNT_THRESHOLD: u32 = 2;
+const UNREADY_NODE_THRESHOLD: u32 = 2;
 /// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
 pub(super) const NODE_EVICTION_QUEUE_PERIOD: Span = Span::millis(100);
 
@@ -37,9 +37,7 @@ pub(super) enum ZoneState {
 pub(super) fn compute_zone_state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
         ZoneState::FullDisruption
-    } else if not_ready > ZONE_DISRUPTION_UNREADY_COUNT_THRESHOLD
-        && not_ready * 100 >= UNHEALTHY_ZONE_THRESHOLD_PERCENT * (ready + not_ready)
-    {
+    } else if not_ready > UNREADY_NODE_THRESHOLD && not_ready * 100 >= UNHEALTHY_ZONE_PERCENT * (ready + not_ready) {
         ZoneState::PartialDisruption
     } else {
         ZoneState::Normal
@@ -70,12 +68,12 @@ impl ZoneEvictions {
         }
     }
     /// Sets the disruption level, and the eviction rate that follows from it for a zone of `zone_node_count` nodes.
-    pub(super) fn set_zone_state_and_eviction_rate(&mut self, state: ZoneState, zone_node_count: u32, now: Time) {
+    pub(super) fn set_state(&mut self, state: ZoneState, zone_node_count: u32, now: Time) {
         self.state = state;
         let interval = match state {
             ZoneState::Normal | ZoneState::FullDisruption => Some(NODE_EVICTION_INTERVAL),
             ZoneState::PartialDisruption if zone_node_count > LARGE_ZONE_NODE_THRESHOLD => {
-                Some(SECONDARY_NODE_EVICTION_INTERVAL)
+                Some(SECONDARY_EVICTION_INTERVAL)
             }
             ZoneState::PartialDisruption => None,
         };
@@ -101,7 +99,7 @@ impl ZoneEvictions {
         (!self.queue.is_empty()).then(|| now.max(self.next_token_at))
     }
     /// Takes the next node to evict, if the rate limit allows.
-    pub(super) fn pop_node_if_rate_limit_allows(&mut self, now: Time) -> Option<NodeId> {
+    pub(super) fn try_pop(&mut self, now: Time) -> Option<NodeId> {
         let interval = self.eviction_interval?;
         if now < self.next_token_at {
             return None;
@@ -137,10 +135,10 @@ mod tests {
         let mut zone = ZoneEvictions::new();
         zone.queue.extend([NodeId(0), NodeId(1)]);
         let now = Time::ZERO + Span::secs(100);
-        assert_eq!(zone.pop_node_if_rate_limit_allows(now), Some(NodeId(0)));
-        assert_eq!(zone.pop_node_if_rate_limit_allows(now), None);
+        assert_eq!(zone.try_pop(now), Some(NodeId(0)));
+        assert_eq!(zone.try_pop(now), None);
         assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)));
-        assert_eq!(zone.pop_node_if_rate_limit_allows(now + Span::secs(10)), Some(NodeId(1)));
+        assert_eq!(zone.try_pop(now + Span::secs(10)), Some(NodeId(1)));
     }
 
     #[test]
@@ -148,14 +146,14 @@ mod tests {
         let now = Time::ZERO + Span::secs(100);
         let mut zone = ZoneEvictions::new();
         zone.queue.push_back(NodeId(0));
-        zone.set_zone_state_and_eviction_rate(ZoneState::PartialDisruption, 50, now);
+        zone.set_state(ZoneState::PartialDisruption, 50, now);
         assert_eq!(zone.next_eviction_at(now), None);
-        zone.set_zone_state_and_eviction_rate(ZoneState::Normal, 50, now);
+        zone.set_state(ZoneState::Normal, 50, now);
         assert_eq!(zone.next_eviction_at(now), Some(now + Span::secs(10)), "the token bucket starts empty");
         let mut large = ZoneEvictions::new();
         large.queue.extend([NodeId(0), NodeId(1)]);
-        large.set_zone_state_and_eviction_rate(ZoneState::PartialDisruption, 51, now);
-        assert_eq!(large.pop_node_if_rate_limit_allows(now), Some(NodeId(0)));
+        large.set_state(ZoneState::PartialDisruption, 51, now);
+        assert_eq!(large.try_pop(now), Some(NodeId(0)));
         assert_eq!(large.next_eviction_at(now), Some(now + Span::secs(100)));
     }
 }

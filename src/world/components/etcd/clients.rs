@@ -50,7 +50,7 @@ impl Etcd {
     }
 
     /// Forwards the writes that `member` received while it had no leader.
-    pub(super) fn forward_writes_awaiting_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn forward_waiting_writes(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.pending_writes.len() {
             let waiting = &self.pending_writes[which];
             if usize::from(waiting.receiving_member) == member && waiting.progress == AwaitingLeader && !waiting.failed
@@ -67,7 +67,7 @@ impl Etcd {
             None => AwaitingLeader,
             Some(lead) if self.accepts_proposals(lead, origin) => {
                 let (index, term) = self.append_proposal(lead, origin, ctx);
-                self.set_log_entry_of_pending_member_change(self.pending_writes[write_index].request, (index, term));
+                self.set_member_change_entry(self.pending_writes[write_index].request, (index, term));
                 Appended(index, term)
             }
             Some(_) => Dropped,
@@ -103,7 +103,7 @@ impl Etcd {
     }
 
     /// Schedules the timeout of every pending write, after a disruption that may keep it from committing in time.
-    pub(super) fn schedule_all_write_timeouts(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_write_timeouts(&mut self, ctx: &mut Ctx<'_>) {
         for which in 0..self.pending_writes.len() {
             self.schedule_write_timeout(which, ctx);
         }

@@ -17,13 +17,13 @@ pub(super) const ETCD_CLIENT_DRAIN_TIMEOUT_BASE: Span = ETCD_REQUEST_TIMEOUT_BAS
 pub(super) const LEADER_TRANSFER_POLL_INTERVAL: Span = Span::millis(100);
 /// Time from the end of the leadership transfer until the process exits. Closing peer connections and the backend takes
 /// up to 1 s; this is our estimate of the typical case. Source: etcd `server/embed/etcd.go`, `Close`.
-pub(super) const ETCD_PEER_CONNECTION_CLOSE_TIME: Span = Span::millis(500);
+pub(super) const PEER_CLOSE_TIME: Span = Span::millis(500);
 /// Interval at which a newly started member polls for two active peers, after which it shortens its first election
 /// timeout. Source: etcd `server.go`, `adjustTicks`.
-pub(super) const ETCD_STARTUP_PEER_POLL_INTERVAL: Span = Span::millis(50);
+pub(super) const PEER_POLL_INTERVAL: Span = Span::millis(50);
 /// How long a newly started member polls for active peers before it gives up shortening its first election timeout.
 /// Source: etcd `rafthttp/peer.go`, `ConnReadTimeout`.
-pub(super) const ETCD_STARTUP_PEER_POLL_TIMEOUT: Span = Span::secs(5);
+pub(super) const PEER_POLL_TIMEOUT: Span = Span::secs(5);
 /// A follower that is more than this many entries behind receives a snapshot. Source: etcd `embed/config.go`,
 /// `DefaultSnapshotCatchUpEntries`.
 pub(super) const SNAPSHOT_CATCH_UP_ENTRIES: u64 = 5_000;
@@ -71,7 +71,7 @@ pub(super) enum DiskWriteKind {
 }
 
 /// Number of consecutive Raft log entries whose network and fsync delays are sampled in one batch.
-const RAFT_LATENCY_SAMPLING_BATCH_SIZE: usize = 8;
+const DELAY_BATCH_SIZE: usize = 8;
 
 /// Pre-sampled network and fsync delays for replicating a batch of consecutive Raft log entries to one etcd member.
 /// Each delay is seeded by its entry's log index, so sampling it in advance does not change results.
@@ -79,9 +79,9 @@ const RAFT_LATENCY_SAMPLING_BATCH_SIZE: usize = 8;
 pub(super) struct PresampledRaftReplicationDelays {
     /// The leader and first log index for which the delays were sampled, or `None` if the cache is empty.
     leader_and_first_index: Option<(usize, u64)>,
-    delivery_delays: [Span; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
-    fsync_delays: [Span; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
-    ack_delays: [Span; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
+    delivery_delays: [Span; DELAY_BATCH_SIZE],
+    fsync_delays: [Span; DELAY_BATCH_SIZE],
+    ack_delays: [Span; DELAY_BATCH_SIZE],
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -151,7 +151,7 @@ impl EtcdSettings {
     /// Returns the three delays of replicating entry `log_index` to member `follower`: delivery, fsync and
     /// acknowledgement. Refills `cache` when needed.
     #[inline]
-    pub(super) fn sample_delivery_fsync_and_ack_delays(
+    pub(super) fn replication_delays(
         &self,
         ctx: &Ctx<'_>,
         leader: usize,
@@ -159,7 +159,7 @@ impl EtcdSettings {
         log_index: u64,
         cache: &mut PresampledRaftReplicationDelays,
     ) -> [Span; 3] {
-        let place = (log_index % RAFT_LATENCY_SAMPLING_BATCH_SIZE as u64) as usize;
+        let place = (log_index % DELAY_BATCH_SIZE as u64) as usize;
         let first = log_index - place as u64;
         if cache.leader_and_first_index != Some((leader, first)) {
             *cache = self.sample_delay_batch(ctx, leader, follower, first);
@@ -184,7 +184,7 @@ impl EtcdSettings {
             of.sample_batch(|place| ctx.draw(purpose, name, first_log_index + place as u64))
         };
         let wire = |from, follower, leg| match from == follower {
-            true => [Span::ZERO; RAFT_LATENCY_SAMPLING_BATCH_SIZE],
+            true => [Span::ZERO; DELAY_BATCH_SIZE],
             false => drawn(&self.network_latency, Purpose::Network, message_rng_stream_name(from, follower, leg)),
         };
         let fsync_name = member_rng_stream_name(follower).part(DiskWriteKind::Entry as u64);

@@ -114,6 +114,6 @@ impl Etcd {
             *slot = stream.eager_mode_match_index;
         }
         matched[to] = own;
-        self.commit_quorum_matched_entries(to, &matched, ctx);
+        self.maybe_commit(to, &matched, ctx);
     }
 }

@@ -32,7 +32,7 @@ impl Etcd {
         match vote_kind {
             VoteKind::Pre => {
                 self.members[member].role = RaftRole::PreCandidate;
-                self.start_campaign_with_own_vote(member, vote_kind, term, ctx);
+                self.open_campaign(member, vote_kind, term, ctx);
                 if self.quorum_size(member) == 1 {
                     return self.campaign(member, VoteKind::Vote, ctx);
                 }
@@ -48,7 +48,7 @@ impl Etcd {
                 let durable = state.persist_hard_state(hard_state, member, ctx.now, &settings, ctx);
                 state.resample_election_timeout(member, &settings, ctx);
                 state.reset_election_timer(ctx.now);
-                self.start_campaign_with_own_vote(member, vote_kind, term, ctx);
+                self.open_campaign(member, vote_kind, term, ctx);
                 self.schedule_etcd_event_at(durable, EtcdEvent::Voted { member: member as u8, term }, ctx);
             }
         }
@@ -56,7 +56,7 @@ impl Etcd {
     }
 
     /// Starts a campaign that has only the member's own vote so far.
-    fn start_campaign_with_own_vote(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
+    fn open_campaign(&mut self, member: usize, vote_kind: VoteKind, term: Term, ctx: &Ctx<'_>) {
         let state = &mut self.members[member];
         state.campaign = Some(Campaign::with_own_vote(member, vote_kind, term, state.log.last_term_and_index(ctx.now)));
     }
@@ -272,7 +272,7 @@ impl Etcd {
             self.open_replication_stream(member, to, true, ctx);
         }
         self.reschedule_leader_timers(member, ctx);
-        self.forward_writes_awaiting_leader(member, ctx);
+        self.forward_waiting_writes(member, ctx);
     }
 }
 

@@ -45,19 +45,19 @@ impl Etcd {
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
         let Some(state) = self.members.get_mut(member.0 as usize) else { return };
         state.min_fsync_latency = fsync;
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         if self.members[member.0 as usize].is_leader() {
             self.reschedule_leader_timers(member.0 as usize, ctx);
         }
         // In-flight writes may no longer commit before their deadlines, so schedule their timeouts.
-        self.schedule_all_write_timeouts(ctx);
+        self.schedule_write_timeouts(ctx);
         self.report_status_changes(ctx);
     }
 
     /// Cuts the network path between the member and the current leader; both can still reach the other members. If the
     /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         let (state, all) = (member.0 as usize, self.members.len());
         let other = match self.reported_status.leader {
             Some((leader, _)) if usize::from(leader) != state => Some(usize::from(leader)),
@@ -67,20 +67,20 @@ impl Etcd {
             self.close_replication_stream(other, state, StreamCloseReason::LinkDown, ctx);
             self.close_replication_stream(state, other, StreamCloseReason::LinkDown, ctx);
             self.partitioned_pairs.push((state as u8, other as u8));
-            self.schedule_all_write_timeouts(ctx);
-            self.recompute_isolated_members_and_timers(ctx);
+            self.schedule_write_timeouts(ctx);
+            self.on_connectivity_changed(ctx);
         }
         self.report_status_changes(ctx);
     }
 
     /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         let state = member.0 as usize;
         self.partitioned_pairs.retain(|(one, _)| usize::from(*one) != state);
         if state < self.members.len() {
-            self.open_replication_streams_of(state, ctx);
-            self.recompute_isolated_members_and_timers(ctx);
+            self.open_streams_of(state, ctx);
+            self.on_connectivity_changed(ctx);
         }
         self.report_status_changes(ctx);
     }
@@ -111,7 +111,7 @@ impl Etcd {
 
     /// Returns how many times the etcd member's process has started, or `None` if a start has already failed on corrupt
     /// data that is not repaired yet.
-    pub(crate) fn start_count_unless_start_blocked(&self, member: MasterId) -> Option<u32> {
+    pub(crate) fn unblocked_start_count(&self, member: MasterId) -> Option<u32> {
         let state = self.members.get(member.0 as usize)?;
         state.version_awaiting_repair.is_none().then_some(state.start_count)
     }
@@ -128,7 +128,7 @@ impl Etcd {
     }
 
     /// Cancels a restart that waits for the member's data to be repaired.
-    pub(super) fn cancel_restart_awaiting_data_repair(&mut self, member: MasterId) {
+    pub(super) fn cancel_blocked_restart(&mut self, member: MasterId) {
         if let Some(state) = self.members.get_mut(member.0 as usize) {
             state.version_awaiting_repair = None;
         }

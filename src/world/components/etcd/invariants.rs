@@ -8,7 +8,7 @@ use crate::base::Time;
 
 /// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only
 /// one election timeout for votes.
-const VOTE_HISTORY_LENGTH_IN_RAFT_TERMS: Term = 64;
+const VOTE_HISTORY_TERMS: Term = 64;
 
 /// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -141,7 +141,7 @@ impl RaftSafetyHistory {
         if self.votes.iter().any(twice) {
             self.record_violation(RaftViolation::OneVotePerTerm { member: voter as u32, term });
         }
-        self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_LENGTH_IN_RAFT_TERMS > term);
+        self.votes.retain(|(t, _, _)| t + VOTE_HISTORY_TERMS > term);
         self.votes.push((term, voter as u8, candidate as u8));
     }
 
@@ -160,7 +160,7 @@ impl RaftSafetyHistory {
         if upto < self.committed_log.last_index() {
             self.record_violation(RaftViolation::CommitMonotone { index: upto });
         }
-        self.committed_log.merge_entries_overwriting_conflicts(log, upto, now, now);
+        self.committed_log.append_from(log, upto, now, now);
         self.committed_log.clear_write_times();
     }
 

@@ -1,6 +1,6 @@
 //! The Raft leader's state: each follower's replication progress and most recent response.
 
-use super::log::{LogIndex, Term, drop_items_before_last_match, last_position_where};
+use super::log::{LogIndex, Term, last_position_where, trim_to_last_match};
 use crate::base::Time;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl ReplicationStream {
     /// Discards the acknowledgements that have arrived, except the newest, which shows the follower's last activity.
     #[inline]
     pub(super) fn prune_acks(&mut self, now: Time) {
-        if let Some(newest) = drop_items_before_last_match(&mut self.acks, |ack| ack.arrives_at <= now) {
+        if let Some(newest) = trim_to_last_match(&mut self.acks, |ack| ack.arrives_at <= now) {
             self.match_index = self.match_index.max(newest.index);
         }
     }

@@ -46,7 +46,7 @@ pub(super) fn last_position_where<T>(items: &[T], predicate: impl Fn(&T) -> bool
 /// Drops the leading items that match `predicate`, except the last of them, and returns that item. Returns `None` if no
 /// item matches. Matching items must precede all others.
 #[inline]
-pub(super) fn drop_items_before_last_match<T: Copy>(items: &mut Vec<T>, predicate: impl Fn(&T) -> bool) -> Option<T> {
+pub(super) fn trim_to_last_match<T: Copy>(items: &mut Vec<T>, predicate: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_position_where(items, predicate)?;
     match items[over..] {
         [last] => items[0] = last,
@@ -132,7 +132,7 @@ impl RaftLog {
     /// because its arrival time may be the member's last contact with the leader.
     #[inline]
     pub(super) fn prune_write_times(&mut self, now: Time) {
-        drop_items_before_last_match(&mut self.writes, |write| write.durable_at <= now);
+        trim_to_last_match(&mut self.writes, |write| write.durable_at <= now);
     }
 
     /// Extends this Raft log to index `upto` if `other` only adds entries of the same term, and returns whether it did.
@@ -179,13 +179,7 @@ impl RaftLog {
     }
 
     /// Copies the log `other` up to index `upto`, replacing conflicting entries. Returns whether any entry was new.
-    pub(super) fn merge_entries_overwriting_conflicts(
-        &mut self,
-        other: &RaftLog,
-        upto: LogIndex,
-        now: Time,
-        durable_at: Time,
-    ) -> bool {
+    pub(super) fn append_from(&mut self, other: &RaftLog, upto: LogIndex, now: Time, durable_at: Time) -> bool {
         let same = self.common_prefix_end(other);
         if same >= upto {
             return false;
@@ -242,7 +236,7 @@ mod tests {
         let leader = log_with_terms(&[1, 1, 3, 3, 4]);
         for start in [&[][..], &[1], &[1, 1, 2, 2, 2, 2], &[1, 1, 3], &[2]] {
             let mut follower = log_with_terms(start);
-            assert!(follower.merge_entries_overwriting_conflicts(&leader, 5, Time::ZERO, Time::ZERO));
+            assert!(follower.append_from(&leader, 5, Time::ZERO, Time::ZERO));
             assert_eq!(
                 (1..=5).map(|i| follower.term_at(i)).collect::<Vec<_>>(),
                 [1, 1, 3, 3, 4].map(Some),

@@ -2,7 +2,7 @@
 
 use super::delays::{DiskWriteKind, EtcdSettings};
 use super::leader_state::{LeaderState, ReplicationStreamState};
-use super::log::{LogIndex, RaftLog, Term, drop_items_before_last_match};
+use super::log::{LogIndex, RaftLog, Term, trim_to_last_match};
 use crate::base::{Span, Time, Version};
 use crate::world::messages::Ctx;
 
@@ -270,7 +270,7 @@ impl Member {
         let before = self.hard_state_writes.last().map_or(Time::ZERO, |(_, durable)| *durable);
         let fsync = settings.fsync_delay(ctx, member, DiskWriteKind::HardState, u64::from(hard_state.term));
         let durable = (at + fsync.max(self.min_fsync_latency)).max(before);
-        drop_items_before_last_match(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
+        trim_to_last_match(&mut self.hard_state_writes, |(_, durable)| *durable <= at);
         self.hard_state_writes.push((hard_state, durable));
         durable
     }

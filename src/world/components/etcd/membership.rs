@@ -19,13 +19,13 @@ use crate::world::messages::{Ctx, Fact, MemberChange, MemberList, MemberRefusal,
 
 /// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
 /// HealthInterval.
-const MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER: Span = Span::secs(5);
+const HEALTHY_PEER_MIN_AGE: Span = Span::secs(5);
 /// Maximum number of learners in a cluster. Source: etcd `api/membership/cluster.go`, maxLearners; configurable by a
 /// flag since 3.6.
 const MAX_ETCD_LEARNERS: u32 = 1;
 /// Percentage of the leader's log that a learner must have before it can be promoted. Source: etcd `server.go`,
 /// readyPercent.
-const MIN_CATCH_UP_PERCENT_TO_PROMOTE_LEARNER: u64 = 90;
+const LEARNER_READY_PERCENT: u64 = 90;
 /// Delay between a member learning of its removal and its process exiting. Source: etcd `server.go`, `stopWithDelay` in
 /// `applyAll`.
 const REMOVED_MEMBER_EXIT_DELAY: Span = Span::secs(1);
@@ -33,7 +33,7 @@ const REMOVED_MEMBER_EXIT_DELAY: Span = Span::secs(1);
 /// Source: etcd `server.go`, monitorVersionInterval.
 const ETCD_VERSION_CHECK_INTERVAL: Span = Span::secs(4);
 /// The first etcd version that supports learners. Source: etcd CHANGELOG-3.4.
-const FIRST_ETCD_VERSION_WITH_LEARNERS: (u16, u16) = (3, 4);
+const FIRST_LEARNER_VERSION: (u16, u16) = (3, 4);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MembershipConfig {
@@ -128,12 +128,12 @@ impl Etcd {
     pub(super) fn membership_known_to(&self, member: usize) -> MembershipConfig {
         match self.configs.last() {
             Some((index, newest)) if *index <= self.members[member].commit_index => *newest,
-            Some(_) | None => self.membership_at_commit_index_of(member),
+            Some(_) | None => self.committed_membership(member),
         }
     }
 
     #[inline(never)]
-    fn membership_at_commit_index_of(&self, member: usize) -> MembershipConfig {
+    fn committed_membership(&self, member: usize) -> MembershipConfig {
         let commit = self.members[member].commit_index(self.now);
         let known = self.configs.iter().rev().find(|(index, _)| *index <= commit);
         known.map_or_else(MembershipConfig::default, |(_, config)| *config)
@@ -191,8 +191,8 @@ impl Etcd {
         request: RequestId,
         ctx: &mut Ctx<'_>,
     ) -> Result<(), MemberRefusal> {
-        self.replay_isolated_member_election_timeouts(ctx);
-        let via = self.pick_member_for_change_request(change).ok_or(MemberRefusal::NoLeader)?;
+        self.replay_isolated_elections(ctx);
+        let via = self.pick_change_recipient(change).ok_or(MemberRefusal::NoLeader)?;
         self.validate_member_change(change, via)?;
         self.pending_member_change = Some(PendingMemberChange { request, change, entry: None });
         self.accept_write(via, request, ctx);
@@ -201,7 +201,7 @@ impl Etcd {
     }
 
     /// Chooses a serving member to receive a membership request, preferring one that is not the subject of the change.
-    fn pick_member_for_change_request(&self, change: MemberChange) -> Option<usize> {
+    fn pick_change_recipient(&self, change: MemberChange) -> Option<usize> {
         let about = change.member().0 as usize;
         let serving = self.serving_members();
         let serves = |member: &usize| serving & (1 << member) != 0;
@@ -230,7 +230,7 @@ impl Etcd {
         let started = self.count_started_members(config.voters);
         let size = config.voter_count() + 1;
         if !as_voter {
-            let (major, minor) = FIRST_ETCD_VERSION_WITH_LEARNERS;
+            let (major, minor) = FIRST_LEARNER_VERSION;
             if !self.cluster_version().at_least(major, minor) {
                 return Err(MemberRefusal::NoLearners);
             }
@@ -263,7 +263,7 @@ impl Etcd {
             true => leading.streams[member].eager_mode_match_index,
             false => leading.streams[member].match_index_at(self.now),
         });
-        match has * 100 >= own * MIN_CATCH_UP_PERCENT_TO_PROMOTE_LEARNER {
+        match has * 100 >= own * LEARNER_READY_PERCENT {
             true => Ok(()),
             false => Err(MemberRefusal::NotInSync),
         }
@@ -295,12 +295,12 @@ impl Etcd {
     }
 
     /// Returns the number of voters that this member has been connected to for at least
-    /// `MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER`, including itself.
+    /// `HEALTHY_PEER_MIN_AGE`, including itself.
     fn connected_voter_count(&self, member: usize) -> usize {
         let config = self.membership_known_to(member);
         let long = |other: usize| {
             let since = self.members[member].reachable_since.max(self.members[other].reachable_since);
-            since == Time::ZERO || since + MIN_CONNECTION_AGE_FOR_HEALTHY_ETCD_PEER <= self.now
+            since == Time::ZERO || since + HEALTHY_PEER_MIN_AGE <= self.now
         };
         let counts = |other: &usize| {
             config.is_voter(*other) && (*other == member || (self.are_connected(member, *other) && long(*other)))
@@ -308,7 +308,7 @@ impl Etcd {
         (0..self.members.len()).filter(counts).count()
     }
 
-    pub(super) fn set_log_entry_of_pending_member_change(&mut self, request: RequestId, entry: (LogIndex, Term)) {
+    pub(super) fn set_member_change_entry(&mut self, request: RequestId, entry: (LogIndex, Term)) {
         if let Some(changing) = self.pending_member_change.as_mut().filter(|changing| changing.request == request) {
             changing.entry = Some(entry);
         }
@@ -323,7 +323,7 @@ impl Etcd {
 
     /// Applies and returns the pending membership change if committing up to `upto` includes it. Discards the change if
     /// its entry was overwritten.
-    pub(super) fn apply_committed_member_change(&mut self, leader: usize, upto: LogIndex) -> Option<MemberChange> {
+    pub(super) fn apply_member_change(&mut self, leader: usize, upto: LogIndex) -> Option<MemberChange> {
         let PendingMemberChange { change, entry, .. } = self.pending_member_change?;
         let (index, term) = entry.filter(|(index, _)| *index <= upto)?;
         self.pending_member_change = None;
@@ -343,7 +343,7 @@ impl Etcd {
             self.disconnect_removed_member(member.0 as usize, ctx);
         }
         self.update_cluster_version();
-        self.recompute_isolated_members_and_timers(ctx);
+        self.on_connectivity_changed(ctx);
     }
 
     /// Disconnects a removed member from all peers. If it has learned of its removal, its process exits soon.
@@ -359,7 +359,7 @@ impl Etcd {
             let event = EtcdEvent::Expelled { member: member as u8, start: state.start_count };
             self.schedule_after(REMOVED_MEMBER_EXIT_DELAY, event, ctx);
         }
-        self.schedule_all_write_timeouts(ctx);
+        self.schedule_write_timeouts(ctx);
     }
 
     /// Stops a removed member's process, unless it has already stopped or restarted.

@@ -197,7 +197,7 @@ impl Etcd {
             ctx.note(Fact::MemberStarted { member: MasterId(index as u32) });
         }
         etcd.set_initial_leader(leader, ctx);
-        etcd.recompute_isolated_members_and_timers(ctx);
+        etcd.on_connectivity_changed(ctx);
         etcd.reported_status.serving = etcd.serving_members();
         etcd.reported_status.voters = count as u32;
         etcd.report_status_changes(ctx);
@@ -225,7 +225,7 @@ impl Etcd {
 
     /// Handles one internal etcd event.
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         match event {
             EtcdEvent::Campaign { member, alarm }
                 if self.isolated_voters == 0 && self.members[usize::from(member)].timer_generation != alarm =>
@@ -240,10 +240,10 @@ impl Etcd {
                 self.on_vote_response(from.into(), to.into(), ask, term, granted, ctx)
             }
             EtcdEvent::Higher { to, term } => self.on_higher_term(to.into(), term, ctx),
-            EtcdEvent::Probed { from, to, term } => self.on_first_append_from_leader(from.into(), to.into(), term, ctx),
+            EtcdEvent::Probed { from, to, term } => self.on_first_append(from.into(), to.into(), term, ctx),
             EtcdEvent::Joined { from, to, term } => self.finish_follower_catch_up(from.into(), to.into(), term, ctx),
             EtcdEvent::Committed { member, alarm } => {
-                let steady = self.can_skip_status_report_after_commit();
+                let steady = self.can_skip_status_report();
                 self.on_commit_timer(member.into(), alarm, ctx);
                 if steady {
                     return self.check_leader_append_only(ctx.now);
@@ -251,7 +251,7 @@ impl Etcd {
             }
             EtcdEvent::Check { member, alarm } => self.on_quorum_check_timer(member.into(), alarm, ctx),
             EtcdEvent::Expired { request } => self.on_write_timeout(request, ctx),
-            EtcdEvent::Advance { member, start } => self.fast_forward_election_timer(member.into(), start, ctx),
+            EtcdEvent::Advance { member, start } => self.fast_forward(member.into(), start, ctx),
             EtcdEvent::Drained { member, start } => self.finish_client_drain(member.into(), start, ctx),
             EtcdEvent::HandOver { to, term } => self.on_leadership_transfer(to.into(), term, ctx),
             EtcdEvent::Leaving { member, start, polls } => self.poll_leader_transfer(member.into(), start, polls, ctx),
@@ -271,7 +271,7 @@ impl Etcd {
     /// reported as failed but is committed later, `EtcdNotice::StoredLate` follows. `request` may be reused only once
     /// neither notice can still arrive.
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         self.accept_write(member.0 as usize, request, ctx);
         // A write does not itself change etcd's leader or quorum. But catching up the election timers above may have
         // started a campaign at a voter that is cut off from its peers.
@@ -282,7 +282,7 @@ impl Etcd {
 
     /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
     /// none is isolated, and no membership change is pending.
-    fn can_skip_status_report_after_commit(&self) -> bool {
+    fn can_skip_status_report(&self) -> bool {
         let serves = |(member, state): (usize, &Member)| match state.process {
             EtcdProcessState::Up => self.reported_status.serving & (1 << member) != 0,
             EtcdProcessState::Draining | EtcdProcessState::Exiting => false,
@@ -293,8 +293,8 @@ impl Etcd {
 
     /// Sends a signal to the member's process. A power loss is modelled as a link failure plus SIGKILL.
     pub fn signal(&mut self, member: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
-        self.cancel_restart_awaiting_data_repair(member);
+        self.replay_isolated_elections(ctx);
+        self.cancel_blocked_restart(member);
         match signal {
             Signal::Term => self.on_sigterm(member.0 as usize, ctx),
             Signal::Kill => self.kill(member.0 as usize, ctx),
@@ -304,14 +304,14 @@ impl Etcd {
 
     /// Starts the member's process with its existing data. If the process is still running, it is killed first.
     pub fn start(&mut self, member: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         self.start_process(member.0 as usize, version, ctx);
         self.report_status_changes(ctx);
     }
 
     /// Sets whether the other members can reach this member's node, for example after a link or power failure.
     pub fn linked(&mut self, member: MasterId, linked: bool, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         self.set_network_link(member.0 as usize, linked, ctx);
         self.report_status_changes(ctx);
     }
@@ -327,7 +327,7 @@ impl Etcd {
         let state = self.members.get_mut(member.0 as usize);
         let Some(state) = state.filter(|state| state.has_open_watches != watched) else { return };
         state.has_open_watches = watched;
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         self.report_status_changes(ctx);
     }
 
@@ -381,7 +381,7 @@ impl Etcd {
     }
 
     /// Returns the number of voters that are accepting this leader's heartbeats, including the leader itself.
-    fn count_voters_accepting_heartbeats_from(&self, leader: usize) -> usize {
+    fn active_voter_count(&self, leader: usize) -> usize {
         let config = self.membership_known_to(leader);
         let Some(leading) = &self.members[leader].leader_state else { return 0 };
         let followers = leading.streams.iter().enumerate();
@@ -407,7 +407,7 @@ impl Etcd {
     fn is_serving_leader(&self, leader: usize) -> bool {
         let Some(leading) = &self.members[leader].leader_state else { return false };
         self.members[leader].commit_index >= leading.noop_entry_index
-            && self.count_voters_accepting_heartbeats_from(leader) >= self.quorum_size(leader)
+            && self.active_voter_count(leader) >= self.quorum_size(leader)
     }
 
     /// Returns the member itself if it is the leader, or else the leader whose heartbeats it receives.
@@ -432,7 +432,7 @@ impl Etcd {
     /// shutdown of terminating members that have no clients left.
     fn report_status_changes(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
-        self.continue_shutdown_of_drained_members(ctx);
+        self.continue_shutdowns(ctx);
         self.check_leader_append_only(ctx.now);
         let group = self.latest_membership();
         let is_up =

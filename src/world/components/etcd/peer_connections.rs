@@ -35,20 +35,20 @@ impl Etcd {
     /// Replays the election timeouts of isolated members up to the current time. Their campaigns reach no peer, so they
     /// are not scheduled as events.
     #[inline]
-    pub(super) fn replay_isolated_member_election_timeouts(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn replay_isolated_elections(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
         if self.isolated_voters == 0 || self.simulates_every_tick {
             return;
         }
         for member in 0..self.members.len() {
             if self.isolated_voters & (1 << member) != 0 {
-                self.replay_elections_of_isolated_member(member, ctx);
+                self.replay_elections_of(member, ctx);
             }
         }
     }
 
     #[inline(never)]
-    fn replay_elections_of_isolated_member(&mut self, member: usize, ctx: &Ctx<'_>) {
+    fn replay_elections_of(&mut self, member: usize, ctx: &Ctx<'_>) {
         let settings = self.settings;
         let state = &mut self.members[member];
         while state.is_running() && !state.is_leader() && state.election_deadline(&settings) <= ctx.now {
@@ -98,7 +98,7 @@ impl Etcd {
 
     /// Recomputes which members are isolated and reschedules all election and commit timers. Call it after a process,
     /// link or membership change.
-    pub(super) fn recompute_isolated_members_and_timers(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_connectivity_changed(&mut self, ctx: &mut Ctx<'_>) {
         let lonely = |member: &usize| {
             let votes = self.members[*member].is_running() && self.membership_known_to(*member).is_voter(*member);
             votes && self.quorum_size(*member) > 1 && self.reachable_voter_count(*member) == 1
@@ -111,7 +111,7 @@ impl Etcd {
             } else {
                 self.reschedule_election_timer(member, ctx);
             }
-            self.schedule_election_fast_forward(member, ctx);
+            self.schedule_fast_forward(member, ctx);
             if joined & (1 << member) != 0 && !self.simulates_every_tick {
                 self.resume_vote_requests(member, ctx);
             }
@@ -151,7 +151,7 @@ impl Etcd {
     }
 
     /// Opens every replication stream to or from a member that has just started or reconnected.
-    pub(super) fn open_replication_streams_of(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn open_streams_of(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for other in 0..self.members.len() {
             self.open_replication_stream(other, member, false, ctx);
             self.open_replication_stream(member, other, false, ctx);
@@ -174,7 +174,7 @@ impl Etcd {
         }
         if leading.streams[follower].delivers_heartbeats() && !self.simulates_every_tick {
             let heard = self.last_leader_contact(leader, follower, close_reason, ctx);
-            let active = self.last_response_time_from_follower(leader, follower, close_reason, ctx);
+            let active = self.last_response_at(leader, follower, close_reason, ctx);
             self.members[follower].reset_election_timer(heard);
             if let Some(leading) = &mut self.members[leader].leader_state {
                 leading.streams[follower].last_response_at = active;
@@ -207,7 +207,7 @@ impl Etcd {
     ) -> Time {
         let on_wire_counts = close_reason == LeaderGone;
         let limit = if on_wire_counts { Time::NEVER } else { ctx.now };
-        let beat = self.find_map_heartbeats_newest_first(leader, follower, ctx, |sent, tick| {
+        let beat = self.find_last_heartbeat(leader, follower, ctx, |sent, tick| {
             let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
             (arrives <= limit).then_some(arrives)
         });
@@ -222,14 +222,8 @@ impl Etcd {
 
     /// Returns when the leader last receives a heartbeat response or acknowledgement from `follower` on a stream that
     /// is closing.
-    fn last_response_time_from_follower(
-        &self,
-        leader: usize,
-        follower: usize,
-        close_reason: StreamCloseReason,
-        ctx: &Ctx<'_>,
-    ) -> Time {
-        let answer = self.find_map_heartbeats_newest_first(leader, follower, ctx, |sent, tick| {
+    fn last_response_at(&self, leader: usize, follower: usize, close_reason: StreamCloseReason, ctx: &Ctx<'_>) -> Time {
+        let answer = self.find_last_heartbeat(leader, follower, ctx, |sent, tick| {
             let arrives = sent + self.settings.network_delay(ctx, leader, follower, RaftMessageKind::Heartbeat, tick);
             let answered =
                 arrives + self.settings.network_delay(ctx, follower, leader, RaftMessageKind::HeartbeatAck, tick);
@@ -252,7 +246,7 @@ impl Etcd {
 
     /// Calls `accept_heartbeat` with the send time and tick number of each heartbeat that the leader sent to this
     /// follower, newest first. Returns the first `Some` result, or `Time::ZERO` if there is none.
-    fn find_map_heartbeats_newest_first(
+    fn find_last_heartbeat(
         &self,
         leader: usize,
         follower: usize,
@@ -303,7 +297,7 @@ impl Etcd {
                 self.reschedule_election_timer(to, ctx);
             }
         }
-        self.schedule_all_write_timeouts(ctx);
+        self.schedule_write_timeouts(ctx);
     }
 
     /// Connects (`linked`) or disconnects the member's node, which opens or closes its replication streams.
@@ -314,16 +308,16 @@ impl Etcd {
         if linked {
             self.members[member].network_up = true;
             self.members[member].reachable_since = ctx.now;
-            self.open_replication_streams_of(member, ctx);
+            self.open_streams_of(member, ctx);
         } else {
             for other in 0..self.members.len() {
                 self.close_replication_stream(other, member, LinkDown, ctx);
                 self.close_replication_stream(member, other, LinkDown, ctx);
             }
             self.members[member].network_up = false;
-            self.schedule_all_write_timeouts(ctx);
+            self.schedule_write_timeouts(ctx);
         }
-        self.recompute_isolated_members_and_timers(ctx);
+        self.on_connectivity_changed(ctx);
     }
 
     /// Returns the time of the leader's next quorum check (Raft's CheckQuorum).
@@ -342,7 +336,7 @@ impl Etcd {
             return;
         }
         let next = self.next_quorum_check(leader, ctx);
-        let doubtful = self.count_voters_accepting_heartbeats_from(leader) < self.quorum_size(leader);
+        let doubtful = self.active_voter_count(leader) < self.quorum_size(leader);
         let Some(leading) = &mut self.members[leader].leader_state else { return };
         leading.timer_generation += 1;
         leading.next_commit = None;

@@ -6,8 +6,8 @@
 //! within the request timeout, etcd PR 8267); `server/etcdserver/server.go`, `TransferLeadership`, `adjustTicks`.
 
 use super::delays::{
-    ETCD_PEER_CONNECTION_CLOSE_TIME, ETCD_STARTUP_PEER_POLL_INTERVAL, ETCD_STARTUP_PEER_POLL_TIMEOUT,
-    LEADER_TRANSFER_POLL_INTERVAL, RaftMessageKind, member_rng_stream_name,
+    LEADER_TRANSFER_POLL_INTERVAL, PEER_CLOSE_TIME, PEER_POLL_INTERVAL, PEER_POLL_TIMEOUT, RaftMessageKind,
+    member_rng_stream_name,
 };
 use super::leader_state::{ReplicationStream, ReplicationStreamState};
 use super::member::EtcdProcessState;
@@ -31,7 +31,7 @@ impl Etcd {
     }
 
     /// Continues the shutdown of each terminating member that has no watches or in-flight requests left.
-    pub(super) fn continue_shutdown_of_drained_members(&mut self, ctx: &mut Ctx<'_>) {
+    pub(super) fn continue_shutdowns(&mut self, ctx: &mut Ctx<'_>) {
         for member in 0..self.members.len() {
             let state = &self.members[member];
             let is_draining = state.process == EtcdProcessState::Draining;
@@ -60,7 +60,7 @@ impl Etcd {
             true => {
                 self.schedule_after(LEADER_TRANSFER_POLL_INTERVAL, EtcdEvent::Leaving { member, start, polls: 1 }, ctx)
             }
-            false => self.schedule_after(ETCD_PEER_CONNECTION_CLOSE_TIME, EtcdEvent::Exit { member, start }, ctx),
+            false => self.schedule_after(PEER_CLOSE_TIME, EtcdEvent::Exit { member, start }, ctx),
         }
     }
 
@@ -104,7 +104,7 @@ impl Etcd {
         let done = (!state.is_leader() && state.leader.is_some()) || waited >= limit || polls == u8::MAX;
         if done {
             let exit = EtcdEvent::Exit { member: member as u8, start: start_count };
-            self.schedule_after(ETCD_PEER_CONNECTION_CLOSE_TIME, exit, ctx);
+            self.schedule_after(PEER_CLOSE_TIME, exit, ctx);
         } else {
             let next = EtcdEvent::Leaving { member: member as u8, start: start_count, polls: polls + 1 };
             self.schedule_after(LEADER_TRANSFER_POLL_INTERVAL, next, ctx);
@@ -115,7 +115,7 @@ impl Etcd {
     /// Raft aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
     /// `abortLeaderTransfer`.
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         let member = from.0 as usize;
         let up =
             self.members.get(member).is_some_and(|state| state.process == EtcdProcessState::Up && state.is_leader());
@@ -154,10 +154,10 @@ impl Etcd {
         }
         self.members[member].crash(ctx.now);
         self.reset_client_connections(member, ctx);
-        self.schedule_all_write_timeouts(ctx);
+        self.schedule_write_timeouts(ctx);
         ctx.note(Fact::MemberStopped { member: MasterId(member as u32) });
         ctx.notify(Notice::Etcd(EtcdNotice::Stopped(MasterId(member as u32))));
-        self.recompute_isolated_members_and_timers(ctx);
+        self.on_connectivity_changed(ctx);
     }
 
     /// Starts the member's process with its existing data, as a follower with no known leader. The start fails if the
@@ -194,29 +194,29 @@ impl Etcd {
         state.resample_election_timeout(member, &settings, ctx);
         ctx.note(Fact::MemberStarted { member: MasterId(member as u32) });
         self.update_cluster_version();
-        self.open_replication_streams_of(member, ctx);
-        self.recompute_isolated_members_and_timers(ctx);
+        self.open_streams_of(member, ctx);
+        self.on_connectivity_changed(ctx);
         self.schedule_tick(member, ctx);
     }
 
     /// Once a newly started etcd member has two active peers, schedules a fast-forward of its election timer. The
     /// fast-forward shortens the first election timeout and happens when the member next polls for peers.
-    pub(super) fn schedule_election_fast_forward(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+    pub(super) fn schedule_fast_forward(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let reach = self.reachable_voter_count(member);
         let state = &mut self.members[member];
         let age = ctx.now.since(state.started_at);
-        if state.fast_forward_handled || !state.is_running() || reach < 3 || age >= ETCD_STARTUP_PEER_POLL_TIMEOUT {
+        if state.fast_forward_handled || !state.is_running() || reach < 3 || age >= PEER_POLL_TIMEOUT {
             return;
         }
         state.fast_forward_handled = true;
-        let look = (ctx.now + Span::nanos(1)).next_tick(state.started_at, ETCD_STARTUP_PEER_POLL_INTERVAL);
+        let look = (ctx.now + Span::nanos(1)).next_tick(state.started_at, PEER_POLL_INTERVAL);
         let event = EtcdEvent::Advance { member: member as u8, start: state.start_count };
         self.schedule_etcd_event_at(look, event, ctx);
     }
 
     /// Shortens a newly started etcd member's first election timeout: advances its timer by the base election timeout
     /// minus two Raft ticks.
-    pub(super) fn fast_forward_election_timer(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
+    pub(super) fn fast_forward(&mut self, member: usize, start_count: u32, ctx: &mut Ctx<'_>) {
         let ticks = self.settings.election_ticks.saturating_sub(2);
         let state = &mut self.members[member];
         if state.start_count != start_count || !state.is_running() || state.is_leader() {

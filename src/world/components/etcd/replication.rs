@@ -19,7 +19,7 @@ use crate::world::messages::Ctx;
 impl Etcd {
     /// Handles the leader's first message to member `to`, which either becomes its follower and starts catching up, or
     /// replies with a newer term.
-    pub(super) fn on_first_append_from_leader(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_first_append(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let leader = &self.members[from];
         let probing = leader.has_stream_in_state(to, ReplicationStreamState::Probing);
         if leader.hard_state.term != term || !probing || !self.are_connected(from, to) {
@@ -47,7 +47,7 @@ impl Etcd {
         }
         self.reschedule_election_timer(to, ctx);
         self.schedule_after(wait, EtcdEvent::Joined { from: from as u8, to: to as u8, term }, ctx);
-        self.forward_writes_awaiting_leader(to, ctx);
+        self.forward_waiting_writes(to, ctx);
     }
 
     /// Returns how long `follower` takes to catch up with the leader's log: zero if it is up to date, otherwise one
@@ -87,7 +87,7 @@ impl Etcd {
         // The follower acknowledges only after it has also persisted the leader's term.
         let term_durable_at = state.hard_state_writes.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
         let written = (ctx.now + fsync).max(state.log.last_entry_durable_at()).max(term_durable_at);
-        state.log.merge_entries_overwriting_conflicts(&source, upto, ctx.now, written);
+        state.log.append_from(&source, upto, ctx.now, written);
         state.reset_election_timer(ctx.now);
         let durable = state.log.durable_at(upto).max(term_durable_at);
         let commit = self.members[from].commit_index.min(upto);
@@ -110,23 +110,17 @@ impl Etcd {
 
     /// Returns the delivery, fsync and acknowledgement delays of entry `index`, including any injected slow-disk fault.
     #[inline]
-    fn follower_delivery_fsync_and_ack_delays(
-        &mut self,
-        leader: usize,
-        follower: usize,
-        index: LogIndex,
-        ctx: &Ctx<'_>,
-    ) -> [Span; 3] {
+    fn follower_delays(&mut self, leader: usize, follower: usize, index: LogIndex, ctx: &Ctx<'_>) -> [Span; 3] {
         let state = &mut self.members[follower];
         let [there, fsync, back] =
-            self.settings.sample_delivery_fsync_and_ack_delays(ctx, leader, follower, index, &mut state.delay_cache);
+            self.settings.replication_delays(ctx, leader, follower, index, &mut state.delay_cache);
         [there, fsync.max(state.min_fsync_latency), back]
     }
 
     /// Sends one log entry to a follower that has been sent all earlier entries.
     fn send_entry(&mut self, leader: usize, follower: usize, index: LogIndex, sent_at: Time, ctx: &mut Ctx<'_>) {
         let term = self.members[leader].hard_state.term;
-        let [there, fsync, back] = self.follower_delivery_fsync_and_ack_delays(leader, follower, index, ctx);
+        let [there, fsync, back] = self.follower_delays(leader, follower, index, ctx);
         let Some(leading) = &mut self.members[leader].leader_state else { return };
         let stream = &mut leading.streams[follower];
         let before = stream.acks.last().map_or(Time::ZERO, |ack| ack.arrives_at);
@@ -173,7 +167,7 @@ impl Etcd {
     pub(super) fn append_proposal(&mut self, leader: usize, proposer: usize, ctx: &mut Ctx<'_>) -> (LogIndex, Term) {
         let index = self.members[leader].log.last_index() + 1;
         let forward = self.settings.network_delay(ctx, proposer, leader, RaftMessageKind::ForwardedProposal, index);
-        let [_, fsync, _] = self.follower_delivery_fsync_and_ack_delays(leader, leader, index, ctx);
+        let [_, fsync, _] = self.follower_delays(leader, leader, index, ctx);
         let state = &mut self.members[leader];
         let term = state.hard_state.term;
         let mut arrives = ctx.now + forward;
@@ -205,7 +199,7 @@ impl Etcd {
             false => leading.streams[member].ack_arrival(index),
         };
         let held_by_quorum_at = config.upper_median_over_voters(held_from).unwrap_or(Time::NEVER);
-        held_by_quorum_at.max(self.earliest_commit_time_given_leader_fsync(leader, index))
+        held_by_quorum_at.max(self.earliest_commit_at(leader, index))
     }
 
     /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
@@ -219,7 +213,7 @@ impl Etcd {
     /// slow disk, that is when the leader has written the entry, because its Raft loop commits nothing while it waits
     /// for the disk (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two `Ready` batches). Otherwise
     /// returns zero, because the followers' acknowledgements arrive later anyway.
-    fn earliest_commit_time_given_leader_fsync(&self, leader: usize, index: LogIndex) -> Time {
+    fn earliest_commit_at(&self, leader: usize, index: LogIndex) -> Time {
         let state = &self.members[leader];
         if state.min_fsync_latency == Span::ZERO { Time::ZERO } else { state.log.durable_at(index) }
     }
@@ -257,18 +251,13 @@ impl Etcd {
             *matched = stream.match_index_at(ctx.now);
         }
         matched[leader] = self.members[leader].log.durable_index(ctx.now);
-        self.commit_quorum_matched_entries(leader, &matched, ctx);
+        self.maybe_commit(leader, &matched, ctx);
         self.match_index_buffer = matched;
         self.schedule_commit(leader, ctx);
     }
 
     /// Commits the entries that a quorum has acknowledged, given each member's highest acknowledged index.
-    pub(super) fn commit_quorum_matched_entries(
-        &mut self,
-        leader: usize,
-        match_indices: &[LogIndex],
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn maybe_commit(&mut self, leader: usize, match_indices: &[LogIndex], ctx: &mut Ctx<'_>) {
         let config = self.membership_known_to(leader);
         let state = &self.members[leader];
         let noted =
@@ -280,7 +269,7 @@ impl Etcd {
         }
         self.history.voters_at_last_commit = config.voters;
         self.history.record_commit(leader, &state.log, upto, state.hard_state.term, ctx.now);
-        let change = self.apply_committed_member_change(leader, upto);
+        let change = self.apply_member_change(leader, upto);
         self.advance_commit_index(leader, upto, ctx);
         for to in 0..self.members.len() {
             if self.members[leader].has_stream_in_state(to, ReplicationStreamState::Replicating) {
@@ -291,7 +280,7 @@ impl Etcd {
         if let Some(change) = change {
             self.on_membership_changed(change, ctx);
             // The membership change altered the quorum, and the new quorum may already have acknowledged later entries.
-            self.commit_quorum_matched_entries(leader, match_indices, ctx);
+            self.maybe_commit(leader, match_indices, ctx);
             self.reschedule_leader_timers(leader, ctx);
         }
     }

@@ -14,7 +14,7 @@ use crate::world::messages::Ctx;
 impl Etcd {
     /// Stops all members and marks their data as lost. No member can start until `restore` is called.
     pub fn lose(&mut self, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
         self.all_data_lost = true;
         self.report_status_changes(ctx);
@@ -22,7 +22,7 @@ impl Etcd {
 
     /// Stops all members and replaces their data with a snapshot, forming a new cluster. Does not start any member.
     pub fn restore(&mut self, ctx: &mut Ctx<'_>) {
-        self.replay_isolated_member_election_timeouts(ctx);
+        self.replay_isolated_elections(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
         let MembershipConfig { voters, learners } = self.latest_membership();
         let config = MembershipConfig { voters: voters | learners, learners: 0 };

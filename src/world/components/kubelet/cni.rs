@@ -41,7 +41,7 @@ impl Kubelets {
             };
             if let Some(worker) = self.workers.get(pod).filter(sandbox_failed) {
                 let at = ctx.now.next_tick(worker.stage_timestamp, SANDBOX_RETRY_INTERVAL);
-                self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Waiting, at, ctx);
+                self.enter_stage_until(pod, PodWorkerStage::Waiting, at, ctx);
             }
         }
     }

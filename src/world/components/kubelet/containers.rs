@@ -65,7 +65,7 @@ impl Kubelets {
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.stage_timestamp = at;
         }
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Stopping, at, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::Stopping, at, ctx);
         true
     }
 }

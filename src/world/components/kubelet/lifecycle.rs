@@ -164,7 +164,7 @@ impl Kubelet {
         Behaviour::of(self.version)
     }
     /// Whether the kubelet is initialized and `incarnation` is still its current one.
-    pub(super) fn is_current_incarnation_and_initialized(&self, incarnation: u32) -> bool {
+    pub(super) fn is_initialized_as(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_initialized()
     }
     pub(super) fn is_initialized(&self) -> bool {
@@ -193,7 +193,7 @@ impl Kubelet {
     }
     /// Returns a number that seeds the random durations of a pod's operations. It changes when the kubelet restarts,
     /// when the container restarts and when the pod is deleted, so that each gets fresh durations.
-    pub(super) fn rng_key_for_pod_lifecycle_delays(&self, worker: &PodWorker) -> u64 {
+    pub(super) fn delay_seed(&self, worker: &PodWorker) -> u64 {
         u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.is_deleted())
     }
 
@@ -342,7 +342,7 @@ impl Kubelets {
         if served {
             // The kubelet's old watch has ended, so it will never confirm the pod statuses sent before the outage.
             for index in 0..self.nodes[node].pods.len() {
-                self.stop_awaiting_pod_status_update(self.nodes[node].pods[index]);
+                self.stop_awaiting_status(self.nodes[node].pods[index]);
             }
             self.initial_sync(node, ctx);
             self.schedule_status_sync(node, ctx);
@@ -351,7 +351,7 @@ impl Kubelets {
 
     /// Stops waiting for the watch to confirm this pod's last status update, for example because another client has
     /// overwritten it.
-    pub(crate) fn stop_awaiting_pod_status_update(&mut self, pod: PodId) {
+    pub(crate) fn stop_awaiting_status(&mut self, pod: PodId) {
         if self.workers.get(pod).is_some_and(|worker| !worker.status_confirmed)
             && let Some(worker) = self.workers.get_mut(pod)
         {
@@ -445,7 +445,7 @@ impl Kubelets {
                 | RemovingSandbox | CleaningUp | Done => self.await_exit_detection(pod, ctx),
             },
             (false, false, true) => self.begin_pod_cleanup(pod, ctx),
-            (false, false, false) => self.enter_stage_and_schedule_pod_sync(pod, Waiting, ctx),
+            (false, false, false) => self.enter_sync_stage(pod, Waiting, ctx),
         }
     }
 }

@@ -29,7 +29,7 @@ mod tests;
 mod worker;
 mod workers;
 
-use crate::base::vec_growth::push_growing_in_small_steps;
+use crate::base::vec_growth::push_grow_slowly;
 use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::engine::Dist;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
@@ -75,7 +75,7 @@ pub enum KubeletEvent {
     Answer {
         /// The node whose kubelet sent the request.
         node: NodeId,
-        /// Identifies the request: a pod id, `NODE_REGISTRATION_CORRELATION_ID` or `NODE_STATUS_UPDATE_CORRELATION_ID`.
+        /// Identifies the request: a pod id, `REGISTRATION_TAG` or `NODE_STATUS_TAG`.
         token: u32,
         /// The result of the kubelet's API request: success, or the API error.
         result: ApiResult,
@@ -217,8 +217,8 @@ impl Kubelets {
                 continue;
             }
             self.nodes[node].mark_image_cached(object.app);
-            push_growing_in_small_steps(&mut self.nodes[node].pods, *pod);
-            let mut worker = PodWorker::new_for_initially_ready_pod(node);
+            push_grow_slowly(&mut self.nodes[node].pods, *pod);
+            let mut worker = PodWorker::already_ready(node);
             (worker.last_sent_status, worker.never_ready) = ((object.phase, object.ready), !object.ready);
             self.workers.insert(*pod, worker);
             self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
@@ -243,31 +243,31 @@ impl Kubelets {
                 }
             }
             KubeletEvent::Registers { node, incarnation } => {
-                if self.nodes[node].is_current_incarnation_and_initialized(incarnation) {
+                if self.nodes[node].is_initialized_as(incarnation) {
                     self.register_node(node, ctx);
                 }
             }
             KubeletEvent::Joins { node, incarnation } => {
-                if self.nodes[node].is_current_incarnation_and_initialized(incarnation) {
+                if self.nodes[node].is_initialized_as(incarnation) {
                     self.on_runtime_ready(node, ctx);
                 }
             }
             KubeletEvent::Renews { node, generation } => self.renew_lease(node, generation, ctx),
             KubeletEvent::StatusTick { node, incarnation } => {
-                if self.nodes[node].is_current_incarnation_and_initialized(incarnation) {
+                if self.nodes[node].is_initialized_as(incarnation) {
                     self.sync_pod_statuses(node, ctx);
                 }
             }
             KubeletEvent::Worker { pod, generation } => self.on_stage_finished(pod, generation, ctx),
             KubeletEvent::Relisted { pod, incarnation } => {
                 let node = self.workers.get(pod).map(|worker| worker.node);
-                if node.is_some_and(|node| self.nodes[node].is_current_incarnation_and_initialized(incarnation)) {
+                if node.is_some_and(|node| self.nodes[node].is_initialized_as(incarnation)) {
                     self.on_pleg_relist(pod, ctx);
                 }
             }
             KubeletEvent::Readiness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {
-                    self.on_readiness_probe_threshold_reached(pod, ctx);
+                    self.on_readiness_threshold(pod, ctx);
                 }
             }
             KubeletEvent::Dies { pod, restarts } => self.on_crash_timer(pod, restarts, ctx),
@@ -364,22 +364,16 @@ impl Kubelets {
     }
 
     /// Moves the pod worker to `stage` and schedules the end of that stage for `ends_at`.
-    fn enter_pod_worker_stage_ending_at(
-        &mut self,
-        pod: PodId,
-        stage: PodWorkerStage,
-        ends_at: Time,
-        ctx: &mut Ctx<'_>,
-    ) {
+    fn enter_stage_until(&mut self, pod: PodId, stage: PodWorkerStage, ends_at: Time, ctx: &mut Ctx<'_>) {
         if let Some(worker) = self.workers.get_mut(pod) {
             let (node, generation) = (worker.node, worker.enter_stage(stage));
-            self.record_disk_and_cpu_load(node, stage, ends_at, ctx);
+            self.record_stage_load(node, stage, ends_at, ctx);
             ctx.at(ends_at, Event::Kubelet(KubeletEvent::Worker { pod, generation }));
         }
     }
 
     /// Puts the kubelet's pod worker in `stage`, and schedules its next pod sync after a short random reaction delay.
-    fn enter_stage_and_schedule_pod_sync(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
+    fn enter_sync_stage(&mut self, pod: PodId, stage: PodWorkerStage, ctx: &mut Ctx<'_>) {
         self.enter_timed_stage(pod, stage, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
 
@@ -393,14 +387,14 @@ impl Kubelets {
         ctx: &mut Ctx<'_>,
     ) {
         let Some(duration) = self.sample_duration(pod, duration, purpose, ctx) else { return };
-        self.enter_pod_worker_stage_ending_at(pod, stage, ctx.now + duration, ctx);
+        self.enter_stage_until(pod, stage, ctx.now + duration, ctx);
     }
 
     #[inline]
     fn sample_duration(&self, pod: PodId, duration: Dist, purpose: Purpose, ctx: &Ctx<'_>) -> Option<Span> {
         let worker = self.workers.get(pod)?;
         let kubelet = &self.nodes[worker.node];
-        let mut draw = ctx.draw(purpose, ctx.store.pods().name(pod), kubelet.rng_key_for_pod_lifecycle_delays(&worker));
+        let mut draw = ctx.draw(purpose, ctx.store.pods().name(pod), kubelet.delay_seed(&worker));
         Some(duration.sample(&mut draw) * u64::from(kubelet.slowdown_factor))
     }
 }

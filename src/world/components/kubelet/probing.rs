@@ -30,7 +30,7 @@ impl ContainerProbeKind {
 
 impl PodWorker {
     /// The probe that gates readiness: the startup probe until it has passed, then the readiness probe.
-    fn startup_or_readiness_probe_kind(&self) -> ContainerProbeKind {
+    fn gating_probe(&self) -> ContainerProbeKind {
         if self.startup_passed { ContainerProbeKind::Readiness } else { ContainerProbeKind::Startup }
     }
 }
@@ -45,9 +45,9 @@ impl Kubelets {
         worker.liveness = ProbeState::not_probing();
         worker.readiness = ProbeState::not_probing();
         if let Some(probe) = app.startup {
-            let from = probe_initial_delay_ends_at(worker, probe, ctx.now);
+            let from = probing_starts_at(worker, probe, ctx.now);
             worker.readiness = ProbeState::new_probing_since(from, ctx.serving.answers(pod));
-            return self.schedule_probe_threshold_reached_events(pod, ctx);
+            return self.schedule_probe_thresholds(pod, ctx);
         }
         self.on_startup_passed(pod, ctx);
     }
@@ -61,7 +61,7 @@ impl Kubelets {
         worker.readiness = ProbeState::not_probing();
         worker.ready = app.readiness.is_none();
         if let Some(probe) = app.readiness {
-            let from = probe_initial_delay_ends_at(worker, probe, ctx.now);
+            let from = probing_starts_at(worker, probe, ctx.now);
             worker.readiness = ProbeState::new_probing_since(from, succeeds && !ctx.serving.awaits_sync(pod));
             // From 1.22, the kubelet runs the readiness probe at once when it syncs a container that is not ready.
             if from == ctx.now && self.nodes[worker.node].version_behaviour().probe_on_sync {
@@ -69,10 +69,9 @@ impl Kubelets {
             }
         }
         if let Some(probe) = app.liveness {
-            worker.liveness =
-                ProbeState::new_probing_since(probe_initial_delay_ends_at(worker, probe, ctx.now), succeeds);
+            worker.liveness = ProbeState::new_probing_since(probing_starts_at(worker, probe, ctx.now), succeeds);
         }
-        self.schedule_probe_threshold_reached_events(pod, ctx);
+        self.schedule_probe_thresholds(pod, ctx);
     }
 
     /// Resumes probing a running container after a kubelet restart.
@@ -92,7 +91,7 @@ impl Kubelets {
             if let Some(worker) = self.workers.get_mut(pod) {
                 worker.ready |= ready;
             }
-            self.schedule_probe_threshold_reached_events(pod, ctx);
+            self.schedule_probe_thresholds(pod, ctx);
         } else {
             worker.ready = false;
             self.begin_probes(pod, ctx);
@@ -114,7 +113,7 @@ impl Kubelets {
                 worker.readiness.set_result(ctx.serving.answers(pod) && !fails_readiness);
                 worker.liveness.set_result(ctx.serving.answers(pod));
             }
-            self.schedule_probe_threshold_reached_events(pod, ctx);
+            self.schedule_probe_thresholds(pod, ctx);
         }
     }
 
@@ -122,7 +121,7 @@ impl Kubelets {
     fn count_probe_attempts(&mut self, pod: PodId, to: Time, ctx: &Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
-        let readiness = self.probe_schedule(pod, &worker, worker.startup_or_readiness_probe_kind(), app, ctx);
+        let readiness = self.probe_schedule(pod, &worker, worker.gating_probe(), app, ctx);
         let liveness = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx);
         if let Some(worker) = self.workers.get_mut(pod) {
             if let Some((_, schedule)) = readiness {
@@ -136,13 +135,13 @@ impl Kubelets {
 
     /// Schedules an event for when each of the pod's probes will reach its success or failure threshold, if that would
     /// change the container's readiness, complete its startup or restart it.
-    fn schedule_probe_threshold_reached_events(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    fn schedule_probe_thresholds(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.probe_generation = worker.probe_generation.wrapping_add(1);
         let generation = worker.probe_generation;
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
-        let gate = worker.startup_or_readiness_probe_kind();
+        let gate = worker.gating_probe();
         // The startup probe runs only for a running container whose pod is not being deleted.
         let probes_startup =
             gate == ContainerProbeKind::Startup && worker.stage == PodWorkerStage::Running && !worker.is_deleted();
@@ -162,10 +161,10 @@ impl Kubelets {
         }
     }
 
-    pub(super) fn on_readiness_probe_threshold_reached(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_readiness_threshold(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.count_probe_attempts(pod, ctx.now + Span::nanos(1), ctx);
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        match (worker.startup_or_readiness_probe_kind(), worker.readiness.next_attempt_would_succeed()) {
+        match (worker.gating_probe(), worker.readiness.next_attempt_would_succeed()) {
             (ContainerProbeKind::Startup, true) => {
                 self.on_startup_passed(pod, ctx);
                 self.send_status_if_changed(pod, ctx);
@@ -173,7 +172,7 @@ impl Kubelets {
             (ContainerProbeKind::Startup, false) => self.stop_container_for_restart(pod, ctx),
             (ContainerProbeKind::Readiness | ContainerProbeKind::Liveness, succeeds) => {
                 worker.ready = succeeds;
-                self.schedule_probe_threshold_reached_events(pod, ctx);
+                self.schedule_probe_thresholds(pod, ctx);
                 self.send_status_if_changed(pod, ctx);
             }
         }
@@ -182,7 +181,7 @@ impl Kubelets {
     /// Stops the liveness and startup probes of a container that is being stopped. The readiness probe continues.
     pub(super) fn stop_non_readiness_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.workers.get(pod).is_some_and(|worker| worker.seen_by_pleg) {
-            self.schedule_probe_threshold_reached_events(pod, ctx);
+            self.schedule_probe_thresholds(pod, ctx);
         }
     }
 
@@ -217,7 +216,7 @@ impl Kubelets {
 
 /// Returns when probe results begin to count: `initialDelaySeconds` after the container started, or `now` if that is
 /// later.
-fn probe_initial_delay_ends_at(worker: &PodWorker, probe: ProbeSpec, now: Time) -> Time {
+fn probing_starts_at(worker: &PodWorker, probe: ProbeSpec, now: Time) -> Time {
     now.max(worker.started_at + probe.initial_delay)
 }
 

@@ -2,7 +2,7 @@
 
 use super::Kubelets;
 use super::faults::Registry;
-use super::restart::first_retry_time_after_restart_backoff;
+use super::restart::retry_after_backoff;
 use super::worker::PodWorkerStage;
 use crate::base::{Name, Span};
 use crate::engine::Dist;
@@ -60,7 +60,7 @@ impl Kubelets {
                     continue;
                 };
                 let duration = duration * u64::from(factor);
-                return self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Pulling, ctx.now + duration, ctx);
+                return self.enter_stage_until(pod, PodWorkerStage::Pulling, ctx.now + duration, ctx);
             }
             self.nodes[node].image_pull_queue.pop_front();
             self.start_container(pod, ctx);
@@ -102,7 +102,7 @@ impl Kubelets {
         worker.stage_timestamp = ctx.now;
         worker.failed_pulls = worker.failed_pulls.saturating_add(1);
         let jitter_key = 1 << 32 | u64::from(worker.failed_pulls) << 8;
-        let at = first_retry_time_after_restart_backoff(pod, worker.failed_pulls, ctx.now, jitter_key, ctx);
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Backoff, at, ctx);
+        let at = retry_after_backoff(pod, worker.failed_pulls, ctx.now, jitter_key, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::Backoff, at, ctx);
     }
 }

@@ -14,43 +14,37 @@ use crate::world::purpose::Purpose;
 /// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
 /// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
 /// SyncTerminatedPod.
-const POD_CLEANUP_DURATION_VIA_POD_WORKER: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
+const WORKER_CLEANUP_TIME: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
 /// Time to reclaim a pod's resources in versions where the housekeeping loop does it, volumes and cgroups first.
 /// Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s.
-const POD_CLEANUP_DURATION_VIA_HOUSEKEEPING: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
+const HOUSEKEEPING_CLEANUP_TIME: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
 
 impl Kubelets {
     /// Begins unmounting the pod's volumes and deleting its dead containers.
     pub(super) fn begin_pod_cleanup(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.begin_pod_cleanup_after_container_exit(pod, Time::NEVER, ctx);
+        self.begin_cleanup(pod, Time::NEVER, ctx);
     }
 
     /// Begins reclaiming the resources of a pod whose sandbox has just been stopped. `exit_reported_at` is when the
     /// runtime reported the container's exit.
-    pub(super) fn begin_pod_cleanup_after_container_exit(
-        &mut self,
-        pod: PodId,
-        exit_reported_at: Time,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn begin_cleanup(&mut self, pod: PodId, exit_reported_at: Time, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
         let name = ctx.store.pods().name(pod);
         let (from, default_duration) = match kubelet.version_behaviour().worker_reclaims {
-            true => (kubelet.next_pleg_relist(ctx.now), POD_CLEANUP_DURATION_VIA_POD_WORKER),
-            false => (ctx.now, POD_CLEANUP_DURATION_VIA_HOUSEKEEPING),
+            true => (kubelet.next_pleg_relist(ctx.now), WORKER_CLEANUP_TIME),
+            false => (ctx.now, HOUSEKEEPING_CLEANUP_TIME),
         };
         let (from, duration) =
             ctx.spec.timings.reclaim.map_or((from, default_duration), |configured| (ctx.now, configured));
-        let duration =
-            duration.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.rng_key_for_pod_lifecycle_delays(&worker)));
+        let duration = duration.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.delay_seed(&worker)));
         let mut at = from + duration;
         // Kubelets 1.20.0 to 1.20.2 keep the Pod object until they see that its sandbox is deleted, unless the object
         // is already gone.
         if kubelet.version_behaviour().object_awaits_sandbox && !worker.object_removed {
             at = at.max(sandbox_deletion_seen_at(kubelet, exit_reported_at, ctx.now));
         }
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::CleaningUp, at, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::CleaningUp, at, ctx);
         // The container runtime is busy only for the cleanup itself, not while the kubelet waits for garbage collection
         // or later PLEG relists.
         self.mark_runtime_busy(node, from + duration, ctx);

@@ -7,10 +7,10 @@ use crate::world::messages::{ApiResult, Ctx, Event, Notice, ReplyPolicy, ReplyTo
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 
-const NODE_REGISTRATION_CORRELATION_ID: u32 = u32::MAX;
+const REGISTRATION_TAG: u32 = u32::MAX;
 /// Tags a kubelet's API request as a Node status update, so that the kubelet can recognize the response. Other requests
-/// are tagged with `NODE_REGISTRATION_CORRELATION_ID` or a pod id.
-pub(super) const NODE_STATUS_UPDATE_CORRELATION_ID: u32 = u32::MAX - 1;
+/// are tagged with `REGISTRATION_TAG` or a pod id.
+pub(super) const NODE_STATUS_TAG: u32 = u32::MAX - 1;
 
 impl Kubelets {
     pub(super) fn register_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
@@ -24,7 +24,7 @@ impl Kubelets {
             return self.schedule_register_retry(node, ctx);
         }
         let (client, version) = (kubelet.client, kubelet.version);
-        let reply = ReplyPolicy::Always(ReplyTo::Kubelet { node, token: NODE_REGISTRATION_CORRELATION_ID });
+        let reply = ReplyPolicy::Always(ReplyTo::Kubelet { node, token: REGISTRATION_TAG });
         ctx.write(client, Change::RegisterNode { node, version }, reply);
     }
 
@@ -38,8 +38,8 @@ impl Kubelets {
     /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
     pub(super) fn on_response(&mut self, node: NodeId, token: u32, result: ApiResult, ctx: &mut Ctx<'_>) {
         match token {
-            NODE_REGISTRATION_CORRELATION_ID => self.on_register_response(node, result, ctx),
-            NODE_STATUS_UPDATE_CORRELATION_ID => {
+            REGISTRATION_TAG => self.on_register_response(node, result, ctx),
+            NODE_STATUS_TAG => {
                 if result.is_err() {
                     self.schedule_status_sync(node, ctx);
                 }
@@ -100,7 +100,7 @@ impl Kubelets {
     pub(super) fn send_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.has_api_access {
-            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_UPDATE_CORRELATION_ID });
+            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_TAG });
             ctx.write(kubelet.client, Change::NodeStatus { node, ready: NodeReady::True }, reply);
         }
     }
@@ -108,7 +108,7 @@ impl Kubelets {
     /// Checks the Node object at revision `revision`. If it is wrongly not Ready, schedules a status sync to correct
     /// it.
     pub(super) fn on_node_observed(&mut self, node: NodeId, revision: Revision, ctx: &mut Ctx<'_>) {
-        if self.is_node_ready_but_not_ready_in_api(node, revision, ctx) {
+        if self.needs_ready_update(node, revision, ctx) {
             self.schedule_status_sync(node, ctx);
         }
     }
@@ -116,13 +116,13 @@ impl Kubelets {
     /// During a status sync, reports the node Ready if the Node object wrongly says otherwise.
     pub(super) fn reconcile_node_status(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let at = ctx.cursor(self.nodes[node].client);
-        if self.is_node_ready_but_not_ready_in_api(node, at, ctx) {
+        if self.needs_ready_update(node, at, ctx) {
             self.send_node_status(node, ctx);
         }
     }
 
     /// Whether the kubelet has finished starting but its Node is not Ready at `revision`.
-    pub(super) fn is_node_ready_but_not_ready_in_api(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
+    pub(super) fn needs_ready_update(&self, node: NodeId, revision: Revision, ctx: &Ctx<'_>) -> bool {
         let object = ctx.store.nodes().at(node, revision);
         self.nodes[node].startup_complete
             && object.is_some_and(|object| object.exists && object.ready != NodeReady::True)

@@ -34,8 +34,7 @@ impl Kubelets {
         // If the node is healthy but its Node object says NotReady, correct that now: the real kubelet syncs the node
         // status as often as it renews its Lease. Source: kubelet `pkg/kubelet/kubelet_node_status.go`,
         // `syncNodeStatus`, nodeStatusUpdateFrequency.
-        if self.nodes[node].is_initialized() && self.is_node_ready_but_not_ready_in_api(node, ctx.store.revision(), ctx)
-        {
+        if self.nodes[node].is_initialized() && self.needs_ready_update(node, ctx.store.revision(), ctx) {
             self.send_node_status(node, ctx);
         }
         let next = ctx.pulses.next(node, ctx.now + Span::nanos(1));

@@ -14,7 +14,7 @@ use crate::world::purpose::Purpose;
 /// backOffPeriod, MaxContainerBackOff. The first restart is immediate (`kuberuntime_manager.go` doBackOff).
 const CONTAINER_RESTART_BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
 /// The container restart backoff doubles with each failure, and reaches its maximum after this many backoffs.
-const RESTARTS_TO_REACH_MAX_CONTAINER_BACKOFF: u8 = 6;
+const MAX_BACKOFF_STEP: u8 = 6;
 /// The restart backoff resets after this long without a failure (twice the maximum backoff). Source: client-go
 /// `util/flowcontrol/backoff.go` hasExpired.
 const RESTART_BACKOFF_RESET_AFTER: Span = Span::secs(600);
@@ -29,7 +29,7 @@ impl Kubelets {
         worker.process_running = false;
         ctx.note(Fact::PodExited { pod });
         if self.nodes[worker.node].has_listed_pods() {
-            self.advance_pod_worker_on_container_exit(pod, ctx);
+            self.advance_after_exit(pod, ctx);
         }
     }
 
@@ -50,7 +50,7 @@ impl Kubelets {
         self.send_status_if_changed(pod, ctx);
     }
 
-    pub(super) fn advance_pod_worker_on_container_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn advance_after_exit(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let deleted = worker.is_deleted();
         match worker.stage {
@@ -77,7 +77,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.stage_timestamp = ctx.now;
         let at = self.nodes[worker.node].next_pleg_relist(ctx.now);
-        self.enter_pod_worker_stage_ending_at(pod, Exited, at, ctx);
+        self.enter_stage_until(pod, Exited, at, ctx);
     }
 
     /// Handles the PLEG relist that detects a container exit: reports the pod not Ready and restarts the container.
@@ -97,13 +97,12 @@ impl Kubelets {
             ctx.now
         } else {
             let jitter_key = u64::from(worker.restarts) << 8;
-            first_retry_time_after_restart_backoff(pod, worker.backoff_step, worker.stage_timestamp, jitter_key, ctx)
+            retry_after_backoff(pod, worker.backoff_step, worker.stage_timestamp, jitter_key, ctx)
         };
-        worker.backoff_step =
-            if is_reset { 1 } else { (worker.backoff_step + 1).min(RESTARTS_TO_REACH_MAX_CONTAINER_BACKOFF) };
+        worker.backoff_step = if is_reset { 1 } else { (worker.backoff_step + 1).min(MAX_BACKOFF_STEP) };
         worker.backoff_used_at = at;
         if at > ctx.now {
-            self.enter_pod_worker_stage_ending_at(pod, Backoff, at, ctx);
+            self.enter_stage_until(pod, Backoff, at, ctx);
         } else {
             self.start_container(pod, ctx);
         }
@@ -112,15 +111,14 @@ impl Kubelets {
 
 /// Returns when the pod's worker first retries once the backoff has expired. The backoff began at `backoff_start`, and
 /// its length doubles with each `backoff_step`, up to a maximum. `jitter_seed` seeds the jitter between retries.
-pub(super) fn first_retry_time_after_restart_backoff(
+pub(super) fn retry_after_backoff(
     pod: PodId,
     backoff_step: u8,
     backoff_start: Time,
     jitter_seed: u64,
     ctx: &Ctx<'_>,
 ) -> Time {
-    let doubled =
-        CONTAINER_RESTART_BACKOFF.0 * (1 << (backoff_step.clamp(1, RESTARTS_TO_REACH_MAX_CONTAINER_BACKOFF) - 1));
+    let doubled = CONTAINER_RESTART_BACKOFF.0 * (1 << (backoff_step.clamp(1, MAX_BACKOFF_STEP) - 1));
     let backoff_end = backoff_start + doubled.min(CONTAINER_RESTART_BACKOFF.1);
     let (mut retry_at, mut retries) = (ctx.now, 0);
     while retry_at < backoff_end {

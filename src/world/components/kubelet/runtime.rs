@@ -24,13 +24,7 @@ fn stage_writes_to_disk(stage: PodWorkerStage) -> bool {
 }
 
 impl Kubelets {
-    pub(super) fn record_disk_and_cpu_load(
-        &mut self,
-        node: NodeId,
-        stage: PodWorkerStage,
-        until: Time,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(super) fn record_stage_load(&mut self, node: NodeId, stage: PodWorkerStage, until: Time, ctx: &mut Ctx<'_>) {
         if stage_writes_to_disk(stage) {
             self.mark_runtime_busy(node, until, ctx);
         }

@@ -27,11 +27,11 @@ impl Kubelets {
                 ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, ReplyPolicy::Never);
             }
         }
-        self.finish_node_shutdown_if_pods_stopped(node, ctx);
+        self.maybe_finish_shutdown(node, ctx);
     }
 
     /// During graceful node shutdown, lets the machine continue shutting down once all non-critical pods have stopped.
-    pub(super) fn finish_node_shutdown_if_pods_stopped(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+    pub(super) fn maybe_finish_shutdown(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let delays_shutdown = |pod: &PodId| self.pod_delays_node_shutdown(*pod, ctx);
         if self.nodes[node].shutting_down && !self.nodes[node].pods.iter().any(delays_shutdown) {
             ctx.notify(Notice::Kubelet(KubeletNotice::Emptied(node)));

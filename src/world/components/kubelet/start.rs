@@ -5,7 +5,7 @@
 
 use super::worker::{PodWorker, PodWorkerStage};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
-use crate::base::vec_growth::push_growing_in_small_steps;
+use crate::base::vec_growth::push_grow_slowly;
 use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::purpose::Purpose;
@@ -19,8 +19,8 @@ impl Kubelets {
         worker.blocked_by_readiness_gate = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
         worker.never_ready = ctx.store.pod_health(pod) != PodHealth::Ready;
         self.workers.insert(pod, worker);
-        push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
-        self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
+        push_grow_slowly(&mut self.nodes[node].pods, pod);
+        self.enter_sync_stage(pod, PodWorkerStage::Waiting, ctx);
     }
 
     /// Handles a pod that is already terminating when first observed: nothing is started, and the Pod object is removed
@@ -29,7 +29,7 @@ impl Kubelets {
         let mut worker = PodWorker::new(node, object, ctx.now);
         worker.deleting = true;
         self.workers.insert(pod, worker);
-        push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
+        push_grow_slowly(&mut self.nodes[node].pods, pod);
         self.finish_unstarted_pod(pod, ctx);
     }
 
@@ -79,7 +79,7 @@ impl Kubelets {
     pub(super) fn retry_waiting_pods(&mut self, node: NodeId, filter: impl Fn(PodId) -> bool, ctx: &mut Ctx<'_>) {
         for pod in self.nodes[node].pods.clone() {
             if self.workers.get(pod).is_some_and(|worker| worker.stage == PodWorkerStage::Waiting) && filter(pod) {
-                self.enter_stage_and_schedule_pod_sync(pod, PodWorkerStage::Waiting, ctx);
+                self.enter_sync_stage(pod, PodWorkerStage::Waiting, ctx);
             }
         }
     }
@@ -98,7 +98,7 @@ impl Kubelets {
         // The kubelet starts one container after another.
         let containers = ctx.store.ext().app(ctx.store.pods().app(pod)).containers.len().max(1) as u64;
         let started = ctx.now + self.init_duration(pod, ctx) + duration * containers;
-        self.enter_pod_worker_stage_ending_at(pod, PodWorkerStage::Starting, started, ctx);
+        self.enter_stage_until(pod, PodWorkerStage::Starting, started, ctx);
     }
 
     /// Records that the container is running. The kubelet detects this at the next PLEG relist.

@@ -1,7 +1,7 @@
 //! Pod status updates to the API server: sent immediately on a change, and retried in the status manager's periodic
 //! sync.
 
-use super::registration::NODE_STATUS_UPDATE_CORRELATION_ID;
+use super::registration::NODE_STATUS_TAG;
 use super::worker::PodWorkerStage;
 use super::{KubeletEvent, Kubelets};
 use crate::base::Id;
@@ -109,7 +109,7 @@ impl Kubelets {
             object.attached == Some(node) && object.mounted && !in_use()
         };
         for volume in volumes.filter(is_left).collect::<Vec<_>>() {
-            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_UPDATE_CORRELATION_ID });
+            let reply = ReplyPolicy::OnFailure(ReplyTo::Kubelet { node, token: NODE_STATUS_TAG });
             ctx.write(self.nodes[node].client, Change::UnmountVolume { volume }, reply);
         }
     }

@@ -103,12 +103,12 @@ impl Kubelets {
         match worker.stage {
             PreStopHook => {
                 let at = (worker.stage_timestamp + self.pre_stop_duration(pod, ctx)).min(ctx.now + grace);
-                self.enter_pod_worker_stage_ending_at(pod, PreStopHook, at, ctx);
+                self.enter_stage_until(pod, PreStopHook, at, ctx);
             }
             Stopping => {
                 let at = worker.stage_timestamp.min(ctx.now + grace.max(MIN_SIGTERM_GRACE));
                 worker.stage_timestamp = at;
-                self.enter_pod_worker_stage_ending_at(pod, Stopping, at, ctx);
+                self.enter_stage_until(pod, Stopping, at, ctx);
             }
             Waiting | CreatingSandbox | Pulling | Starting | Running | Exited | Backoff | DeletionObserved
             | RemovingSandbox | CleaningUp | Done => {}
@@ -117,7 +117,7 @@ impl Kubelets {
 
     /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn schedule_termination(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        self.enter_stage_and_schedule_pod_sync(pod, DeletionObserved, ctx);
+        self.enter_sync_stage(pod, DeletionObserved, ctx);
         self.stop_non_readiness_probes(pod, ctx);
     }
 
@@ -134,7 +134,7 @@ impl Kubelets {
         if hook.is_zero() || grace.is_zero() {
             return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
         }
-        self.enter_pod_worker_stage_ending_at(pod, PreStopHook, ctx.now + hook.min(grace), ctx);
+        self.enter_stage_until(pod, PreStopHook, ctx.now + hook.min(grace), ctx);
         if ctx.spec.apps[ctx.store.pods().app(pod)].unready_at_stop {
             self.serving_changed(pod, ctx);
         }
@@ -168,7 +168,7 @@ impl Kubelets {
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
         self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_DURATION, ctx);
-        self.enter_pod_worker_stage_ending_at(pod, Stopping, ctx.now + remaining_grace, ctx);
+        self.enter_stage_until(pod, Stopping, ctx.now + remaining_grace, ctx);
         if ctx.store.ext().app(ctx.store.pods().app(pod)).is_unready_in_lameduck() {
             self.serving_changed(pod, ctx);
         }
@@ -180,14 +180,14 @@ impl Kubelets {
             ctx.note(Fact::PodKilled { pod });
             ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
         }
-        self.advance_pod_worker_on_container_exit(pod, ctx);
+        self.advance_after_exit(pod, ctx);
     }
 
     /// Handles the exit of a terminating pod's container: the sandbox is removed in the same pod worker sync.
     pub(super) fn on_container_stopped(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.remove_sandbox(pod, ctx);
         let Some(worker) = self.workers.get(pod) else { return };
-        let ordinal = self.nodes[worker.node].rng_key_for_pod_lifecycle_delays(&worker);
+        let ordinal = self.nodes[worker.node].delay_seed(&worker);
         let name = ctx.store.pods().name(pod);
         let report_delay = CONTAINER_EXIT_REPORT_DELAY.sample(&mut ctx.draw(Purpose::ExitReport, name, ordinal));
         if let Some(worker) = self.workers.get_mut(pod) {
@@ -226,8 +226,8 @@ impl Kubelets {
             true => self.on_pleg_relist(pod, ctx),
             false => self.schedule_pleg_check(pod, ctx),
         }
-        self.begin_pod_cleanup_after_container_exit(pod, exit, ctx);
-        self.finish_node_shutdown_if_pods_stopped(node, ctx);
+        self.begin_cleanup(pod, exit, ctx);
+        self.maybe_finish_shutdown(node, ctx);
     }
 
     /// Finishes a deleted pod for which nothing was created, and removes its Pod object immediately.
@@ -255,8 +255,7 @@ impl Kubelets {
     }
 
     pub(super) fn hook_start_delay(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
-        let ordinal =
-            self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].rng_key_for_pod_lifecycle_delays(&worker));
+        let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].delay_seed(&worker));
         match ctx.spec.apps[ctx.store.pods().app(pod)].pre_stop_kind {
             PreStopKind::Exec => {
                 PRE_STOP_HOOK_START_DELAY.sample(&mut ctx.draw(Purpose::PreStop, ctx.store.pods().name(pod), ordinal))

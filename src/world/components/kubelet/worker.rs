@@ -128,7 +128,7 @@ impl PodWorker {
     }
 
     /// Creates the worker for a pod that has been running and Ready since long before the run began.
-    pub(super) const fn new_for_initially_ready_pod(node: NodeId) -> PodWorker {
+    pub(super) const fn already_ready(node: NodeId) -> PodWorker {
         PodWorker {
             stage: PodWorkerStage::Running,
             last_sent_status: (Phase::Running, true),
@@ -178,7 +178,7 @@ impl PodWorker {
     }
     /// Clears `stage_timestamp` and the grace period if the container is running and the pod is not being deleted,
     /// because neither field is read in that state.
-    pub(super) fn clear_stage_time_and_grace_if_running(&mut self) {
+    pub(super) fn clear_unused_fields(&mut self) {
         if self.stage == PodWorkerStage::Running && !self.is_deleted() {
             (self.stage_timestamp, self.grace_ms) = (Time::ZERO, 0);
         }

@@ -11,7 +11,7 @@ use crate::world::spec::AppSpec;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct PodWorkers {
-    /// Each pod's index in `full` or, with `POD_WORKER_STORED_COMPACTLY_FLAG` set, in `compact`. `NO_POD_WORKER_INDEX`
+    /// Each pod's index in `full` or, with `COMPACT_FLAG` set, in `compact`. `NO_POD_WORKER_INDEX`
     /// if it has no worker.
     locations: IdVec<PodId, u32>,
     full: SlotPool<PodWorker>,
@@ -32,7 +32,7 @@ enum PodWorkerLocation {
 
 const NO_POD_WORKER_INDEX: u32 = u32::MAX;
 /// Bit in a `PodWorkers::locations` entry that marks the worker as idle and stored in compact form.
-const POD_WORKER_STORED_COMPACTLY_FLAG: u32 = 1 << 31;
+const COMPACT_FLAG: u32 = 1 << 31;
 
 /// Compact form (16 bytes) of an idle pod worker.
 #[derive(Clone, Copy, Debug)]
@@ -106,7 +106,7 @@ impl PodWorkers {
         }
         if let Some(compact) = CompactPodWorker::try_compact(&self.full[index], app, now) {
             self.full.free(index);
-            self.locations[pod] = POD_WORKER_STORED_COMPACTLY_FLAG | self.compact.put(compact);
+            self.locations[pod] = COMPACT_FLAG | self.compact.put(compact);
             self.compact_pods.set_membership(pod, true);
         }
     }
@@ -121,8 +121,8 @@ impl PodWorkers {
     fn location(&self, pod: PodId) -> PodWorkerLocation {
         match self.locations.get(pod).copied().unwrap_or(NO_POD_WORKER_INDEX) {
             NO_POD_WORKER_INDEX => PodWorkerLocation::Absent,
-            index if index & POD_WORKER_STORED_COMPACTLY_FLAG == 0 => PodWorkerLocation::Full(index),
-            index => PodWorkerLocation::Compact(index & !POD_WORKER_STORED_COMPACTLY_FLAG),
+            index if index & COMPACT_FLAG == 0 => PodWorkerLocation::Full(index),
+            index => PodWorkerLocation::Compact(index & !COMPACT_FLAG),
         }
     }
 }
@@ -131,17 +131,16 @@ impl CompactPodWorker {
     /// Returns the 16-byte form of a pod worker, or `None` if the worker could not be rebuilt from it.
     fn try_compact(worker: &PodWorker, app: &AppSpec, now: Time) -> Option<CompactPodWorker> {
         let mut normalized = worker.clone();
-        normalized.clear_stage_time_and_grace_if_running();
+        normalized.clear_unused_fields();
         // A container's start time matters only until the `initialDelaySeconds` of all its probes have passed.
         let delays = [app.startup, app.readiness, app.liveness].into_iter().flatten().map(|probe| probe.initial_delay);
         if worker.started_at + delays.max().unwrap_or(Span::ZERO) <= now {
             normalized.started_at = Time::ZERO;
         }
-        normalized.readiness =
-            discard_irrelevant_probe_history(worker.readiness, app.readiness.map(|probe| probe.successes), now);
+        normalized.readiness = normalize_probe(worker.readiness, app.readiness.map(|probe| probe.successes), now);
         // Any number of liveness probe successes is equivalent, because only failures matter. So use a success
         // threshold of 0.
-        normalized.liveness = discard_irrelevant_probe_history(worker.liveness, app.liveness.map(|_| 0), now);
+        normalized.liveness = normalize_probe(worker.liveness, app.liveness.map(|_| 0), now);
         let compact = CompactPodWorker {
             added_at: worker.added_at,
             node: worker.node,
@@ -157,14 +156,14 @@ impl CompactPodWorker {
             added_at: self.added_at,
             generation: u32::from(self.generation),
             probe_generation: u32::from(self.probe_generation),
-            ..PodWorker::new_for_initially_ready_pod(self.node)
+            ..PodWorker::already_ready(self.node)
         }
     }
 }
 
 /// Normalizes a probe to `ProbeState::succeeding()` if it has reached its success threshold or if the workload has no
 /// such probe (`success_threshold` is `None`). In both cases the exact count no longer matters.
-fn discard_irrelevant_probe_history(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
+fn normalize_probe(probe: ProbeState, success_threshold: Option<u32>, now: Time) -> ProbeState {
     match success_threshold {
         Some(success_threshold) if !probe.is_stably_succeeding(success_threshold, now) => probe,
         Some(_) | None => ProbeState::succeeding(),
@@ -188,7 +187,7 @@ mod tests {
         let spec = small_spec();
         let (app, now) = (&spec.apps[crate::world::ids::AppId(0)], Time::ZERO + Span::secs(9));
         let mut workers = PodWorkers::default();
-        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::new_for_initially_ready_pod(NodeId(5)) };
+        let worker = PodWorker { added_at: now, generation: 7, ..PodWorker::already_ready(NodeId(5)) };
         workers.insert(TEST_POD_ID, PodWorker { started_at: now, ..worker.clone() });
         let before = Some(worker);
         workers.compact_if_idle(TEST_POD_ID, app, now);
@@ -208,7 +207,7 @@ mod tests {
         let spec = small_spec();
         let app = &spec.apps[crate::world::ids::AppId(0)];
         let mut workers = PodWorkers::default();
-        let worker = PodWorker { status_confirmed: false, ..PodWorker::new_for_initially_ready_pod(NodeId(5)) };
+        let worker = PodWorker { status_confirmed: false, ..PodWorker::already_ready(NodeId(5)) };
         workers.insert(TEST_POD_ID, worker);
         workers.compact_if_idle(TEST_POD_ID, app, Time::ZERO);
         assert!(workers.compact.is_empty());

@@ -39,7 +39,7 @@ pub(crate) struct ReplicatedAppState {
 }
 
 impl ReplicatedAppState {
-    /// Creates the application's initial state. Call [`ReplicatedAppState::update_and_take_pods_to_stop`] next.
+    /// Creates the application's initial state. Call [`ReplicatedAppState::reconcile`] next.
     pub(super) fn new(application: &ReplicatedApp, ctx: &mut Ctx<'_>) -> ReplicatedAppState {
         let mut sampler = RandomSampler::new("replication", &ctx.spec.apps[application.app].name);
         let data = match &application.node_storage {
@@ -71,7 +71,7 @@ impl ReplicatedAppState {
         }
     }
 
-    /// Records that a pod is due to get SIGTERM. [`ReplicatedAppState::update_and_take_pods_to_stop`] returns the pod
+    /// Records that a pod is due to get SIGTERM. [`ReplicatedAppState::reconcile`] returns the pod
     /// once its process may begin to shut down.
     pub(crate) fn queue_pod_for_sigterm(&mut self, pod: PodId) {
         self.waiting_to_stop.push(pod);
@@ -79,7 +79,7 @@ impl ReplicatedAppState {
 
     /// Updates the replicated application's members, quorum and leader. Returns the terminating pods that may now get
     /// SIGTERM. `can_reach_api` says whether the application's operator can reach the Kubernetes API.
-    pub(crate) fn update_and_take_pods_to_stop(
+    pub(crate) fn reconcile(
         &mut self,
         application: &ReplicatedApp,
         can_reach_api: bool,
@@ -89,7 +89,7 @@ impl ReplicatedAppState {
             ReplicatedDataLocation::Members(members) => {
                 members.refresh_member_processes(application, &mut self.sampler, ctx);
                 let quorum = members.quorum_closest_to_loss(application, |_| true);
-                (quorum, members.ready_but_out_of_sync_pod_count(application, ctx))
+                (quorum, members.lagging_pod_count(application, ctx))
             }
             ReplicatedDataLocation::Volumes(volumes) => {
                 volumes.update_copy_states(application, &mut self.sampler, ctx);
@@ -103,7 +103,7 @@ impl ReplicatedAppState {
             self.quorum = quorum;
             ctx.note(Fact::AppQuorumIs { app: application.app, up, needed, lagging });
         }
-        let stopped = self.take_pods_ready_for_sigterm(application, ctx);
+        let stopped = self.take_stoppable_pods(application, ctx);
         self.update_leader(application, can_reach_api, ctx);
         let is_available = self.is_available(application, quorum);
         self.has_been_available |= is_available;
@@ -112,7 +112,7 @@ impl ReplicatedAppState {
         stopped
     }
 
-    fn take_pods_ready_for_sigterm(&mut self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PodId> {
+    fn take_stoppable_pods(&mut self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> Vec<PodId> {
         let mut released = Vec::new();
         for pod in std::mem::take(&mut self.waiting_to_stop) {
             let stays = |member: &ReplicatedAppMember| !member.is_stopping();
@@ -199,7 +199,7 @@ impl ReplicatedAppState {
             }
             (ReplicatedDataLocation::Members(_), OperatorPdbPolicy::Closed) => pods.iter().map(protect).collect(),
             (ReplicatedDataLocation::Members(members), OperatorPdbPolicy::UntilInSync) => {
-                members.pdb_decisions_by_sync_state(&pods, application, ctx)
+                members.pdb_decisions_by_sync(&pods, application, ctx)
             }
             (ReplicatedDataLocation::Members(_), OperatorPdbPolicy::None | OperatorPdbPolicy::PerNode(_)) => Vec::new(),
         };

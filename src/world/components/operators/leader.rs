@@ -105,9 +105,7 @@ impl AppLeaderElectionInputs<'_> {
                 self.members.leader_candidates().collect()
             }
             LeaderSwitchover::OnCordon
-                if self.can_reach_api
-                    && is_cordoned(leader)
-                    && self.are_followers_ready_elsewhere_or_stuck(leader, ctx) =>
+                if self.can_reach_api && is_cordoned(leader) && self.have_followers_settled(leader, ctx) =>
             {
                 let is_eligible = |pod: &PodId| !is_cordoned(*pod) && ctx.store.pods().now(*pod).is_healthy();
                 self.members.leader_candidates().filter(is_eligible).collect()
@@ -118,7 +116,7 @@ impl AppLeaderElectionInputs<'_> {
 
     /// Whether each follower is either Ready on a different node from the leader, or not expected to become Ready.
     /// Source: cloudnative-pg `internal/controller/replicas.go`, which postpones a switchover until then.
-    fn are_followers_ready_elsewhere_or_stuck(self, leader: PodId, ctx: &Ctx<'_>) -> bool {
+    fn have_followers_settled(self, leader: PodId, ctx: &Ctx<'_>) -> bool {
         let leader_node = ctx.store.pods().now(leader).node;
         let has_settled = |pod: &&PodId| {
             let object = ctx.store.pods().now(**pod);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{RandomSampler, UpAndRequiredReplicas, is_pod_up_and_reachable};
+use super::{RandomSampler, UpAndRequiredReplicas, is_pod_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::{Ctx, Fact};
@@ -50,7 +50,7 @@ impl ReplicatedAppMember {
     /// Whether this member of a replicated application has in-sync data and its pod has been Ready at least once since
     /// it started. Used to estimate when a restarted voter can vote again: voters sync quickly, so readiness is the
     /// better signal.
-    fn is_in_sync_and_has_been_ready(&self) -> bool {
+    fn has_rejoined(&self) -> bool {
         self.is_in_sync() && self.process.is_some_and(|process| process.has_been_ready)
     }
 
@@ -114,11 +114,11 @@ impl ReplicatedAppMembers {
         ctx: &mut Ctx<'_>,
     ) {
         for member in &mut self.0 {
-            member.process.take_if(|process| !is_pod_up_and_reachable(process.pod, ctx));
+            member.process.take_if(|process| !is_pod_reachable(process.pod, ctx));
         }
         let known = self.0.iter().filter_map(ReplicatedAppMember::pod).collect_set();
         let pods = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied();
-        for pod in pods.filter(|pod| !known.contains(pod) && is_pod_up_and_reachable(*pod, ctx)) {
+        for pod in pods.filter(|pod| !known.contains(pod) && is_pod_reachable(*pod, ctx)) {
             self.add_member_process(pod, application, sampler, ctx);
         }
         for process in self.0.iter_mut().filter_map(|member| member.process.as_mut()) {
@@ -168,7 +168,7 @@ impl ReplicatedAppMembers {
         // which syncs quickly. A voter then counts as soon as its process runs; otherwise it must be in sync and have
         // been Ready.
         let can_vote = |member: &&ReplicatedAppMember| {
-            if application.min_in_sync > 0 { member.process.is_some() } else { member.is_in_sync_and_has_been_ready() }
+            if application.min_in_sync > 0 { member.process.is_some() } else { member.has_rejoined() }
         };
         let all = voters.clone().count() as u32;
         let up = voters.filter(can_vote).filter(|member| member_stays_up(member)).count() as u32;
@@ -204,7 +204,7 @@ impl ReplicatedAppMembers {
     }
 
     /// The number of pods that are Ready in Kubernetes while the application is still starting or syncing its data.
-    pub(super) fn ready_but_out_of_sync_pod_count(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> u32 {
+    pub(super) fn lagging_pod_count(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> u32 {
         let is_lagging = |pod: &&PodId| {
             let object = ctx.store.pods().now(**pod);
             object.is_healthy() && object.node.is_some_and(|node| ctx.net.reaches(node)) && !self.is_in_sync(**pod)
@@ -238,7 +238,7 @@ impl ReplicatedAppMembers {
     /// another member is out of sync or unhealthy. If the application spreads data over nodes, members on the pod's own
     /// node do not count. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
     /// `design/ceph/ceph-managed-disruptionbudgets.md`.
-    pub(super) fn pdb_decisions_by_sync_state(
+    pub(super) fn pdb_decisions_by_sync(
         &self,
         pods: &[PodId],
         application: &ReplicatedApp,

@@ -67,7 +67,7 @@ impl RandomSampler {
 }
 
 /// Whether the pod's process is running and reachable by its peers, regardless of the pod's status in the API.
-fn is_pod_up_and_reachable(pod: PodId, ctx: &Ctx<'_>) -> bool {
+fn is_pod_reachable(pod: PodId, ctx: &Ctx<'_>) -> bool {
     ctx.serving.answers(pod)
         && ctx.store.pods().now(pod).node.is_some_and(|node| ctx.net.reaches(node))
         && ctx.store.pod_health(pod) == PodHealth::Ready
@@ -165,7 +165,7 @@ impl Operators {
 
     /// Runs one reconciliation of the operator that owns the eviction webhook at `hook_index`. Returns a pod whose
     /// eviction the webhook intercepted and that the operator can now safely delete, if any.
-    pub(crate) fn reconcile_intercepted_evictions(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
+    pub(crate) fn reconcile_evictions(&mut self, hook_index: usize, ctx: &mut Ctx<'_>) -> Option<PodId> {
         self.intercepted_pods[hook_index].retain(|pod| ctx.store.pods().now(*pod).is_live());
         if !self.intercepted_pods[hook_index].is_empty() {
             self.schedule_reconciliation(hook_index, &ctx.store.ext().operators.eviction_hooks[hook_index], ctx);

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{RandomSampler, UpAndRequiredReplicas, is_pod_up_and_reachable};
+use super::{RandomSampler, UpAndRequiredReplicas, is_pod_reachable};
 use crate::base::{Collect, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::Ctx;
@@ -62,7 +62,7 @@ struct StorageNodes(BTreeMap<NodeId, StorageNode>);
 impl StorageNodes {
     fn from_serving_pods(application: &ReplicatedApp, ctx: &Ctx<'_>) -> StorageNodes {
         let mut hosts = BTreeMap::new();
-        for pod in ctx.store.pods_of(application.app).iter().filter(|pod| is_pod_up_and_reachable(**pod, ctx)) {
+        for pod in ctx.store.pods_of(application.app).iter().filter(|pod| is_pod_reachable(**pod, ctx)) {
             let object = ctx.store.pods().now(*pod);
             let Some(node) = object.node else { continue };
             let is_cordoned = ctx.store.nodes().now(node).unschedulable;
@@ -90,7 +90,7 @@ impl StorageNodes {
     }
 
     /// Whether a healthy copy is on a node that is up and not draining.
-    fn has_healthy_copy_on_non_draining_node(&self, copies: &[VolumeCopy]) -> bool {
+    fn has_safe_copy(&self, copies: &[VolumeCopy]) -> bool {
         copies.iter().any(|copy| copy.is_healthy() && self.is_up_and_not_draining(copy.node))
     }
 }
@@ -173,7 +173,7 @@ impl ReplicatedVolumes {
             | OperatorPdbPolicy::Leader
             | OperatorPdbPolicy::Closed => Vec::new(),
             OperatorPdbPolicy::PerNode(policy) => {
-                let needed = self.nodes_where_storage_pdb_blocks_drain(policy, application, &hosts, ctx);
+                let needed = self.protected_nodes(policy, application, &hosts, ctx);
                 let has_pdb = |node: NodeId| !ctx.store.nodes().now(node).unschedulable || needed.contains(&node);
                 placed.filter(|it| has_pdb(it.1)).map(|(pod, _)| PdbDecision { pod, is_protected: true }).collect()
             }
@@ -191,7 +191,7 @@ impl ReplicatedVolumes {
     /// Returns the nodes whose storage pod (such as a Longhorn instance manager) keeps its PodDisruptionBudget after a
     /// cordon, blocking the drain: nodes where a pod uses a volume, or with a volume copy that the drain `policy`
     /// protects.
-    fn nodes_where_storage_pdb_blocks_drain(
+    fn protected_nodes(
         &self,
         policy: VolumeReplicaDrainPolicy,
         application: &ReplicatedApp,
@@ -199,9 +199,7 @@ impl ReplicatedVolumes {
         ctx: &Ctx<'_>,
     ) -> BTreeSet<NodeId> {
         let is_protected = |copies: &&Vec<VolumeCopy>| match policy {
-            VolumeReplicaDrainPolicy::Block | VolumeReplicaDrainPolicy::Move => {
-                !storage_nodes.has_healthy_copy_on_non_draining_node(copies)
-            }
+            VolumeReplicaDrainPolicy::Block | VolumeReplicaDrainPolicy::Move => !storage_nodes.has_safe_copy(copies),
             VolumeReplicaDrainPolicy::MoveAll => true,
             VolumeReplicaDrainPolicy::Allow => false,
         };
@@ -263,7 +261,7 @@ impl VolumeCopyStateMachine<'_> {
         match self.application.pdb {
             OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::MoveAll) => is_cordoned,
             OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move) => {
-                is_cordoned && !self.storage_nodes.has_healthy_copy_on_non_draining_node(copies)
+                is_cordoned && !self.storage_nodes.has_safe_copy(copies)
             }
             OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Block | VolumeReplicaDrainPolicy::Allow)
             | OperatorPdbPolicy::None

@@ -54,7 +54,7 @@ impl CachedNode {
 
 /// Returns the scheduler filter that rejects the workload's pods due to the node's cordon, taints or labels, if any.
 #[inline]
-pub(super) fn failed_cordon_taint_or_label_filter(
+pub(super) fn failed_node_filter(
     spec: &Spec,
     layout: &ClusterLayout,
     app: AppId,

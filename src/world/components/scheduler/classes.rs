@@ -3,11 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::cached_node::{
-    CachedNode, NodeInfos, StaticNodeInfo, failed_cordon_taint_or_label_filter, insufficient_resource,
-};
+use super::cached_node::{CachedNode, NodeInfos, StaticNodeInfo, failed_node_filter, insufficient_resource};
 use super::scores::NodeBlockScores;
-use crate::base::id_set::{IDS_PER_BITSET_WORD, word_index_and_bit_mask};
+use crate::base::id_set::{IDS_PER_BITSET_WORD, bit_position};
 use crate::base::{Id, IdSet, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::Ctx;
@@ -16,7 +14,7 @@ use crate::world::spec::AppSpec;
 /// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const MAX_NODE_SCORE: i64 = 100;
 /// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
-const NODES_RESCORED_TO_VERIFY_SCORE_CACHE: usize = 64;
+const NODES_TO_VERIFY: usize = 64;
 
 /// The scheduler's cached node scores. Workloads whose pods have the same resource requests and node constraints form
 /// one class and share their scores.
@@ -74,7 +72,7 @@ impl NodeScoreCache {
         let compute_score = |node: NodeId| {
             let cached_node = Some(&nodes[node.index()]).filter(|cached_node| cached_node.exists)?;
             let node_info = &node_infos[node];
-            if failed_cordon_taint_or_label_filter(ctx.spec, layout, app, cached_node, node_info).is_some()
+            if failed_node_filter(ctx.spec, layout, app, cached_node, node_info).is_some()
                 || insufficient_resource(workload, cached_node, node_info).is_some()
             {
                 return None;
@@ -87,16 +85,15 @@ impl NodeScoreCache {
         let class = &mut self.classes[self.class_index_by_app[app]];
         class.scores.resize_with(nodes.len().div_ceil(IDS_PER_BITSET_WORD), NodeBlockScores::default);
         for node in class.stale_nodes.drain(..) {
-            let (word, bit) = word_index_and_bit_mask(node);
+            let (word, bit) = bit_position(node);
             class.scores[word].set_score(bit, compute_score(node));
             class.stale_node_set.set_membership(node, false);
         }
         if cfg!(debug_assertions) {
             self.refresh_count += 1;
-            let from = self.refresh_count % nodes.len().div_ceil(NODES_RESCORED_TO_VERIFY_SCORE_CACHE).max(1)
-                * NODES_RESCORED_TO_VERIFY_SCORE_CACHE;
-            for node in (from..nodes.len()).take(NODES_RESCORED_TO_VERIFY_SCORE_CACHE).map(NodeId::from_index) {
-                let (word, bit) = word_index_and_bit_mask(node);
+            let from = self.refresh_count % nodes.len().div_ceil(NODES_TO_VERIFY).max(1) * NODES_TO_VERIFY;
+            for node in (from..nodes.len()).take(NODES_TO_VERIFY).map(NodeId::from_index) {
+                let (word, bit) = bit_position(node);
                 assert_eq!(
                     class.scores[word].score_of(bit),
                     compute_score(node),

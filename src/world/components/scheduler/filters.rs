@@ -3,7 +3,7 @@
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
 use super::cache::SchedulerCache;
-use super::cached_node::{CachedNode, NodeInfos, failed_cordon_taint_or_label_filter, insufficient_resource};
+use super::cached_node::{CachedNode, NodeInfos, failed_node_filter, insufficient_resource};
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::Id;
@@ -31,7 +31,7 @@ impl ClusterView for CacheSnapshot<'_> {
     }
     #[inline]
     fn pod_count(&self, app: AppId, node: NodeId) -> WorkloadPodsOnNode {
-        let (all, live) = self.cache.pod_counts(app).total_and_non_terminating_pods_on(node);
+        let (all, live) = self.cache.pod_counts(app).counts_on(node);
         WorkloadPodsOnNode { total: all, non_terminating: live }
     }
 }
@@ -66,10 +66,10 @@ impl<'a> PodSchedulingFilters<'a> {
     }
 
     pub(super) fn rejecting_filter(&self, node: NodeId) -> Option<Filter> {
-        self.rejecting_filter_for_cached_node(node, &self.snapshot.cache.nodes[node.index()])
+        self.rejecting_filter_for(node, &self.snapshot.cache.nodes[node.index()])
     }
 
-    fn rejecting_filter_for_cached_node(&self, node: NodeId, cached_node: &CachedNode) -> Option<Filter> {
+    fn rejecting_filter_for(&self, node: NodeId, cached_node: &CachedNode) -> Option<Filter> {
         let node_info = &self.snapshot.node_infos[node];
         let by_other_pods = || {
             self.pod_filter.first_violated_rule(node).map(|conflict| match conflict {
@@ -79,7 +79,7 @@ impl<'a> PodSchedulingFilters<'a> {
                 SchedulingConflict::Affinity => Filter::Affinity,
             })
         };
-        failed_cordon_taint_or_label_filter(self.spec, self.layout, self.app, cached_node, node_info)
+        failed_node_filter(self.spec, self.layout, self.app, cached_node, node_info)
             .or_else(|| self.volume.rejecting_filter(node, node_info))
             .or_else(|| insufficient_resource(&self.spec.apps[self.app], cached_node, node_info))
             .or_else(by_other_pods)
@@ -100,7 +100,7 @@ impl<'a> PodSchedulingFilters<'a> {
 }
 
 /// The nodes, in search order, that would take a pod of this workload if they had enough free capacity.
-pub(super) fn nodes_feasible_ignoring_capacity(
+pub(super) fn feasible_when_empty(
     app: AppId,
     volume_affinity: VolumeAffinity,
     snapshot: CacheSnapshot<'_>,
@@ -111,7 +111,7 @@ pub(super) fn nodes_feasible_ignoring_capacity(
     let passes_if_empty = |node: &NodeId| {
         let empty =
             CachedNode { requested_cpu: 0, requested_memory: 0, pod_count: 0, ..snapshot.cache.nodes[node.index()] };
-        filters.rejecting_filter_for_cached_node(*node, &empty).is_none()
+        filters.rejecting_filter_for(*node, &empty).is_none()
     };
     snapshot.hosts().filter(passes_if_empty).collect()
 }
@@ -129,7 +129,7 @@ pub(super) fn check_daemon_pod_fits(
     let workload = &ctx.spec.apps[app];
     let mut reasons = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
     (1..reasons.nodes).for_each(|_| reasons.count_rejection(Filter::Pool));
-    let has_pod_on_node = cache.pod_counts(app).total_and_non_terminating_pods_on(node).0 > 0;
+    let has_pod_on_node = cache.pod_counts(app).counts_on(node).0 > 0;
     let rejection = match cache.nodes.get(node.index()).filter(|record| record.exists) {
         None => Some(Filter::Pool),
         Some(record) => insufficient_resource(workload, record, &node_infos[node])

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::cache::SchedulerCache;
-use super::cached_node::{NodeInfos, failed_cordon_taint_or_label_filter, insufficient_resource};
-use super::filters::{CacheSnapshot, check_daemon_pod_fits, nodes_feasible_ignoring_capacity};
+use super::cached_node::{NodeInfos, failed_node_filter, insufficient_resource};
+use super::filters::{CacheSnapshot, check_daemon_pod_fits, feasible_when_empty};
 use super::node_picker::NodePicker;
 use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
@@ -23,7 +23,7 @@ use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 const POD_BINDING_REQUEST_TAG: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
-const FIRST_K8S_MINOR_WITH_REQUEUE_PRECHECK: u16 = 22;
+const FIRST_PRECHECK_MINOR: u16 = 22;
 
 /// The working state of one kube-scheduler. It exists only for the leader, and for placing the cluster's pods before
 /// the simulation starts.
@@ -50,7 +50,7 @@ impl Scheduler {
         Scheduler {
             process,
             behaviour,
-            filters_node_events: process.version.minor >= FIRST_K8S_MINOR_WITH_REQUEUE_PRECHECK,
+            filters_node_events: process.version.minor >= FIRST_PRECHECK_MINOR,
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),
@@ -166,7 +166,7 @@ impl Scheduler {
     ) -> Result<NodeId, Unschedulable> {
         let (app, snapshot) = (ctx.store.pods().app(pod), CacheSnapshot { cache: &self.cache, node_infos });
         if let Some(node) = self.nominated_node(pod)
-            && nodes_feasible_ignoring_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
+            && feasible_when_empty(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
             && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
         {
             return Ok(node);
@@ -244,7 +244,7 @@ impl Scheduler {
         let snapshot = CacheSnapshot { cache: &self.cache, node_infos };
         let nodes = match ctx.store.daemon_node(pod, ctx.spec) {
             Some(node) => vec![node],
-            None => nodes_feasible_ignoring_capacity(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
+            None => feasible_when_empty(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
         };
         let target =
             preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx);
@@ -286,8 +286,7 @@ impl Scheduler {
             let Some(updated_nodes) = updated_nodes else { return true };
             let (app, layout) = (store.pods().app(pod), store.layout());
             let admits = |node: &NodeId| {
-                failed_cordon_taint_or_label_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node])
-                    .is_none()
+                failed_node_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node]).is_none()
             };
             updated_nodes.iter().any(admits)
                 || store.daemon_node(pod, spec).is_some_and(|node| updated_nodes.contains(&node))

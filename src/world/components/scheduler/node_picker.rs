@@ -13,7 +13,7 @@ use super::search_order::{NodeBitmask, NodeSearchOrder};
 use super::unschedulable::Unschedulable;
 use super::volume_affinity::VolumeAffinity;
 use crate::base::Id;
-use crate::base::id_set::word_index_and_bit_mask;
+use crate::base::id_set::bit_position;
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
 use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
@@ -24,10 +24,10 @@ use crate::world::spec::Spread;
 const MIN_FEASIBLE_NODES_TO_FIND: usize = 100;
 /// Base of the adaptive `percentageOfNodesToScore`, which is 50 - nodes/125, at least 5. Source:
 /// `numFeasibleNodesToFind`.
-const BASE_PERCENTAGE_OF_NODES_TO_SCORE: usize = 50;
+const BASE_PERCENT_TO_SCORE: usize = 50;
 const MIN_FEASIBLE_NODES_PERCENT: usize = 5;
 /// `percentageOfNodesToScore` drops by one for each this many nodes.
-const NODES_PER_SCORING_PERCENTAGE_DECREMENT: usize = 125;
+const NODES_PER_PERCENT_DROP: usize = 125;
 /// Weight of the topology spread score. Source: `algorithmprovider/registry.go`.
 const TOPOLOGY_SPREAD_WEIGHT: i32 = 2;
 /// Weight of the pod affinity score. Source: `apis/config/v1/default_plugins.go`.
@@ -41,9 +41,7 @@ fn feasible_nodes_to_find(nodes: usize) -> usize {
     if nodes < MIN_FEASIBLE_NODES_TO_FIND {
         return nodes;
     }
-    let percent = BASE_PERCENTAGE_OF_NODES_TO_SCORE
-        .saturating_sub(nodes / NODES_PER_SCORING_PERCENTAGE_DECREMENT)
-        .max(MIN_FEASIBLE_NODES_PERCENT);
+    let percent = BASE_PERCENT_TO_SCORE.saturating_sub(nodes / NODES_PER_PERCENT_DROP).max(MIN_FEASIBLE_NODES_PERCENT);
     (nodes * percent / 100).max(MIN_FEASIBLE_NODES_TO_FIND)
 }
 
@@ -109,11 +107,7 @@ impl NodePicker {
         let feasible_in_block = |block: NodeBitmask| {
             let feasible_mask = class.scores_of_node_block(block.block_index).feasible_mask();
             let open = NodeBitmask { bits: block.bits & feasible_mask, ..block };
-            if cache_suffices {
-                open.bits
-            } else {
-                open.nodes().filter(fits).map(|node| word_index_and_bit_mask(node).1).sum()
-            }
+            if cache_suffices { open.bits } else { open.nodes().filter(fits).map(|node| bit_position(node).1).sum() }
         };
         let feasible = self.find_feasible_nodes(start, &cache.search_order, feasible_in_block);
         self.affinity_scores.clear();
@@ -123,7 +117,7 @@ impl NodePicker {
         self.score_nodes(pod_counts, class, cache.search_order.zone_count());
         // Like kube-scheduler, apply the default topology spread constraints only to pods that define none.
         if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
-            self.score_default_topology_spread(pod_counts, feasible);
+            self.score_default_spread(pod_counts, feasible);
         }
         let total =
             |candidate: &EqualScoreNodes| candidate.score + self.spread_scores[candidate.spread_score_index].score;
@@ -180,7 +174,7 @@ impl NodePicker {
         feasible_mask: impl Fn(NodeBitmask) -> u64,
     ) -> usize {
         let mut found = 0;
-        order.for_each_node_bitmask_in_range(positions, |block| {
+        order.for_each_bitmask(positions, |block| {
             let fit = NodeBitmask { bits: feasible_mask(block), ..block };
             if fit.bits != 0 {
                 found += fit.len();
@@ -196,7 +190,7 @@ impl NodePicker {
         let nodes: Vec<NodeId> = self.feasible.iter().flat_map(|block| block.nodes()).collect();
         let split = |block: &NodeBitmask| {
             let block = *block;
-            block.nodes().map(move |node| NodeBitmask { bits: word_index_and_bit_mask(node).1, ..block })
+            block.nodes().map(move |node| NodeBitmask { bits: bit_position(node).1, ..block })
         };
         self.feasible = self.feasible.iter().flat_map(split).collect();
         let counts = count_pods(&nodes);
@@ -226,7 +220,7 @@ impl NodePicker {
     /// Scores the default soft topology spread constraints. Fewer of the workload's pods on the node and in the zone
     /// are better, and each count is weighted by the logarithm of the number of domains. Source:
     /// `podtopologyspread/scoring.go`.
-    fn score_default_topology_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible_node_count: usize) {
+    fn score_default_spread(&mut self, pod_counts: &WorkloadPodCounts, feasible_node_count: usize) {
         let count_values = pod_counts.pod_count_table_len();
         let zones =
             self.spread_scores.chunks(count_values).filter(|zone| zone.iter().any(|spread| spread.fits)).count();

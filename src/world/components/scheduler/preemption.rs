@@ -16,10 +16,10 @@ use crate::world::store::{PodObject, Revision};
 
 /// The preemption search stops once it has found candidates on 10% of the nodes, and at least 100. Source:
 /// `pkg/scheduler/apis/config/v1/defaults.go` MinCandidateNodesPercentage, MinCandidateNodesAbsolute.
-const MIN_PREEMPTION_CANDIDATES_PERCENT: usize = 10;
+const MIN_CANDIDATES_PERCENT: usize = 10;
 const MIN_PREEMPTION_CANDIDATES: usize = 100;
 /// Added to each victim's priority before summing, so that no term is negative: math.MaxInt32 + 1.
-const OFFSET_MAKING_PRIORITY_NON_NEGATIVE: u64 = 1 << 31;
+const PRIORITY_OFFSET: u64 = 1 << 31;
 
 #[derive(Clone, Debug)]
 pub(super) struct PreemptionCandidate {
@@ -61,7 +61,7 @@ pub(super) fn pick_preemption_target(
     }
     let object = ctx.store.pods().now(pod);
     let draw = ctx.draw(Purpose::Preemption, ctx.store.pods().name(pod), u64::from(attempt)).below(nodes.len() as u64);
-    let enough = (nodes.len() * MIN_PREEMPTION_CANDIDATES_PERCENT / 100).max(MIN_PREEMPTION_CANDIDATES);
+    let enough = (nodes.len() * MIN_CANDIDATES_PERCENT / 100).max(MIN_PREEMPTION_CANDIDATES);
     nodes.rotate_left(draw as usize);
     let preemptor = &ctx.spec.apps[object.app];
     let candidates =
@@ -108,7 +108,7 @@ fn select_victims(
     }
     let priorities = found.victims.iter().map(|pod| pod_priority(*pod, ctx));
     let highest = priorities.clone().max()?;
-    let sum = priorities.map(|priority| u64::from(priority) + OFFSET_MAKING_PRIORITY_NON_NEGATIVE).sum();
+    let sum = priorities.map(|priority| u64::from(priority) + PRIORITY_OFFSET).sum();
     let top = found.victims.iter().filter(|pod| pod_priority(**pod, ctx) == highest);
     let since = top.map(|pod| ctx.store.pods().now(*pod).created).min().unwrap_or(Time::ZERO);
     Some(((violations, highest, sum, found.victims.len(), std::cmp::Reverse(since)), found))

@@ -21,7 +21,7 @@ const SCHEDULE_BACKOFF_MAX: Span = Span::secs(10);
 /// The back-off queue is flushed this often. Source: `flushBackoffQCompleted`.
 const BACKOFF_QUEUE_FLUSH_INTERVAL: Span = Span::secs(1);
 /// Interval at which long-unschedulable pods are moved back for a retry. Source: `flushUnschedulableQLeftover`.
-const UNSCHEDULABLE_QUEUE_FLUSH_INTERVAL: Span = Span::secs(30);
+const FLUSH_INTERVAL: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PodQueueStage {
@@ -106,7 +106,7 @@ impl SchedulingQueue {
             queued.flush_at = (now + queued.backoff()).next_tick(Time::ZERO, BACKOFF_QUEUE_FLUSH_INTERVAL);
         } else {
             queued.stage = PodQueueStage::Unschedulable;
-            queued.flush_at = (now + max_unschedulable).next_tick(Time::ZERO, UNSCHEDULABLE_QUEUE_FLUSH_INTERVAL);
+            queued.flush_at = (now + max_unschedulable).next_tick(Time::ZERO, FLUSH_INTERVAL);
         }
         Some(queued.flush_at)
     }

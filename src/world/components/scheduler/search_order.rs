@@ -6,7 +6,7 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use crate::base::id_set::{ids_in_bit_word, word_index_and_bit_mask};
+use crate::base::id_set::{bit_position, ids_in_bit_word};
 use crate::base::{IdSet, IdVec};
 use crate::world::ids::{NodeId, ZoneId};
 
@@ -69,14 +69,14 @@ impl NodeSearchOrder {
 
     /// Calls `visit` with the nodes at `positions` of the scheduler's search order, zone by zone and in id order.
     #[inline]
-    pub(super) fn for_each_node_bitmask_in_range(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
-        let from = self.index_in_zone_and_zone_at(positions.start);
-        let to = self.index_in_zone_and_zone_at(positions.end);
+    pub(super) fn for_each_bitmask(&self, positions: Range<usize>, mut visit: impl FnMut(NodeBitmask)) {
+        let from = self.locate(positions.start);
+        let to = self.locate(positions.end);
         for (zone, ZoneNodes { nodes, set }) in self.zones.entries() {
             let before = |(round, next): (usize, ZoneId)| nodes.len().min(round + usize::from(zone < next));
             let nodes = &nodes[before(from)..before(to)];
             let Some((first, last)) = nodes.first().zip(nodes.last()) else { continue };
-            let ((first, low), (last, high)) = (word_index_and_bit_mask(*first), word_index_and_bit_mask(*last));
+            let ((first, low), (last, high)) = (bit_position(*first), bit_position(*last));
             for word in first..last + 1 {
                 let below = if word == first { low - 1 } else { 0 };
                 let above = if word == last { !(high | (high - 1)) } else { 0 };
@@ -87,7 +87,7 @@ impl NodeSearchOrder {
 
     /// Finds the node at `search_position` in the scheduler's search order. Returns the node's index among its zone's
     /// nodes, and that zone.
-    fn index_in_zone_and_zone_at(&self, search_position: usize) -> (usize, ZoneId) {
+    fn locate(&self, search_position: usize) -> (usize, ZoneId) {
         if search_position == 0 || search_position >= self.len {
             return (search_position, ZoneId(0));
         }
@@ -116,12 +116,11 @@ impl NodeSearchOrder {
         pick_index: impl FnOnce(usize) -> usize,
     ) -> Option<NodeId> {
         let count = |blocks: &[NodeBitmask], (round, zone): (usize, ZoneId)| -> usize {
-            let masks = blocks.iter().map(|block| self.mask_of_nodes_searched_before(*block, round, zone));
+            let masks = blocks.iter().map(|block| self.mask_before(*block, round, zone));
             masks.filter(|bits| *bits != 0).map(|bits| bits.count_ones() as usize).sum()
         };
         let all: usize = blocks.iter().map(|block| block.len()).sum();
-        let mut left =
-            if all > 1 { (count(blocks, self.index_in_zone_and_zone_at(start)) + pick_index(all)) % all } else { 0 };
+        let mut left = if all > 1 { (count(blocks, self.locate(start)) + pick_index(all)) % all } else { 0 };
         while blocks.len() > 1 {
             // Find the node with the wanted rank in the scheduler's search order by quickselect: use the middle node of
             // one zone as the pivot, and discard the nodes on the wrong side of it.
@@ -130,15 +129,14 @@ impl NodeSearchOrder {
             let middle = blocks[half];
             let node = middle.nodes().nth(middle.len() / 2)?;
             let round = self.zones[middle.zone].nodes.partition_point(|other| *other < node);
-            blocks[half].bits ^= word_index_and_bit_mask(node).1;
+            blocks[half].bits ^= bit_position(node).1;
             let before = count(blocks, (round, middle.zone));
             if left == before {
                 return Some(node);
             }
             let is_before = left < before;
             blocks.retain_mut(|block| {
-                block.bits = self.mask_of_nodes_searched_before(*block, round, middle.zone)
-                    ^ if is_before { 0 } else { block.bits };
+                block.bits = self.mask_before(*block, round, middle.zone) ^ if is_before { 0 } else { block.bits };
                 block.bits != 0
             });
             left -= if is_before { 0 } else { before + 1 };
@@ -149,10 +147,10 @@ impl NodeSearchOrder {
     /// Returns the bitmask of the nodes in `block` that the scheduler searches before a given node. That node is number
     /// `limit_index_in_zone` (from 0) among the nodes of `limit_zone`.
     #[inline]
-    fn mask_of_nodes_searched_before(&self, block: NodeBitmask, limit_index_in_zone: usize, limit_zone: ZoneId) -> u64 {
+    fn mask_before(&self, block: NodeBitmask, limit_index_in_zone: usize, limit_zone: ZoneId) -> u64 {
         let limit = limit_index_in_zone + usize::from(block.zone < limit_zone);
         let Some(first) = self.zones[block.zone].nodes.get(limit) else { return block.bits };
-        let (word, bit) = word_index_and_bit_mask(*first);
+        let (word, bit) = bit_position(*first);
         match block.block_index.cmp(&word) {
             Ordering::Less => block.bits,
             Ordering::Equal => block.bits & (bit - 1),
@@ -184,7 +182,7 @@ mod tests {
             }
             let [one, other, start] = ends.map(|end| end.index(order.len() + 1));
             let (places, mut found) = (one.min(other)..one.max(other), Vec::new());
-            order.for_each_node_bitmask_in_range(places.clone(), |block| found.extend((block.bits != 0).then_some(block)));
+            order.for_each_bitmask(places.clone(), |block| found.extend((block.bits != 0).then_some(block)));
             let picked: Option<Vec<_>> = (0..places.len()).map(
                 |lot| order.pick_node_in_search_order(&mut found.clone(), start, |_| lot)
             ).collect();

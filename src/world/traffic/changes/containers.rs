@@ -88,7 +88,7 @@ impl Traffic {
         if self.backends.degraded.contains(pod) == is_degraded || groups.is_empty() {
             return;
         }
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.backends.may_return_errors = true;
         self.backends.degraded.set_membership(pod, is_degraded);
         self.recompute_connect_outcomes(&groups, ctx);

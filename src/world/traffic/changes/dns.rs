@@ -26,7 +26,7 @@ impl ClientGroup {
 impl Traffic {
     /// Starts or ends a DNS outage if necessary, after a change to the pods or endpoints of `app`.
     #[inline]
-    pub(crate) fn update_dns_after_app_change(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+    pub(crate) fn maybe_update_dns(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         if ctx.store.ext().network.dns_apps.contains(&app) {
             self.update_cluster_dns(ctx);
         }
@@ -53,7 +53,7 @@ impl Traffic {
         }
         let groups: Vec<GroupId> =
             self.groups.ids().filter(|id| self.groups[*id].resolves_service_names(ctx.spec)).collect();
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.backends.stopped_dns = if is_down { servers.clone() } else { Vec::new() };
         self.dns_outages.set_interval_open(is_down, ctx.now);
         self.recompute_connect_outcomes(&groups, ctx);

@@ -14,7 +14,7 @@ use crate::world::traffic::requests::in_flight_outcome::ConnectionInterruption::
 use crate::world::traffic::requests::ledger::RequestTotals;
 use crate::world::traffic::requests::mode::RequestMode;
 use crate::world::traffic::routing::backends::Backends;
-use crate::world::traffic::routing::connect_outcomes::how_node_forwards_lb_connections;
+use crate::world::traffic::routing::connect_outcomes::lb_forwarding;
 use crate::world::traffic::routing::target_classes::{
     BalancerTargets, ClassId, EquivalentLbNodeSetSnapshot, LbNodeForwardingHistory, LbNodesTraversed,
 };
@@ -25,35 +25,30 @@ impl Traffic {
     pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let before = self.backends.balancer_targets(app).map_or(0, |classes| classes.targets().len());
         let splice = TargetListChange { removed: 0..before, added_count: ctx.targets.of(app).len() };
-        self.on_part_of_lb_target_list_replaced(app, &splice, ctx);
+        self.on_targets_spliced(app, &splice, ctx);
     }
 
     /// Updates the external clients of a workload after part of its load balancer's target list was replaced
     /// (`splice`). [`Traffic::targets_changed`] does the same for the whole list.
-    pub(crate) fn on_part_of_lb_target_list_replaced(
-        &mut self,
-        app: AppId,
-        splice: &TargetListChange,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(crate) fn on_targets_spliced(&mut self, app: AppId, splice: &TargetListChange, ctx: &mut Ctx<'_>) {
         let mut groups = self.external_client_groups(app, ctx.spec);
-        self.apply_lb_target_list_change(app, splice, &groups, ctx);
+        self.apply_target_change(app, splice, &groups, ctx);
         if splice.removed.len() + splice.added_count == 1 {
             groups.retain(|id| !self.groups[*id].tolerates_target_change(&self.backends, ctx));
         }
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.recompute_connect_outcomes(&groups, ctx);
     }
 
     /// Closes all connections through one target of the workload's load balancer.
     pub fn severed(&mut self, app: AppId, target: LbTarget, ctx: &mut Ctx<'_>) {
         let groups = self.external_client_groups(app, ctx.spec);
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         for id in groups.iter().copied() {
             self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
         }
         if let LbTarget::Node(node) = target {
-            self.mark_requests_via_lb_node_interrupted(app, node, ctx.now);
+            self.mark_lb_node_interrupted(app, node, ctx.now);
         }
         self.recompute_connect_outcomes(&groups, ctx);
     }
@@ -64,57 +59,41 @@ impl Traffic {
             let Some(reach) = groups.iter().map(|id| self.groups[*id].max_time_in_flight).max() else { continue };
             self.backends.add_balancer(app, BalancerTargets::new(reach));
             let splice = TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() };
-            self.apply_lb_target_list_change(app, &splice, &groups, ctx);
+            self.apply_target_change(app, &splice, &groups, ctx);
         }
     }
 
-    fn apply_lb_target_list_change(
-        &mut self,
-        app: AppId,
-        change: &TargetListChange,
-        client_groups: &[GroupId],
-        ctx: &Ctx<'_>,
-    ) {
+    fn apply_target_change(&mut self, app: AppId, change: &TargetListChange, client_groups: &[GroupId], ctx: &Ctx<'_>) {
         let Some(classes) = self.backends.balancer_targets_mut(app) else { return };
         classes.splice_targets(change, ctx.targets.of(app), ctx.now);
         for target in change.added_targets(ctx.targets.of(app)) {
             if let LbTarget::Node(node) = *target {
                 self.subscribe_to_proxy_rules(node, app, client_groups, ctx);
-                self.regroup_lb_node_by_destination_pods(node, app, ctx);
+                self.regroup_lb_node(node, app, ctx);
             }
         }
     }
 
     /// Recomputes how a load balancer target node forwards connections, after its kube-proxy rules changed. Returns
     /// whether that changed. The caller must then count the requests so far, and recompute the outcomes.
-    pub(in crate::world::traffic) fn recompute_how_lb_node_forwards(
-        &mut self,
-        node: NodeId,
-        app: AppId,
-        ctx: &Ctx<'_>,
-    ) -> bool {
+    pub(in crate::world::traffic) fn recompute_forwarding(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let Some(before) = self.equivalent_lb_node_set_of(node, app) else { return false };
-        self.regroup_lb_node_by_destination_pods(node, app, ctx);
+        self.regroup_lb_node(node, app, ctx);
         self.equivalent_lb_node_set_of(node, app) != Some(before)
     }
 
     /// After a node's power or network link changed, updates how it forwards traffic for each load balancer that
     /// targets it. `was_up` says whether the node carried requests until now.
-    pub(in crate::world::traffic) fn update_forwarding_after_host_change(
-        &mut self,
-        node: NodeId,
-        was_up: bool,
-        ctx: &Ctx<'_>,
-    ) {
+    pub(in crate::world::traffic) fn update_host_forwarding(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
         for app in self.backends.load_balanced_workloads() {
             if was_up {
-                self.mark_requests_via_lb_node_interrupted(app, node, ctx.now);
+                self.mark_lb_node_interrupted(app, node, ctx.now);
             }
             if self.equivalent_lb_node_set_of(node, app).is_some() {
                 // A node that loses power forgets which client groups use its kube-proxy rules, so subscribe them
                 // again.
                 self.subscribe_to_proxy_rules(node, app, &self.external_client_groups(app, ctx.spec), ctx);
-                self.regroup_lb_node_by_destination_pods(node, app, ctx);
+                self.regroup_lb_node(node, app, ctx);
             }
         }
     }
@@ -130,15 +109,15 @@ impl Traffic {
     }
 
     /// Groups a target node with those that forward connections to the same pods.
-    fn regroup_lb_node_by_destination_pods(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
+    fn regroup_lb_node(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) {
         let policy = ctx.spec.apps[app].balancer.as_ref().map_or(ExternalPolicy::Cluster, |spec| spec.policy);
-        let forwarding = how_node_forwards_lb_connections(node, app, policy, &self.routing_tables, &self.backends);
+        let forwarding = lb_forwarding(node, app, policy, &self.routing_tables, &self.backends);
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
             classes.set_lb_node_forwarding(node, forwarding, ctx.now);
         }
     }
 
-    fn mark_requests_via_lb_node_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
+    fn mark_lb_node_interrupted(&mut self, app: AppId, node: NodeId, now: Time) {
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
             classes.mark_requests_interrupted(node, now);
         }
@@ -168,7 +147,7 @@ impl ClientGroup {
         match self.mode {
             RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
             RequestMode::Aggregated | RequestMode::PerRequest => {
-                self.interrupt_lb_target_requests(target, ResetConnections, backends, ledger, ctx)
+                self.interrupt_lb_target(target, ResetConnections, backends, ledger, ctx)
             }
         }
     }
@@ -188,16 +167,16 @@ impl LbTargetRequestFilter {
         LbTargetRequestFilter { target, history }
     }
 
-    pub(crate) fn pod_fractions_via_lb_target<'s>(
+    pub(crate) fn matching_shares<'s>(
         &self,
         shares: &'s RequestDistribution,
         sent_at: Time,
     ) -> impl Iterator<Item = &'s PodRequestFraction> {
         let class = self.history.equivalent_node_set_at(sent_at);
-        shares.per_pod_request_shares().iter().filter(move |share| self.requests_pass_through_lb_target(share, class))
+        shares.per_pod_request_shares().iter().filter(move |share| self.matches(share, class))
     }
 
-    fn requests_pass_through_lb_target(&self, share: &PodRequestFraction, class: Option<ClassId>) -> bool {
+    fn matches(&self, share: &PodRequestFraction, class: Option<ClassId>) -> bool {
         match (self.target, share.via) {
             (LbTarget::Node(node), LbNodesTraversed::Node(other)) => node == other,
             (LbTarget::Node(_), LbNodesTraversed::Class(id)) => class == Some(id),
@@ -207,22 +186,22 @@ impl LbTargetRequestFilter {
         }
     }
 
-    pub(crate) fn request_fraction_via_target(&self, interval: &InFlightRequestBatch) -> f64 {
-        self.pod_fractions_via_lb_target(&interval.shares, interval.requests.from)
-            .map(|share| share.fraction / f64::from(count_lb_targets_carrying_requests(share, interval)))
+    pub(crate) fn matching_fraction(&self, interval: &InFlightRequestBatch) -> f64 {
+        self.matching_shares(&interval.shares, interval.requests.from)
+            .map(|share| share.fraction / f64::from(lb_target_count(share, interval)))
             .sum()
     }
 
-    pub(crate) fn remove_requests_via_lb_target(&self, batch: &mut InFlightRequestBatch) {
-        if self.pod_fractions_via_lb_target(&batch.shares, batch.requests.from).next().is_none() {
+    pub(crate) fn remove_matching(&self, batch: &mut InFlightRequestBatch) {
+        if self.matching_shares(&batch.shares, batch.requests.from).next().is_none() {
             return;
         }
         let class = self.history.equivalent_node_set_at(batch.requests.from);
         let rest = |share: &PodRequestFraction| {
-            if !self.requests_pass_through_lb_target(share, class) {
+            if !self.matches(share, class) {
                 return Some(*share);
             }
-            let targets = f64::from(count_lb_targets_carrying_requests(share, batch));
+            let targets = f64::from(lb_target_count(share, batch));
             (targets > 1.0)
                 .then(|| PodRequestFraction { fraction: share.fraction - share.fraction / targets, ..*share })
         };
@@ -237,7 +216,7 @@ impl LbTargetRequestFilter {
 }
 
 /// Returns how many load balancer targets carried the part of `batch` that `pod_share` describes.
-fn count_lb_targets_carrying_requests(pod_share: &PodRequestFraction, batch: &InFlightRequestBatch) -> u32 {
+fn lb_target_count(pod_share: &PodRequestFraction, batch: &InFlightRequestBatch) -> u32 {
     match pod_share.via {
         LbNodesTraversed::Direct | LbNodesTraversed::Node(_) => 1,
         LbNodesTraversed::Class(id) => {

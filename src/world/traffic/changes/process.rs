@@ -21,7 +21,7 @@ const MAX_CONNECTION_DRAIN_TIME: Span = Span::mins(60);
 /// The longest time that a draining process sends `Connection: close` to clients with unbounded connection pools. Those
 /// keep spare connections idle for minutes, and a server closes idle connections instead of waiting for them.
 /// Source: rollproof's measurement of a Go server that sent `Connection: close` for 2 s and lost no request.
-const DRAIN_TIME_FOR_UNBOUNDED_CONNECTION_POOL: Span = Span::secs(2);
+const UNBOUNDED_POOL_DRAIN_TIME: Span = Span::secs(2);
 
 impl Traffic {
     /// Applies `interruption` to the pod's connections, then moves its process and IP address to the new state.
@@ -37,8 +37,8 @@ impl Traffic {
         let mut groups =
             self.client_groups_affected_by(pod, before.serving == Serving::Open || serving == Serving::Open);
         if !groups.is_empty() {
-            self.record_request_outcomes_until_now(&groups, ctx);
-            groups.retain(|id| self.interrupt_connections_to_pod(*id, pod, interruption, ctx));
+            self.count_requests(&groups, ctx);
+            groups.retain(|id| self.interrupt_connections(*id, pod, interruption, ctx));
         }
         if interruption == Some(ResetConnections) {
             self.queues.remove(&pod);
@@ -52,25 +52,25 @@ impl Traffic {
             ctx.notify(Notice::Serves(pod, serving));
         }
         if serving == Serving::Silent && before.stage != ProcessStage::None {
-            self.leave_connections_half_open(pod);
+            self.leave_half_open(pod);
         }
         let (app, node) = (self.backends.workload_of(pod), self.backends.pods[pod].node());
         for id in groups {
             let group = &mut self.groups[id];
-            if node.is_some() && !group.sends_requests_to(app) && group.request_loss_depends_only_on_endpoints(ctx) {
+            if node.is_some() && !group.sends_requests_to(app) && group.depends_only_on_endpoints(ctx) {
                 // The pod is only a client, so the clients on other nodes are unchanged.
                 group.add_and_remove_clients(&self.backends, &mut self.routing_tables, &mut self.ledgers[id], ctx);
-                self.recompute_connect_outcomes_on_node(node, &[id], ctx);
-            } else if !group.traffic_stays_evenly_spread(pod, &self.backends) {
+                self.recompute_outcomes_on(node, &[id], ctx);
+            } else if !group.stays_even(pod, &self.backends) {
                 self.recompute_connect_outcomes(&[id], ctx);
             }
         }
-        self.update_dns_after_app_change(app, ctx);
+        self.maybe_update_dns(app, ctx);
     }
 
     /// Applies `interruption` to one client group's connections to the pod. Returns whether the group's probabilities
     /// of connection success and failure must then be recomputed.
-    fn interrupt_connections_to_pod(
+    fn interrupt_connections(
         &mut self,
         group_id: GroupId,
         pod: PodId,
@@ -79,8 +79,7 @@ impl Traffic {
     ) -> bool {
         let group = &mut self.groups[group_id];
         let hosts_clients = ctx.spec.groups[group_id].place == ClientPlacement::App(self.backends.workload_of(pod));
-        let needs_recompute =
-            hosts_clients || !group.request_loss_depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
+        let needs_recompute = hosts_clients || !group.depends_only_on_endpoints(ctx) || group.can_reach_pod(pod);
         if let Some(interruption) = interruption.filter(|_| group.sends_requests_to(self.backends.workload_of(pod))) {
             group.interrupt_pod_requests(pod, interruption, &self.backends, &mut self.ledgers[group_id], ctx);
         }
@@ -108,7 +107,7 @@ impl Traffic {
     }
 
     /// Marks connections to an unreachable pod as half-open: its process has died, but clients cannot be notified.
-    fn leave_connections_half_open(&mut self, pod: PodId) {
+    fn leave_half_open(&mut self, pod: PodId) {
         let app = self.backends.workload_of(pod);
         for id in &self.groups_by_target_app[app] {
             let group = &mut self.groups[*id];
@@ -167,7 +166,7 @@ impl Traffic {
             Some(node) if self.cpu_starved_nodes.contains(&node) => ServingSpeed::CpuStarved,
             Some(_) | None => ServingSpeed::Full,
         });
-        let (number, is_warm) = (process.generation(), process.is_warmed_up_and_not_cpu_starved());
+        let (number, is_warm) = (process.generation(), process.is_at_full_speed());
         self.backends.has_had_slow_pod |= !is_warm;
         if !warm_up.is_zero() {
             ctx.after(warm_up, Event::Traffic(TrafficEvent::WarmedUp { pod, process: number }));
@@ -178,7 +177,7 @@ impl Traffic {
 
     pub(in crate::world::traffic) fn on_warmed_up(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let groups = self.client_groups_affected_by(pod, false);
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         let process = &mut self.backends.pods[pod];
         let slow = process.node().is_some_and(|node| self.cpu_starved_nodes.contains(&node));
         process.set_serving_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
@@ -195,7 +194,7 @@ impl Traffic {
         for pod in ctx.store.pods_on(node).to_vec() {
             self.backends.track_pod(pod, ctx);
             let groups = self.client_groups_affected_by(pod, false);
-            self.record_request_outcomes_until_now(&groups, ctx);
+            self.count_requests(&groups, ctx);
             let process = &mut self.backends.pods[pod];
             if process.serving_speed() != ServingSpeed::WarmingUp {
                 process.set_serving_speed(if slow { ServingSpeed::CpuStarved } else { ServingSpeed::Full });
@@ -243,8 +242,7 @@ impl Traffic {
             OnSigterm::CloseIdle => self.close_listener(pod, CloseListener, ctx),
             OnSigterm::Drain => {
                 let is_last_used = |group: &ClientGroup| ctx.spec.groups[group.id].connections == Connections::LastUsed;
-                let last_used =
-                    self.sample_drain_time(pod, is_last_used, ctx).min(DRAIN_TIME_FOR_UNBOUNDED_CONNECTION_POOL);
+                let last_used = self.sample_drain_time(pod, is_last_used, ctx).min(UNBOUNDED_POOL_DRAIN_TIME);
                 let wait = self.sample_drain_time(pod, |group| !is_last_used(group), ctx).max(last_used);
                 let announce = Some(AnnounceClose);
                 self.transition_pod_process(pod, ProcessStage::Draining, Serving::Leaving, announce, ctx);
@@ -271,7 +269,7 @@ impl Traffic {
         let mut wait = proxied_wait;
         if rate > 0.0 {
             let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.generation()));
-            let time = ServiceTimeByCpuLoad::new(app, process.is_warmed_up_and_not_cpu_starved(), timeout)
+            let time = ServiceTimeByCpuLoad::new(app, process.is_at_full_speed(), timeout)
                 .for_cpu_contention(self.backends.cpus_contended)
                 .slowed_by(profile.slowdown_factor);
             wait = wait.max(time.sample_last_response_delay(rate, draw.unit()));
@@ -372,7 +370,7 @@ impl Traffic {
         pods.iter().for_each(|pod| hosted.set_membership(self.backends.workload_of(*pod), true));
         let is_involved = |id: &GroupId| self.groups[*id].may_involve_node(node, &hosted, &self.backends, ctx);
         let all: Vec<GroupId> = self.groups.ids().filter(is_involved).collect();
-        self.record_request_outcomes_until_now(&all, ctx);
+        self.count_requests(&all, ctx);
         if before.powered && before.linked {
             for id in all.iter().copied() {
                 let (group, ledger): (&mut ClientGroup, _) = (&mut self.groups[id], &mut self.ledgers[id]);
@@ -383,15 +381,14 @@ impl Traffic {
                     }
                 }
                 let target = LbTarget::Node(node);
-                group.interrupt_lb_target_requests(target, BlackHole, &self.backends, ledger, ctx);
+                group.interrupt_lb_target(target, BlackHole, &self.backends, ledger, ctx);
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
             }
         }
-        let is_affected = |id: &GroupId| {
-            self.groups[*id].is_affected_by_node_power_or_link_change(node, &pods, &hosted, &self.backends, ctx)
-        };
+        let is_affected =
+            |id: &GroupId| self.groups[*id].is_affected_by_host(node, &pods, &hosted, &self.backends, ctx);
         let concerned: Vec<GroupId> = all.into_iter().filter(is_affected).collect();
         self.backends.set_host_state(node, now);
         if before.powered && !now.powered {
@@ -401,11 +398,11 @@ impl Traffic {
                 self.backends.pods[pod].bump_generation();
                 self.backends.set_serving(pod, Serving::Silent);
                 self.queues.remove(&pod);
-                self.leave_connections_half_open(pod);
+                self.leave_half_open(pod);
                 ctx.notify(Notice::Serves(pod, Serving::Silent));
             }
         }
-        self.update_forwarding_after_host_change(node, before.powered && before.linked, ctx);
+        self.update_host_forwarding(node, before.powered && before.linked, ctx);
         self.recompute_connect_outcomes(&concerned, ctx);
         self.update_cluster_dns(ctx);
     }
@@ -415,7 +412,7 @@ impl Traffic {
     /// `includes_group` selects the client groups.
     fn sample_drain_time(&self, pod: PodId, includes_group: impl Fn(&ClientGroup) -> bool, ctx: &Ctx<'_>) -> Span {
         let groups = self.groups_targeting(self.backends.workload_of(pod)).filter(|it| includes_group(it));
-        let loads = groups.flat_map(|group| group.keep_alive_counts_and_request_rates_to(pod));
+        let loads = groups.flat_map(|group| group.keep_alive_rates_to(pod));
         let loads: Vec<(u64, f64)> = loads.filter(|(_, rate)| *rate > 0.0).collect();
         if loads.is_empty() {
             return Span::ZERO;

@@ -26,7 +26,7 @@ impl Traffic {
             return;
         }
         let groups = self.groups_by_target_app[app].clone();
-        self.record_request_outcomes_until_now(&groups, ctx);
+        self.count_requests(&groups, ctx);
         self.backends.may_return_errors = true;
         self.backends.availability.insert(app, state);
         self.recompute_connect_outcomes(&groups, ctx);
@@ -68,7 +68,7 @@ impl ConnectOutcomes {
 impl ClientGroup {
     /// Whether the clients resend an interrupted request to another pod of the application, so that a pod's exit loses
     /// none.
-    pub(crate) fn clients_fail_over_to_another_pod(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+    pub(crate) fn fails_over(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         backends.client_failover_pods(self.app).is_some() && ctx.spec.groups[self.id].place != ClientPlacement::Outside
     }
 }

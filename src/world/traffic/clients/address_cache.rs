@@ -106,17 +106,17 @@ impl AddressCaches {
         for (pod, is_connected) in &mut cache.connected_by_pod {
             *is_connected = target.client_is_connected_to(*pod, *is_connected);
         }
-        cache.schedule_lookup_if_needed(spec, target);
+        cache.maybe_schedule_lookup(spec, target);
         if cache.next_lookup_at.is_some_and(|due| due <= ctx.now) {
             cache.look_up_in_dns(spec, target);
-            cache.schedule_lookup_if_needed(spec, target);
+            cache.maybe_schedule_lookup(spec, target);
         }
         client.connect_outcomes = cache.connect_outcomes(spec, target);
     }
 
     /// Drops the caches of removed clients. Returns the time of the next DNS lookup, unless the timer is already set
     /// for that time.
-    pub(crate) fn prune_and_get_next_lookup_time(&mut self, clients: &[Client]) -> Option<Time> {
+    pub(crate) fn retain_clients(&mut self, clients: &[Client]) -> Option<Time> {
         self.clients.retain(|location, _| clients.binary_search_by_key(location, |client| client.location).is_ok());
         let next = self.clients.values().filter_map(|cache| cache.next_lookup_at).min();
         next.filter(|_| std::mem::replace(&mut self.timer, next) != next)
@@ -125,7 +125,7 @@ impl AddressCaches {
 
 impl CachedAddresses {
     /// Sets the time of the next DNS lookup if the cached pod addresses call for one.
-    fn schedule_lookup_if_needed(&mut self, spec: DnsCacheSettings, target: HeadlessServiceView<'_, '_>) {
+    fn maybe_schedule_lookup(&mut self, spec: DnsCacheSettings, target: HeadlessServiceView<'_, '_>) {
         let now = target.ctx.now;
         let is_lost =
             |(pod, is_connected): (&PodId, &bool)| !is_connected || !target.client_is_connected_to(*pod, false);
@@ -164,7 +164,7 @@ impl CachedAddresses {
         let mut outcomes = ConnectOutcomes::default();
         for (pod, _) in self.connected_by_pod.iter().filter(is_used) {
             let path = ConnectionPath { via: Some(target.node), pod: *pod };
-            outcomes.record_connect_success_or_failure(path, 1.0 / count as f64, target.backends);
+            outcomes.add_path(path, 1.0 / count as f64, target.backends);
         }
         outcomes
     }

@@ -47,7 +47,7 @@ impl ClientDnsState {
         let Some(node) = client.location.node() else { return };
         match self {
             ClientDnsState::DnsQueries(queries) => {
-                client.connect_outcomes.recompute_for_client_on_node(node, app, routing, backends);
+                client.connect_outcomes.recompute_on_node(node, app, routing, backends);
                 if let Some(rules) = routing.node_endpoint_view(node, app) {
                     queries.apply_stale_conntrack(client, rules, requests_per_sec, backends, ctx);
                 }
@@ -64,7 +64,7 @@ impl ClientDnsState {
                 queries.update_delayed_clients(clients, now);
                 None
             }
-            ClientDnsState::Cached(caches) => caches.prune_and_get_next_lookup_time(clients),
+            ClientDnsState::Cached(caches) => caches.retain_clients(clients),
         }
     }
 }

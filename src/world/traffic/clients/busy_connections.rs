@@ -14,7 +14,7 @@ use crate::world::traffic::requests::service_time::ServiceTime;
 /// An idle connection is closed after this long: Go net/http, `DefaultTransport`, `IdleConnTimeout`.
 const CONNECTION_IDLE_TIMEOUT: Span = Span::secs(90);
 /// At or above this mean number of busy connections, a normal approximation replaces the table of exact probabilities.
-const MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX: f64 = 64.0;
+const NORMAL_APPROX_MIN_MEAN: f64 = 64.0;
 /// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
 const MAX_BERNOULLI_TRIALS: usize = 4096;
 const NEGLIGIBLE_PROBABILITY: f64 = 1e-12;
@@ -50,18 +50,16 @@ impl BusyConnectionCountDistribution {
         let mean = per_second * share * (time.mean_secs() + delay.as_secs_f64());
         let within_idle = per_second * share * CONNECTION_IDLE_TIMEOUT.as_secs_f64();
         let trials = match arrivals {
-            Arrivals::Constant => in_flight_probability_per_past_request(rate.gap(), share, time, delay),
+            Arrivals::Constant => in_flight_probabilities(rate.gap(), share, time, delay),
             Arrivals::Poisson => None,
         };
         let tails = match trials {
-            Some(trials) if mean < MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX => {
-                tail_probabilities_from_pmf(&poisson_binomial_pmf(&trials))
-            }
+            Some(trials) if mean < NORMAL_APPROX_MIN_MEAN => tails_from_pmf(&poisson_binomial_pmf(&trials)),
             Some(trials) => {
                 let variance: f64 = trials.iter().map(|p| p * (1.0 - p)).sum();
                 Normal { mean: trials.iter().sum(), std_dev: libm::sqrt(variance) }
             }
-            None if mean < MIN_BUSY_CONNECTIONS_FOR_NORMAL_APPROX => tail_probabilities_from_pmf(&poisson_pmf(mean)),
+            None if mean < NORMAL_APPROX_MIN_MEAN => tails_from_pmf(&poisson_pmf(mean)),
             None => Normal { mean, std_dev: libm::sqrt(mean) },
         };
         Self { tail_probabilities: tails, requests_per_idle_timeout: within_idle }
@@ -80,7 +78,7 @@ impl BusyConnectionCountDistribution {
     /// A request needs the kth connection if it finds at least k - 1 busy, and busy connections share the load equally.
     /// This is close to Erlang's loss formula: with one busy connection on average, the first four connections carry
     /// 0.50, 0.32, 0.13 and 0.04 of the requests, against Erlang's 0.50, 0.30, 0.14 and 0.05.
-    pub(crate) fn fraction_on_most_recent_connections(&self, connection_count: u64) -> f64 {
+    pub(crate) fn fraction_on_newest(&self, connection_count: u64) -> f64 {
         match &self.tail_probabilities {
             Table { prefix_sums: sums, .. } => {
                 let all = sums.last().copied().unwrap_or(1.0);
@@ -106,7 +104,7 @@ impl BusyConnectionCountDistribution {
         libm::exp(-self.requests_per_idle_timeout * self.new_connection_fraction(connection_count))
     }
     /// Returns the time that a client takes to send `request_count` requests, as a fraction of the idle timeout.
-    pub(crate) fn send_duration_as_idle_timeout_fraction(&self, request_count: f64) -> f64 {
+    pub(crate) fn idle_timeouts_to_send(&self, request_count: f64) -> f64 {
         if self.requests_per_idle_timeout > 0.0 { request_count / self.requests_per_idle_timeout } else { 1.0 }
     }
     fn max_busy_connections(&self) -> u64 {
@@ -119,7 +117,7 @@ impl BusyConnectionCountDistribution {
 
 /// With evenly spaced arrivals: for each earlier request, the probability that one given client sent it and is still
 /// waiting for it. `None` if more than `MAX_BERNOULLI_TRIALS` requests can be in flight at once.
-fn in_flight_probability_per_past_request(
+fn in_flight_probabilities(
     arrival_gap: Span,
     client_fraction: f64,
     service_time: ServiceTime,
@@ -165,7 +163,7 @@ fn poisson_pmf(mean: f64) -> Vec<f64> {
     }
 }
 
-fn tail_probabilities_from_pmf(masses: &[f64]) -> BusyConnectionCountTailProbabilities {
+fn tails_from_pmf(masses: &[f64]) -> BusyConnectionCountTailProbabilities {
     let running_sum = |sum: &mut f64, mass: &f64| {
         *sum += mass;
         Some(*sum)
@@ -211,14 +209,14 @@ mod tests {
     fn evenly_spaced_requests_that_slightly_overlap_alternate_on_two_connections() {
         let busy = busy_connection_count_distribution(Arrivals::Constant, 200, 1, Dist::Fixed(Span::millis(5)));
         assert_eq!([0, 1, 2].map(|open| busy.new_connection_fraction(open)), [1.0, 1.0, 0.0]);
-        assert_eq!([1, 2].map(|count| busy.fraction_on_most_recent_connections(count)), [0.5, 1.0]);
+        assert_eq!([1, 2].map(|count| busy.fraction_on_newest(count)), [0.5, 1.0]);
         assert_eq!(busy.sample_pool_size(0.999), 2);
     }
 
     #[test]
     fn evenly_spaced_requests_that_never_overlap_use_one_connection() {
         let busy = busy_connection_count_distribution(Arrivals::Constant, 190, 1, Dist::Fixed(Span::millis(5)));
-        assert_eq!((busy.new_connection_fraction(1), busy.fraction_on_most_recent_connections(1)), (0.0, 1.0));
+        assert_eq!((busy.new_connection_fraction(1), busy.fraction_on_newest(1)), (0.0, 1.0));
         assert_eq!(busy.sample_pool_size(0.999), 1);
     }
 
@@ -229,7 +227,7 @@ mod tests {
         assert!((law.new_connection_fraction(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
         // Erlang's loss formula gives the fraction of requests that find 1, 2 or 3 connections all busy, at 1 erlang.
         for (connections, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
-            let carried = law.fraction_on_most_recent_connections(connections);
+            let carried = law.fraction_on_newest(connections);
             assert!((1.0 - carried - overflow).abs() < 0.025, "{connections}: {carried}");
         }
         assert!((5..=10).contains(&law.sample_pool_size(0.5)));
@@ -251,12 +249,12 @@ mod tests {
         let (mean, requests_per_idle_timeout) = (60.0, 1e4);
         let with_tails =
             |tail_probabilities| BusyConnectionCountDistribution { tail_probabilities, requests_per_idle_timeout };
-        let table = with_tails(tail_probabilities_from_pmf(&poisson_pmf(mean)));
+        let table = with_tails(tails_from_pmf(&poisson_pmf(mean)));
         let normal = with_tails(BusyConnectionCountTailProbabilities::Normal { mean, std_dev: libm::sqrt(mean) });
         for open in (40..90).step_by(5) {
             let [exact, approximate] = [&table, &normal].map(|busy| busy.new_connection_fraction(open));
             assert!((exact - approximate).abs() < 0.02, "{open}");
-            let [exact, approximate] = [&table, &normal].map(|busy| busy.fraction_on_most_recent_connections(open));
+            let [exact, approximate] = [&table, &normal].map(|busy| busy.fraction_on_newest(open));
             assert!((exact - approximate).abs() < 0.01, "{open}");
         }
         assert!(table.sample_pool_size(0.5).abs_diff(normal.sample_pool_size(0.5)) <= 6);

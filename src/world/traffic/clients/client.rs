@@ -10,7 +10,7 @@ use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::LossCause;
 use crate::world::traffic::requests::batches::RequestBatch;
 use crate::world::traffic::requests::mode::RequestMode;
-use crate::world::traffic::requests::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
+use crate::world::traffic::requests::time_at_risk::{PodAndLossCause, loss_sort_key};
 use crate::world::traffic::routing::backends::Backends;
 use crate::world::traffic::routing::connect_outcomes::ConnectOutcomes;
 use crate::world::traffic::routing::target_classes::LbNodesTraversed;
@@ -63,7 +63,7 @@ impl Client {
     }
     /// Returns how many requests the client's group has sent since the last call: the randomly sampled number, and its
     /// statistical mean. `running_total` is the same pair for all requests so far.
-    pub(crate) fn take_sampled_and_expected_request_counts(&mut self, running_total: (u64, f64)) -> (u64, f64) {
+    pub(crate) fn take_request_counts(&mut self, running_total: (u64, f64)) -> (u64, f64) {
         let (count, mean) = std::mem::replace(&mut self.sent_at_last_pool_update, running_total);
         (running_total.0 - count, running_total.1 - mean)
     }
@@ -79,10 +79,10 @@ impl Client {
         let misrouted = self.stale_conntrack.misrouted_fraction_by_pod(from, to);
         match misrouted.is_empty() {
             true => Cow::Borrowed(&self.connect_outcomes),
-            false => Cow::Owned(self.connect_outcomes.with_stale_conntrack_failures(&misrouted, node, backends)),
+            false => Cow::Owned(self.connect_outcomes.with_misrouting(&misrouted, node, backends)),
         }
     }
-    pub(crate) fn record_black_holed_connect_attempts(&mut self, batch: &RequestBatch, attempts: f64) {
+    pub(crate) fn record_black_holed(&mut self, batch: &RequestBatch, attempts: f64) {
         let seconds = batch.to.since(batch.from).as_secs_f64();
         if self.location.node().is_none() || seconds <= 0.0 {
             return;
@@ -131,7 +131,7 @@ impl ClientRequestOutcomeProbabilities {
         Self {
             request_shares: request_fractions_by_pod(client, backends),
             failures: if odds_change || cannot_fail { Vec::new() } else { client.connect_outcomes.failures.clone() },
-            risks: possible_loss_causes_of_client(client, streams, idempotent, now, backends),
+            risks: possible_losses(client, streams, idempotent, now, backends),
             all_requests_fail: client.connect_outcomes.successes.is_empty()
                 && !client.pool.has_live_connection(backends),
             can_connect: !client.connect_outcomes.successes.is_empty(),
@@ -165,7 +165,7 @@ fn request_fractions_by_pod(client: &Client, backends: &Backends) -> Vec<PackedP
 }
 
 /// Returns the ways in which a client's request, stream or next connection attempt can be lost.
-fn possible_loss_causes_of_client(
+fn possible_losses(
     client: &Client,
     streams: bool,
     idempotent: bool,
@@ -183,12 +183,12 @@ fn possible_loss_causes_of_client(
     if streams || risks.is_empty() && client.stale_conntrack.is_empty() {
         return risks;
     }
-    for pod in client.stale_conntrack.pods_reachable_via_stale_entries(now) {
+    for pod in client.stale_conntrack.misrouting_targets(now) {
         let loss = backends.connect_response(client.location.node(), pod).loss_cause();
         risks.extend(loss.map(|loss| (Some(pod), loss)));
     }
     // The stable sort is the faster one here, because the list consists of runs that are already sorted.
-    risks.sort_by_key(pod_and_loss_cause_sort_key);
+    risks.sort_by_key(loss_sort_key);
     risks.dedup();
     risks
 }

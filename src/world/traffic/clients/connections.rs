@@ -114,7 +114,7 @@ impl ConnectionPool {
     }
     pub(crate) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {
-            Some(busy) => 1.0 - busy.fraction_on_most_recent_connections(self.open_count()),
+            Some(busy) => 1.0 - busy.fraction_on_newest(self.open_count()),
             None if self.size > 0 => self.connections_needed_to_fill() as f64 / self.size as f64,
             None => 1.0,
         }
@@ -123,10 +123,10 @@ impl ConnectionPool {
     pub(crate) fn request_fractions(&self) -> impl Iterator<Item = (&OpenConnectionGroup, f64)> {
         let in_slots = if self.busy_distribution.is_none() { &self.open[..] } else { &[] };
         let in_slots = in_slots.iter().map(|open| (open, open.count as f64 / self.size as f64));
-        in_slots.chain(self.busy_distribution.iter().flat_map(|busy| self.request_fractions_by_recency(busy)))
+        in_slots.chain(self.busy_distribution.iter().flat_map(|busy| self.fractions_by_recency(busy)))
     }
     /// Returns the connections to the pod's current process as `(count, fraction of requests per connection)`.
-    pub(crate) fn connection_counts_and_request_shares_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
+    pub(crate) fn connection_shares_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
         let parts = self.request_fractions().filter(move |(open, _)| open.path.pod == pod && !open.is_half_open);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
@@ -176,7 +176,7 @@ impl ConnectionPool {
         match &self.busy_distribution {
             Some(busy) if self.open.is_empty() => {
                 let filled = busy.sample_pool_size(draw.unit());
-                self.open_connections_as_most_recent(filled, connect_odds, backends, draw);
+                self.open_as_newest(filled, connect_odds, backends, draw);
             }
             Some(_) => {}
             None => self.open_connections(self.connections_needed_to_fill(), connect_odds, backends, draw),
@@ -192,14 +192,14 @@ impl ConnectionPool {
         draw: &mut Draw,
     ) -> ConnectionPoolLosses {
         if let Some(busy) = self.busy_distribution.clone() {
-            return self.send_requests_on_unbounded_pool(requests, connect_odds, backends, idempotent, &busy, draw);
+            return self.send_unbounded(requests, connect_odds, backends, idempotent, &busy, draw);
         }
         let SampledAndExpectedRequestCount { sent, expected: mean } = requests;
         let mut losses = ConnectionPoolLosses::default();
         let mut tries = ConnectAttempts::default();
         let (mut left, mut slots) = (sent, self.size);
         let per_slot = if self.size == 0 { 0.0 } else { mean / self.size as f64 };
-        let stays_open = connect_odds.connection_stays_open_chance(backends);
+        let stays_open = connect_odds.stay_open_probability(backends);
         let empty = self.connections_needed_to_fill();
         let kinds: Vec<(Option<usize>, u64)> = (0..self.open.len())
             .filter(|i| self.open[*i].health(backends) != ConnectionHealth::Live)
@@ -220,15 +220,7 @@ impl ConnectionPool {
                 tries.try_until_connected(rest, stays_open, draw);
             }
             let slot = index.map(|index| (self.open[index].health(backends), self.open[index].path.pod));
-            add_expected_losses_and_reconnects(
-                slot,
-                count as f64,
-                per_slot,
-                stays_open,
-                idempotent,
-                &mut tries,
-                &mut losses,
-            );
+            add_expected_outcomes(slot, count as f64, per_slot, stays_open, idempotent, &mut tries, &mut losses);
         }
         self.open.retain(|open| open.count > 0);
         assign_failure_causes(&tries, connect_odds, 1.0 - stays_open, draw, &mut losses);
@@ -250,10 +242,10 @@ impl ConnectionPool {
         if self.busy_distribution.is_some() {
             return self.check_out_connection(connect_odds, backends, idempotent, others_hold_connections, draw);
         }
-        let (met, chance) = self.send_on_random_pooled_connection(connect_odds, backends, idempotent, draw);
+        let (met, chance) = self.send_on_random_slot(connect_odds, backends, idempotent, draw);
         (met.map_or_else(ConnectionCheckoutResult::Failed, ConnectionCheckoutResult::Acquired), chance)
     }
-    fn send_on_random_pooled_connection(
+    fn send_on_random_slot(
         &mut self,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
@@ -340,9 +332,9 @@ impl ConnectionPool {
         if new_connections == 0 {
             return;
         }
-        let connect_odds = connect_odds.expanded_to_individual_lb_target_nodes(backends);
+        let connect_odds = connect_odds.per_lb_node(backends);
         let mut left = new_connections;
-        let mut share = connect_odds.connection_stays_open_chance(backends);
+        let mut share = connect_odds.stay_open_probability(backends);
         let lasting = || connect_odds.successes.iter().filter(|(path, _)| !backends.is_announcing_shutdown(path.pod));
         for (path, part) in lasting() {
             let count = if share <= *part { left } else { draw.binomial(left, part / share) };
@@ -374,7 +366,7 @@ impl ConnectAttempts {
 /// pooled connections. `health_and_pod` is their health and destination pod, or `None` if they are not open. Each
 /// connection gets
 /// `requests_per_connection` requests on average.
-fn add_expected_losses_and_reconnects(
+fn add_expected_outcomes(
     health_and_pod: Option<(ConnectionHealth, PodId)>,
     connection_count: f64,
     requests_per_connection: f64,

@@ -28,7 +28,7 @@ const MIN_SOURCE_PORT_CYCLE_SECS: f64 = 7.5;
 /// ranges are merged, which bounds the cost of a pod that stays unreachable for long.
 const MAX_CONNTRACK_TIME_RANGES: usize = 128;
 /// Limit on the pod fractions of all batches together.
-const MAX_POD_FRACTIONS_IN_CONNTRACK_BATCHES: usize = 8_192;
+const MAX_POD_FRACTIONS: usize = 8_192;
 
 /// The conntrack entries that one client's black-holed connection attempts have left on its node.
 #[derive(Clone, Debug, Default)]
@@ -77,8 +77,7 @@ impl StaleConntrack {
                     port_cycle_secs: source_port_cycle_secs(rate),
                 });
                 while self.batches.len() > MAX_CONNTRACK_TIME_RANGES
-                    || self.pod_fraction_count_in_all_batches() > MAX_POD_FRACTIONS_IN_CONNTRACK_BATCHES
-                        && self.batches.len() > 1
+                    || self.pod_fraction_count() > MAX_POD_FRACTIONS && self.batches.len() > 1
                 {
                     self.merge_closest_time_ranges();
                 }
@@ -108,7 +107,7 @@ impl StaleConntrack {
         self.batches.push(batch);
         self.version += 1;
     }
-    fn pod_fraction_count_in_all_batches(&self) -> usize {
+    fn pod_fraction_count(&self) -> usize {
         self.batches.iter().map(|batch| batch.pod_fractions.len()).sum()
     }
     /// Merges the two neighbouring time ranges of conntrack entries that together are shortest.
@@ -131,11 +130,11 @@ impl StaleConntrack {
         }
         self.batches.iter().map(|batch| batch.to + SYN_SENT_TIMEOUT).max()
     }
-    pub(crate) fn next_misrouting_start_or_end(&self, now: Time) -> Option<Time> {
-        self.batches.iter().filter_map(|batch| batch.next_misrouting_start_or_end(now)).min()
+    pub(crate) fn next_misrouting_change(&self, now: Time) -> Option<Time> {
+        self.batches.iter().filter_map(|batch| batch.next_misrouting_change(now)).min()
     }
     /// Returns the pods to which a stale conntrack entry could misroute a connection opened at `now`. May repeat pods.
-    pub(crate) fn pods_reachable_via_stale_entries(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
+    pub(crate) fn misrouting_targets(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
         let met = self.batches.iter().filter(move |batch| batch.can_misroute_connection_at(now));
         met.flat_map(|batch| batch.pod_fractions.iter().map(|(pod, _)| *pod))
     }
@@ -153,7 +152,7 @@ impl StaleConntrack {
     pub(crate) fn misrouted_fraction_by_pod(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
-            let hit_chance = batch.mean_misrouting_entry_count(from, to) / TCP_SOURCE_PORT_COUNT;
+            let hit_chance = batch.mean_misrouting_entries(from, to) / TCP_SOURCE_PORT_COUNT;
             if hit_chance > 0.0 {
                 shares.extend(batch.pod_fractions.iter().map(|(pod, part)| (*pod, hit_chance * part)));
             }
@@ -218,14 +217,14 @@ impl ConntrackEntryBatch {
         // are rounded to nanoseconds.
         self.port_reuse_delays_secs().any(|delay| age(self.from) + 1e-9 >= delay && age(self.to) + 1e-9 < delay)
     }
-    fn next_misrouting_start_or_end(&self, now: Time) -> Option<Time> {
+    fn next_misrouting_change(&self, now: Time) -> Option<Time> {
         let later = |at: Time, by: f64| at + Span::nanos((by * 1e9) as u64);
         let turns = self.port_reuse_delays_secs().flat_map(|by| [later(self.from, by), later(self.to, by)]);
         turns.filter(|at| *at > now).min()
     }
     /// Returns the mean number of source ports on which a connection opened between `from` and `to` hits one of these
     /// stale conntrack entries. Divide it by the total number of source ports to get a probability.
-    fn mean_misrouting_entry_count(&self, from: Time, to: Time) -> f64 {
+    fn mean_misrouting_entries(&self, from: Time, to: Time) -> f64 {
         if self.port_cycle_secs < MIN_SOURCE_PORT_CYCLE_SECS {
             return self.mean_live_entries(from, to);
         }
@@ -309,13 +308,13 @@ mod tests {
         };
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
         assert!((share(32, 41) - 1.0 / 3.0 / 4.5).abs() < 1e-3 && (share(63, 72) - share(32, 41)).abs() < 1e-9);
-        assert_eq!(stale.next_misrouting_start_or_end(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
-        assert_eq!(stale.next_misrouting_start_or_end(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
+        assert_eq!(stale.next_misrouting_change(at_secs(20)).map(|at| at.secs_f64().round()), Some(31.0));
+        assert_eq!(stale.next_misrouting_change(at_secs(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = StaleConntrack::default();
         add_black_holed_connect_attempts(&mut seldom, 0..10, 20.0, 0.5);
         // Cycling through all source ports takes 157 s, longer than a conntrack entry lives, so no entry is hit.
         assert!(seldom.misrouted_fraction_by_pod(at_secs(10), at_secs(130)).is_empty());
-        assert_eq!(seldom.next_misrouting_start_or_end(at_secs(10)), None);
+        assert_eq!(seldom.next_misrouting_change(at_secs(10)), None);
     }
 
     #[test]
@@ -339,7 +338,7 @@ mod tests {
             let mut stale = StaleConntrack::default();
             add_black_holed_connect_attempts(&mut stale, 0..1, all, 1.0 / 3.0);
             let (mut now, mut turns) = (at_secs(0), 0);
-            while let Some(next) = stale.next_misrouting_start_or_end(now) {
+            while let Some(next) = stale.next_misrouting_change(now) {
                 (now, turns) = (next, turns + 1);
             }
             assert!(turns <= 32, "{turns} steps at a rate of {all} per second");

@@ -93,7 +93,7 @@ impl DnsQueryState {
                 || !ctx.store.ext().network.has_ebpf_proxy && ctx.store.pods().now(*pod).deleting.is_none_or(is_recent)
         };
         let is_stopped = |pod: &PodId| backends.connect_response(Some(node), *pod) != ConnectResponse::Accept;
-        rules.terminating_pods_not_routed_to().filter(is_stopped).filter(has_conntrack_entry).collect()
+        rules.unused_terminating_pods().filter(is_stopped).filter(has_conntrack_entry).collect()
     }
 
     /// Records whether any of the group's current clients has delayed queries.

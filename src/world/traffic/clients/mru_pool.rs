@@ -22,29 +22,28 @@ use crate::world::traffic::routing::backends::{Backends, ConnectResponse};
 use crate::world::traffic::routing::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 
 /// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
-const MAX_CONNECTIONS_OPENED_ONE_BY_ONE: u64 = 256;
+const MAX_SINGLE_OPENS: u64 = 256;
 /// Many new connections are assigned to pods in up to this many rounds. With one round, each pod's connections would be
 /// adjacent in the pool's order of last use.
-const MAX_ROUNDS_ASSIGNING_CONNECTIONS_TO_PODS: u64 = 32;
+const MAX_ASSIGNMENT_ROUNDS: u64 = 32;
 /// Maximum number of entries (connections that share a route to a pod) that a connection pool keeps in order of last
 /// use. Older entries with the same destination are merged.
-const MAX_POOL_ENTRIES_KEPT_IN_MRU_ORDER: usize = 256;
+const MAX_ORDERED_ENTRIES: usize = 256;
 
 impl ConnectionPool {
     /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
-    pub(crate) fn request_fractions_by_recency<'a>(
+    pub(crate) fn fractions_by_recency<'a>(
         &'a self,
         busy: &'a BusyConnectionCountDistribution,
     ) -> impl Iterator<Item = (&'a OpenConnectionGroup, f64)> + 'a {
         self.open.iter().scan(0, |before, open| {
-            let share = busy.fraction_on_most_recent_connections(*before + open.count)
-                - busy.fraction_on_most_recent_connections(*before);
+            let share = busy.fraction_on_newest(*before + open.count) - busy.fraction_on_newest(*before);
             *before += open.count;
             Some((open, share))
         })
     }
 
-    pub(crate) fn send_requests_on_unbounded_pool(
+    pub(crate) fn send_unbounded(
         &mut self,
         requests: SampledAndExpectedRequestCount,
         connect_odds: &ConnectOutcomes,
@@ -57,7 +56,7 @@ impl ConnectionPool {
         let mut losses = ConnectionPoolLosses::default();
         let mut left = sent;
         let shares: Vec<f64> =
-            self.request_fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
+            self.fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
         for (open, share) in self.open.iter_mut().zip(shares) {
             let health = open.health(backends);
             if health == ConnectionHealth::Live {
@@ -93,7 +92,7 @@ impl ConnectionPool {
         draw: &mut Draw,
         outcome: &mut ConnectionPoolLosses,
     ) {
-        let stays_open = connect_odds.connection_stays_open_chance(backends);
+        let stays_open = connect_odds.stay_open_probability(backends);
         let mut tries = ConnectAttempts::default();
         let mut open: u64 = self.open_count();
         let had_no_connection = open == 0;
@@ -121,7 +120,7 @@ impl ConnectionPool {
             outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
         }
         outcome.expected_attempts = tries.expected_total;
-        self.open_connections_as_most_recent(tries.added_to_pool, connect_odds, backends, draw);
+        self.open_as_newest(tries.added_to_pool, connect_odds, backends, draw);
     }
     /// Opens many connections in one step if the pool is far too small, because nearly every request then opens one.
     /// Returns how many of `requests` remain to be sent.
@@ -134,7 +133,7 @@ impl ConnectionPool {
         draw: &mut Draw,
         attempts: &mut ConnectAttempts,
     ) -> u64 {
-        let missing = busy.sample_pool_size(0.0).saturating_sub(*open_count + MAX_CONNECTIONS_OPENED_ONE_BY_ONE);
+        let missing = busy.sample_pool_size(0.0).saturating_sub(*open_count + MAX_SINGLE_OPENS);
         if missing == 0 || success_probability <= 0.0 || requests == 0 {
             return requests;
         }
@@ -148,7 +147,7 @@ impl ConnectionPool {
         (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
         requests - missing - fails
     }
-    pub(crate) fn open_connections_as_most_recent(
+    pub(crate) fn open_as_newest(
         &mut self,
         count: u64,
         connect_odds: &ConnectOutcomes,
@@ -158,9 +157,9 @@ impl ConnectionPool {
         if count == 0 {
             return;
         }
-        let connect_odds = &connect_odds.expanded_to_individual_lb_target_nodes(backends);
+        let connect_odds = &connect_odds.per_lb_node(backends);
         // Open the connections in small portions, so that every pod appears among the most recently used ones.
-        let portion = count.div_ceil(MAX_ROUNDS_ASSIGNING_CONNECTIONS_TO_PODS);
+        let portion = count.div_ceil(MAX_ASSIGNMENT_ROUNDS);
         let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
         let mut left = count;
         while left > 0 {
@@ -170,7 +169,7 @@ impl ConnectionPool {
             mixed.append(&mut opened.open);
         }
         mixed.append(&mut self.open);
-        let rest = mixed.split_off(mixed.len().min(MAX_POOL_ENTRIES_KEPT_IN_MRU_ORDER));
+        let rest = mixed.split_off(mixed.len().min(MAX_ORDERED_ENTRIES));
         self.open = mixed;
         for OpenConnectionGroup { path, count, is_half_open } in rest {
             match self.open.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
@@ -187,7 +186,7 @@ impl ConnectionPool {
         draw: &mut Draw,
     ) {
         let mut open: u64 = self.open_count();
-        if open < 2 || draw.unit() >= busy.send_duration_as_idle_timeout_fraction(expected_requests) {
+        if open < 2 || draw.unit() >= busy.idle_timeouts_to_send(expected_requests) {
             return;
         }
         let enough = busy.sample_pool_size(draw.unit()).max(1);

@@ -26,14 +26,14 @@ impl ClientGroup {
     }
     /// Whether these clients' chances of losing a request depend only on the endpoints in their kube-proxy rules. If
     /// so, the chances need no recomputing until those endpoints change.
-    pub(crate) fn request_loss_depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
+    pub(crate) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
         let is_inside = ctx.spec.groups[self.id].place != ClientPlacement::Outside;
         is_plain
             && is_inside
             && self.addressing.is_none()
-            && self.outcome_totals.are_client_pools_and_loss_odds_stable()
+            && self.outcome_totals.is_stable()
             && self.counted_until > Time::ZERO
             && !self.outcome_totals_changed
             && !ctx.store.ext().app(self.app).is_node_local
@@ -41,7 +41,7 @@ impl ClientGroup {
     /// Whether a kube-proxy sync affects these clients only by changing where load balancer target nodes forward. True
     /// for external clients that open a connection per request, unless their requests are simulated one by one, pass
     /// through a proxy pod, or avoid a failing pod only through load balancer retries.
-    pub(crate) fn kube_proxy_affects_only_lb_forwarding(&self, ctx: &Ctx<'_>) -> bool {
+    pub(crate) fn sync_affects_only_lb(&self, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && spec.connections == Connections::New;
@@ -64,12 +64,12 @@ impl ClientGroup {
         };
         self.outcome_totals.connections_always_succeed()
             && self.downstream_losses.is_empty()
-            && self.kube_proxy_affects_only_lb_forwarding(ctx)
+            && self.sync_affects_only_lb(ctx)
             && before.iter().all(is_close)
             && now.next().is_none()
     }
     /// Whether a change to a node's power or link can interrupt or affect these clients. `hosted` are the workloads
-    /// with pods on it. Unlike [`Self::is_affected_by_node_power_or_link_change`], needs no up-to-date request counts.
+    /// with pods on it. Unlike [`Self::is_affected_by_host`], needs no up-to-date request counts.
     pub(crate) fn may_involve_node(
         &self,
         node: NodeId,
@@ -115,7 +115,7 @@ impl ClientGroup {
     }
     /// Whether a change to a node's power or network link can affect this client group's requests. `pods` are the pods
     /// on that node, and `hosted_workloads` are their workloads.
-    pub(crate) fn is_affected_by_node_power_or_link_change(
+    pub(crate) fn is_affected_by_host(
         &self,
         node: NodeId,
         pods: &[PodId],

@@ -20,7 +20,7 @@ use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestD
 
 /// Adds the pods' server errors to `loss_fractions` and merges duplicates. Values are fractions of the requests that
 /// reach a pod.
-fn loss_fractions_with_server_errors(
+fn with_server_errors(
     shares: &[PodRequestFraction],
     mut loss_fractions: Vec<(PodAndLossCause, f64)>,
     backends: &Backends,
@@ -55,11 +55,11 @@ pub(crate) fn replica_set_metrics<'g>(
 ) -> Option<PodRequestMetrics> {
     let (mut rate, mut errors, mut p99) = (0.0, 0.0, Span::ZERO);
     for group in groups.filter(|group| group.mode != RequestMode::Streams) {
-        let shares = group.current_pod_request_fractions();
+        let shares = group.pod_fractions();
         for share in shares.iter().filter(|share| backends.pods[share.pod].replica_set == set) {
             let (pod_rate, profile) =
                 (share.fraction * group.arrival_process.rate.as_f64(), backends.serving_behaviour_of(share.pod));
-            let warm = backends.pods[share.pod].is_warmed_up_and_not_cpu_starved();
+            let warm = backends.pods[share.pod].is_at_full_speed();
             rate += pod_rate;
             errors += pod_rate * profile.error_fraction;
             let time = ServiceTimeByCpuLoad::new(&spec.apps[profile.app], warm, spec.groups[group.id].timeout)
@@ -73,17 +73,17 @@ pub(crate) fn replica_set_metrics<'g>(
 impl ClientGroup {
     /// Recomputes how successfully connected requests are distributed over pods, and which fractions of them still
     /// fail.
-    pub(crate) fn update_request_distribution(&mut self, backends: &Backends) {
+    pub(crate) fn update_distribution(&mut self, backends: &Backends) {
         let shares = self.outcome_totals.request_shares();
         let Some(tier) = &self.proxy_tier else {
             if backends.may_return_errors {
-                self.downstream_losses = loss_fractions_with_server_errors(&shares, Vec::new(), backends);
+                self.downstream_losses = with_server_errors(&shares, Vec::new(), backends);
             }
             self.shares = RequestDistribution::PerPod(shares);
             return;
         };
-        let (mut shares, lost) = tier.backend_fractions_and_losses(&shares);
-        self.downstream_losses = loss_fractions_with_server_errors(&shares, lost, backends);
+        let (mut shares, lost) = tier.forward_shares(&shares);
+        self.downstream_losses = with_server_errors(&shares, lost, backends);
         let all: f64 = shares.iter().map(|share| share.fraction).sum();
         shares.iter_mut().for_each(|share| share.fraction /= all);
         self.shares = RequestDistribution::PerPod(shares.into());
@@ -97,7 +97,7 @@ impl ClientGroup {
     }
 
     /// Whether every request that connects still fails afterwards, allowing for rounding error.
-    pub(crate) fn all_requests_fail_after_connecting(&self) -> bool {
+    pub(crate) fn all_fail_downstream(&self) -> bool {
         self.post_connect_loss_fraction() > 1.0 - 1e-9
     }
 
@@ -108,7 +108,7 @@ impl ClientGroup {
     /// Samples how many of `request_count` successfully connected requests still fail. Returns each cause with the
     /// sampled number of failures and its statistical mean.
     #[inline]
-    pub(crate) fn sample_failures_of_connected_requests(
+    pub(crate) fn sample_downstream_losses(
         &self,
         request_count: u64,
         expected_request_count: f64,

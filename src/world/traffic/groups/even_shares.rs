@@ -22,7 +22,7 @@ use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestD
 
 /// A client with at least this many equally weighted endpoints stores one request fraction for all of them. With fewer,
 /// storing a fraction per pod is cheaper, mainly in memory.
-const MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT: usize = 1000;
+const MIN_EVEN_ENDPOINTS: usize = 1000;
 
 impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
@@ -40,11 +40,11 @@ impl InFlightRequestBatch {
     }
 }
 
-/// Whether the client has at least `MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT` endpoints, all healthy and evenly
+/// Whether the client has at least `MIN_EVEN_ENDPOINTS` endpoints, all healthy and evenly
 /// weighted.
-fn can_store_one_weight_for_all_endpoints(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
+fn can_compress(client: &Client, app: AppId, routing: &RoutingTables) -> bool {
     let ClientLocation::Node(node) = client.location else { return false };
-    client.connect_outcomes.successes.len() >= MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT
+    client.connect_outcomes.successes.len() >= MIN_EVEN_ENDPOINTS
         && client.connect_outcomes.failures.is_empty()
         && client.stale_conntrack.is_empty()
         && routing.node_endpoint_view(node, app).is_some_and(EndpointView::spreads_connections_evenly)
@@ -52,7 +52,7 @@ fn can_store_one_weight_for_all_endpoints(client: &Client, app: AppId, routing: 
 
 /// Returns each pod with its fraction of all clients' requests. `per_endpoint_fractions` has, for each client, the
 /// fraction that goes to each of its endpoints. `includes_period` selects pods by when they were endpoints.
-fn expand_to_per_pod_fractions(
+fn expand_fractions(
     per_endpoint_fractions: &[f64],
     endpoint_sets: &[ClientEndpointHistory],
     includes_period: impl Fn(EndpointPeriod) -> bool,
@@ -71,14 +71,9 @@ fn expand_to_per_pod_fractions(
 impl ClientGroup {
     /// Saves work by storing one request fraction per client instead of one per pod. Does so only if every client
     /// spreads its requests evenly over many healthy endpoints.
-    pub(crate) fn try_compress_equal_pod_fractions(
-        &mut self,
-        routing: &RoutingTables,
-        backends: &Backends,
-        ctx: &Ctx<'_>,
-    ) {
+    pub(crate) fn try_compress_shares(&mut self, routing: &RoutingTables, backends: &Backends, ctx: &Ctx<'_>) {
         let is_possible = !self.clients.is_empty()
-            && self.clients.iter().all(|client| can_store_one_weight_for_all_endpoints(client, self.app, routing))
+            && self.clients.iter().all(|client| can_compress(client, self.app, routing))
             && self.proxy_tier.is_none()
             && self.addressing.is_none()
             && self.mode == RequestMode::Aggregated
@@ -93,11 +88,11 @@ impl ClientGroup {
                 ClientEndpointHistory::from_pods(reached, ctx.now)
             };
             self.endpoint_sets = self.clients.iter().map(pods).collect();
-            self.recompute_equal_pod_fractions();
+            self.recompute_even_shares();
         }
     }
 
-    fn recompute_equal_pod_fractions(&mut self) {
+    fn recompute_even_shares(&mut self) {
         let clients = self.endpoint_sets.len() as f64;
         let fractions = self.endpoint_sets.iter().map(|endpoint_set| 1.0 / endpoint_set.count as f64 / clients);
         self.shares = RequestDistribution::Even(fractions.collect());
@@ -106,7 +101,7 @@ impl ClientGroup {
     /// Applies a node's kube-proxy sync without recomputing every pod's share of requests. This works only while
     /// thousands of healthy pods get equal shares. Returns `false` otherwise, and the caller must then recompute the
     /// group's connection outcomes.
-    pub(crate) fn try_apply_proxy_sync_incrementally(
+    pub(crate) fn try_incremental_sync(
         &mut self,
         node: NodeId,
         from: Revision,
@@ -132,16 +127,16 @@ impl ClientGroup {
                 return false;
             }
         }
-        let has_enough = endpoint_set.count >= MIN_ENDPOINTS_TO_STORE_ONE_EQUAL_WEIGHT;
+        let has_enough = endpoint_set.count >= MIN_EVEN_ENDPOINTS;
         if has_enough {
-            self.recompute_equal_pod_fractions();
+            self.recompute_even_shares();
         }
         has_enough
     }
 
     /// Whether the clients store one equal request share for all their pods, and can still do so after `pod` changed.
     /// They cannot if `pod` is an endpoint that no longer accepts connections.
-    pub(crate) fn traffic_stays_evenly_spread(&self, pod: PodId, backends: &Backends) -> bool {
+    pub(crate) fn stays_even(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, endpoint_set): (&Client, &ClientEndpointHistory)| {
             !endpoint_set.contains(pod)
                 || backends.connect_response(client.location.node(), pod) == ConnectResponse::Accept
@@ -151,16 +146,15 @@ impl ClientGroup {
 
     /// Goes back from storing one equal request share for all pods to storing a share for each pod. Returns `false` if
     /// shares were already stored per pod.
-    pub(crate) fn expand_equal_request_shares_per_pod(&mut self) -> bool {
+    pub(crate) fn expand_shares(&mut self) -> bool {
         if self.endpoint_sets.is_empty() {
             return false;
         }
-        self.shares = RequestDistribution::PerPod(self.current_pod_request_fractions().into());
+        self.shares = RequestDistribution::PerPod(self.pod_fractions().into());
         let endpoint_sets = std::mem::take(&mut self.endpoint_sets);
         for past in &mut self.in_flight_intervals {
             if let RequestDistribution::Even(parts) = &past.shares {
-                let shares =
-                    expand_to_per_pod_fractions(parts, &endpoint_sets, |period| period.contains(past.requests.from));
+                let shares = expand_fractions(parts, &endpoint_sets, |period| period.contains(past.requests.from));
                 past.shares = RequestDistribution::PerPod(shares.into());
             }
         }
@@ -168,11 +162,11 @@ impl ClientGroup {
     }
 
     /// Returns each pod with the fraction of this client group's answered requests that it currently gets.
-    pub(crate) fn current_pod_request_fractions(&self) -> Vec<PodRequestFraction> {
+    pub(crate) fn pod_fractions(&self) -> Vec<PodRequestFraction> {
         match &self.shares {
             RequestDistribution::PerPod(shares) => shares.to_vec(),
             RequestDistribution::Even(parts) => {
-                expand_to_per_pod_fractions(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing)
+                expand_fractions(parts, &self.endpoint_sets, EndpointPeriod::is_ongoing)
             }
         }
     }
@@ -211,14 +205,14 @@ impl ClientGroup {
 
     /// Returns the pods that may have requests in flight. Empty unless the clients store one equal request share for
     /// all pods, as they do for thousands of healthy ones.
-    pub(crate) fn evenly_loaded_pods_with_open_requests(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(crate) fn even_pods_in_flight(&self) -> impl Iterator<Item = PodId> + '_ {
         let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));
         self.endpoint_sets.iter().flat_map(move |endpoint_set| endpoint_set.pods_where(has_requests))
     }
 
     /// Removes the pod from the record of recently sent requests, because none of its requests is still in flight.
-    pub(crate) fn remove_pod_from_request_history(&mut self, pod: PodId, now: Time) {
+    pub(crate) fn forget_requests_to(&mut self, pod: PodId, now: Time) {
         self.endpoint_sets.iter_mut().for_each(|endpoint_set| endpoint_set.clear_history_of(pod, now));
         for past in &mut self.in_flight_intervals {
             if let RequestDistribution::PerPod(shares) = &mut past.shares

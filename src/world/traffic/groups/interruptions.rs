@@ -50,11 +50,11 @@ impl ClientGroup {
         if self.mode == RequestMode::Streams {
             return self.interrupt_streams(pod, interruption, ledger, ctx);
         }
-        if self.clients_fail_over_to_another_pod(backends, ctx) {
+        if self.fails_over(backends, ctx) {
             return;
         }
         let is_behind_proxy = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
-        let (service_times, delay) = self.service_times_and_delay_to_reach_pod(pod, backends, ctx);
+        let (service_times, delay) = self.request_timing(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
         let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
         let selection = AffectedInFlightRequests { affected_fraction: &fraction, delay_to_pod: delay, service_times };
@@ -67,16 +67,16 @@ impl ClientGroup {
                 Some(_) | None => in_flight_outcome(interruption, stage, spec.connections, spec.idempotent),
             };
             let outcome = if stage == RequestStage::InTransit && !is_behind_proxy {
-                self.outcome_after_balancer_retry(outcome, ctx)
+                self.after_lb_retry(outcome, ctx)
             } else {
                 outcome
             };
             self.apply_in_flight_outcome(Some(pod), outcome, stage, selection, ledger, ctx);
         }
-        self.interrupt_individual_requests_to_pod(pod, interruption, ledger, ctx);
+        self.interrupt_singles_to(pod, interruption, ledger, ctx);
         if matches!(interruption, ResetConnections | FailRequests | BlackHole) {
             // Forget the pod's recent requests: none is in flight now, and a later failure must not count them.
-            self.remove_pod_from_request_history(pod, ctx.now);
+            self.forget_requests_to(pod, ctx.now);
         }
         if !is_behind_proxy && !matches!(interruption, BlackHole | AnnounceClose | FailRequests) {
             self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
@@ -92,12 +92,12 @@ impl ClientGroup {
         if batches.is_empty() {
             return Span::ZERO;
         }
-        let (times, delay) = self.service_times_and_delay_to_reach_pod(pod, backends, ctx);
+        let (times, delay) = self.request_timing(pod, backends, ctx);
         let in_progress = |after: Span| {
             let of_batch = |(past, share): &(&InFlightRequestBatch, f64)| {
                 let (batch, at) = (past.requests, ctx.now + after);
                 let time = times.for_cpu_contention(batch.is_cpu_contended);
-                let part = fraction_of_batch_at_request_stage(RequestStage::Processing, batch, at, delay, time);
+                let part = fraction_at_stage(RequestStage::Processing, batch, at, delay, time);
                 batch.expected_count * share * part
             };
             batches.iter().map(of_batch).sum::<f64>()
@@ -117,12 +117,7 @@ impl ClientGroup {
     }
 
     /// Returns the pod's service times and the time that a request takes to reach the pod.
-    fn service_times_and_delay_to_reach_pod(
-        &self,
-        pod: PodId,
-        backends: &Backends,
-        ctx: &Ctx<'_>,
-    ) -> (ServiceTimeByCpuLoad, Span) {
+    fn request_timing(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimeByCpuLoad, Span) {
         let delay = ClientGroup::network_delay(ctx);
         match &self.proxy_tier {
             Some(tier) if backends.workload_of(pod) == tier.backend_app => {
@@ -140,7 +135,7 @@ impl ClientGroup {
 
     /// Interrupts the in-flight requests through a load balancer target, because its node became unreachable or the
     /// load balancer closed its connections.
-    pub(crate) fn interrupt_lb_target_requests(
+    pub(crate) fn interrupt_lb_target(
         &mut self,
         target: LbTarget,
         interruption: ConnectionInterruption,
@@ -148,24 +143,24 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        self.interrupt_individual_requests_via_lb(target, interruption, ledger, ctx);
+        self.interrupt_singles_via(target, interruption, ledger, ctx);
         if matches!(target, LbTarget::Node(_)) && ctx.spec.groups[self.id].place != ClientPlacement::Outside {
             return;
         }
         let filter = LbTargetRequestFilter::new(target, self.app, backends, ctx.now);
         let batches = self.in_flight_intervals.iter();
-        let before = batches.flat_map(|past| filter.pod_fractions_via_lb_target(&past.shares, past.requests.from));
-        let first = filter.pod_fractions_via_lb_target(&self.shares, ctx.now).chain(before).next();
+        let before = batches.flat_map(|past| filter.matching_shares(&past.shares, past.requests.from));
+        let first = filter.matching_shares(&self.shares, ctx.now).chain(before).next();
         let Some(pod) = first.map(|share| share.pod) else { return };
-        let fraction = |past: &InFlightRequestBatch| filter.request_fraction_via_target(past);
+        let fraction = |past: &InFlightRequestBatch| filter.matching_fraction(past);
         let selection = self.select_in_flight(pod, &fraction, backends, ctx);
         let spec = &ctx.spec.groups[self.id];
         let outcome_at = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
-        let in_transit = self.outcome_after_balancer_retry(outcome_at(RequestStage::InTransit), ctx);
+        let in_transit = self.after_lb_retry(outcome_at(RequestStage::InTransit), ctx);
         let processing = outcome_at(RequestStage::Processing);
         self.apply_in_flight_outcome(None, in_transit, RequestStage::InTransit, selection, ledger, ctx);
         self.apply_in_flight_outcome(None, processing, RequestStage::Processing, selection, ledger, ctx);
-        self.in_flight_intervals.iter_mut().for_each(|past| filter.remove_requests_via_lb_target(past));
+        self.in_flight_intervals.iter_mut().for_each(|past| filter.remove_matching(past));
     }
 
     /// Fails the in-flight requests of clients on a node that has lost its network link.
@@ -187,7 +182,7 @@ impl ClientGroup {
         for stage in [RequestStage::InTransit, RequestStage::Processing] {
             self.apply_in_flight_outcome(None, lost, stage, selection, ledger, ctx);
         }
-        self.fail_individual_requests_from_node(node, ledger, ctx);
+        self.fail_singles_from(node, ledger, ctx);
     }
 
     pub(crate) fn abandon_requests_of(
@@ -199,7 +194,7 @@ impl ClientGroup {
     ) {
         let Some(pod) = self.first_serving_pod() else { return };
         let part = |past: &InFlightRequestBatch| (1.0 / past.client_count as f64).min(1.0);
-        let interrupted = self.remove_and_count_in_flight(self.select_in_flight(pod, &part, backends, ctx), ctx);
+        let interrupted = self.remove_in_flight(self.select_in_flight(pod, &part, backends, ctx), ctx);
         ledger.ok -= interrupted;
         ledger.abandoned += interrupted;
         let gone = self.single_requests.drop_requests_of_client(location);
@@ -208,15 +203,10 @@ impl ClientGroup {
     }
 
     /// At the end of the run, moves the requests that are still in flight from `ok` to `in_flight`.
-    pub(crate) fn record_requests_in_flight_at_run_end(
-        &mut self,
-        backends: &Backends,
-        ledger: &mut RequestTotals,
-        ctx: &Ctx<'_>,
-    ) {
+    pub(crate) fn record_unfinished(&mut self, backends: &Backends, ledger: &mut RequestTotals, ctx: &Ctx<'_>) {
         let shares = self.in_flight_intervals.iter().flat_map(|past| past.shares.per_pod_request_shares());
         let listed = shares.map(|share| share.pod);
-        let mut pods: Vec<PodId> = listed.chain(self.evenly_loaded_pods_with_open_requests()).collect();
+        let mut pods: Vec<PodId> = listed.chain(self.even_pods_in_flight()).collect();
         pods.sort_unstable();
         pods.dedup();
         for pod in pods {
@@ -227,7 +217,7 @@ impl ClientGroup {
                 }
                 RequestDistribution::Even(_) => past.request_fraction_at_pod(pod, &periods),
             };
-            let in_flight = self.remove_and_count_in_flight(self.select_in_flight(pod, &part, backends, ctx), ctx);
+            let in_flight = self.remove_in_flight(self.select_in_flight(pod, &part, backends, ctx), ctx);
             ledger.ok -= in_flight;
             ledger.in_flight += in_flight;
         }
@@ -240,7 +230,7 @@ impl ClientGroup {
         ledger.exposed = self.time_at_risk.total_duration(ctx.now);
     }
 
-    pub(crate) fn compute_latency_percentiles(&self, ledger: &mut RequestTotals, ctx: &Ctx<'_>) {
+    pub(crate) fn record_latency(&self, ledger: &mut RequestTotals, ctx: &Ctx<'_>) {
         let time =
             ServiceTime::new(ctx.spec.apps[self.backend_workload()].latency, true, ctx.spec.groups[self.id].timeout);
         let time = time.with_added_delay(self.proxy_pod_latency(ctx));
@@ -264,7 +254,7 @@ impl ClientGroup {
     }
 
     /// Removes the selected requests that are in transit or being processed, and returns their number.
-    fn remove_and_count_in_flight(&mut self, selection: AffectedInFlightRequests<'_>, ctx: &Ctx<'_>) -> u64 {
+    fn remove_in_flight(&mut self, selection: AffectedInFlightRequests<'_>, ctx: &Ctx<'_>) -> u64 {
         let stages = [RequestStage::InTransit, RequestStage::Processing].into_iter();
         stages.flat_map(|stage| self.take_in_flight_requests(stage, selection, ctx)).map(|batch| batch.count).sum()
     }
@@ -303,7 +293,7 @@ impl ClientGroup {
                 0 => RequestBatch { from: batch.from.max(now - age_at_stage(longest)), ..batch },
                 _ => RequestBatch { from: now, to: now, ..batch },
             };
-            self.retry_or_count_requests_as_lost((pod, loss), failed, ledger, ctx);
+            self.on_batch_failed((pod, loss), failed, ledger, ctx);
         }
         // Record the time just before this failure as a period of risk: a request sent then could have been lost.
         let Some(earliest_send_time) = batches.iter().map(|batch| batch.from).min() else { return };
@@ -328,8 +318,7 @@ impl ClientGroup {
         let mut taken = Vec::new();
         for past in self.in_flight_intervals.iter_mut().rev() {
             let service_time = service_times.for_cpu_contention(past.requests.is_cpu_contended);
-            let share = affected_fraction(past)
-                * fraction_of_batch_at_request_stage(stage, past.requests, ctx.now, delay, service_time);
+            let share = affected_fraction(past) * fraction_at_stage(stage, past.requests, ctx.now, delay, service_time);
             if share <= 0.0 {
                 continue;
             }
@@ -378,7 +367,7 @@ impl ClientGroup {
             let (from, to) = (ctx.now, ctx.now);
             let dropped =
                 RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
-            self.retry_or_count_requests_as_lost((pod, LossCause::StreamDropped), dropped, ledger, ctx);
+            self.on_batch_failed((pod, LossCause::StreamDropped), dropped, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
             self.time_at_risk.add_request_loss_window(ctx.now - lasting, ctx.now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
@@ -388,7 +377,7 @@ impl ClientGroup {
 
 /// Returns the fraction of the requests in `batch` that are at `stage` (in transit, in the listen backlog or being
 /// processed) at `now`.
-fn fraction_of_batch_at_request_stage(
+fn fraction_at_stage(
     stage: RequestStage,
     batch: RequestBatch,
     now: Time,
@@ -400,9 +389,7 @@ fn fraction_of_batch_at_request_stage(
     let length = (old - young).as_secs_f64();
     match stage {
         RequestStage::InTransit => (old.min(delay_to_pod) - young.min(delay_to_pod)).as_secs_f64() / length,
-        RequestStage::Processing => {
-            service_time.mean_secs_in_flight_between(young - delay_to_pod, old - delay_to_pod) / length
-        }
+        RequestStage::Processing => service_time.mean_secs_in_flight(young - delay_to_pod, old - delay_to_pod) / length,
         RequestStage::ListenBacklog(waits) if batch.is_cpu_contended => {
             let arrived = |age: Span| (age.max(delay_to_pod) - delay_to_pod).min(waits);
             (arrived(old) - arrived(young)).as_secs_f64() / length

@@ -18,7 +18,7 @@ use crate::world::traffic::requests::in_flight_outcome::failure_detection_delay;
 use crate::world::traffic::requests::ledger::RequestTotals;
 use crate::world::traffic::requests::mode::RequestMode;
 use crate::world::traffic::requests::service_time::ServiceTimeByCpuLoad;
-use crate::world::traffic::requests::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
+use crate::world::traffic::requests::time_at_risk::{PodAndLossCause, loss_sort_key};
 use crate::world::traffic::routing::backends::Backends;
 use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestDistribution};
 
@@ -33,7 +33,7 @@ struct RequestOutcomeRngsAndChangedNode {
 impl ClientGroup {
     /// Counts the requests sent up to now as answered, lost or abandoned, before a cluster change is applied. If
     /// `changed_node` is set, that change affects only the clients on that node.
-    pub(crate) fn record_request_outcomes_until_now(
+    pub(crate) fn count_requests(
         &mut self,
         changed_node: Option<NodeId>,
         backends: &Backends,
@@ -46,7 +46,7 @@ impl ClientGroup {
         }
         self.open_initial_connections(backends, ctx);
         self.counted_until = to;
-        self.drop_completed_request_batches(to);
+        self.drop_completed_batches(to);
         if self.clients.is_empty() || self.mode == RequestMode::Streams {
             return;
         }
@@ -116,11 +116,11 @@ impl ClientGroup {
                 rest.count -= count;
                 rest.expected_count -= expected_count;
                 let failed = RequestBatch { count, expected_count, ..batch };
-                group.retry_or_count_requests_as_lost(risk, failed, ledger, ctx);
+                group.on_batch_failed(risk, failed, ledger, ctx);
             }
         };
         fail(self, &mut rest, lost);
-        let lost = self.sample_failures_of_connected_requests(rest.count, rest.expected_count, &mut rngs.outcomes);
+        let lost = self.sample_downstream_losses(rest.count, rest.expected_count, &mut rngs.outcomes);
         fail(self, &mut rest, lost);
         let too_long = self.request_timeout_fraction(backends, ctx);
         if too_long > 0.0 {
@@ -142,20 +142,20 @@ impl ClientGroup {
     ) -> Vec<(PodAndLossCause, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
         let mut failures: Vec<(PodAndLossCause, f64)> =
-            self.outcome_totals.connect_failure_probabilities().map(|(risk, part)| (risk, part * weight)).collect();
-        for location in self.outcome_totals.clients_with_changing_loss_probability() {
+            self.outcome_totals.connect_failures().map(|(risk, part)| (risk, part * weight)).collect();
+        for location in self.outcome_totals.changing_clients() {
             let Ok(index) = self.find_client(location) else { continue };
             let client = &mut self.clients[index];
             // Record stale conntrack entries first: those created in this time interval already affect its own
             // requests.
-            client.record_black_holed_connect_attempts(batch, batch.expected_count * weight);
+            client.record_black_holed(batch, batch.expected_count * weight);
             let outcomes = client.connect_outcomes_between(batch.from, batch.to, backends);
             failures.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, part * weight)));
         }
         if batch.count == 0 {
             return expected_losses_by_cause(&failures, batch.expected_count);
         }
-        failures.sort_by_key(|(risk, _)| pod_and_loss_cause_sort_key(risk));
+        failures.sort_by_key(|(risk, _)| loss_sort_key(risk));
         sum_adjacent_duplicates(&mut failures);
         let all_fail = !self.outcome_totals.any_client_can_connect();
         sample_losses_by_cause(&failures, batch.count, batch.expected_count, all_fail, &mut rngs.outcomes)
@@ -174,11 +174,11 @@ impl ClientGroup {
         self.keep_alive_sent = (self.keep_alive_sent.0 + batch.count, self.keep_alive_sent.1 + batch.expected_count);
         let (mut left, mut others) = (batch.count, clients);
         let mut lost = Vec::new();
-        if self.outcome_totals.are_client_pools_and_loss_odds_stable() {
+        if self.outcome_totals.is_stable() {
             return lost;
         }
-        let mut locations = self.outcome_totals.clients_with_changing_loss_probability();
-        locations.extend(self.outcome_totals.clients_reopening_connections(rngs.changed_node));
+        let mut locations = self.outcome_totals.changing_clients();
+        locations.extend(self.outcome_totals.refilling_clients(rngs.changed_node));
         locations.sort_unstable();
         for location in locations.iter().copied() {
             let Ok(index) = self.find_client(location) else { continue };
@@ -187,7 +187,7 @@ impl ClientGroup {
                 continue;
             }
             let (sent, mean) = if client.is_refilling_pool() {
-                let (count, mean) = client.take_sampled_and_expected_request_counts(self.keep_alive_sent);
+                let (count, mean) = client.take_request_counts(self.keep_alive_sent);
                 (rngs.outcomes.binomial(count, 1.0 / clients as f64), mean / clients as f64)
             } else {
                 let sent = rngs.outcomes.binomial(left, 1.0 / others as f64);
@@ -204,17 +204,17 @@ impl ClientGroup {
                 &mut rngs.connections,
             );
             lost.extend(losses.lost);
-            client.record_black_holed_connect_attempts(batch, losses.expected_attempts);
-            self.update_client_request_outcomes(index, backends, ctx);
+            client.record_black_holed(batch, losses.expected_attempts);
+            self.update_client_outcomes(index, backends, ctx);
         }
         if !locations.is_empty() {
-            self.update_request_distribution(backends);
+            self.update_distribution(backends);
         }
         lost
     }
 
     /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
-    pub(crate) fn retry_or_count_requests_as_lost(
+    pub(crate) fn on_batch_failed(
         &mut self,
         pod_and_cause: PodAndLossCause,
         batch: RequestBatch,
@@ -267,7 +267,7 @@ impl ClientGroup {
             uninterrupted_fraction: 1.0,
         });
     }
-    fn drop_completed_request_batches(&mut self, now: Time) {
+    fn drop_completed_batches(&mut self, now: Time) {
         let reach = self.max_time_in_flight;
         let is_over = |past: &InFlightRequestBatch| past.requests.to + reach <= now;
         while self.in_flight_intervals.front().is_some_and(is_over) {
@@ -288,7 +288,7 @@ impl ClientGroup {
     /// Returns the pod's service time distributions, truncated at this group's timeout.
     pub(crate) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimeByCpuLoad {
         let (warm, slower) =
-            (backends.pods[pod].is_warmed_up_and_not_cpu_starved(), backends.serving_behaviour_of(pod).slowdown_factor);
+            (backends.pods[pod].is_at_full_speed(), backends.serving_behaviour_of(pod).slowdown_factor);
         ServiceTimeByCpuLoad::new(&ctx.spec.apps[self.backend_workload()], warm, ctx.spec.groups[self.id].timeout)
             .slowed_by(slower)
     }
@@ -297,7 +297,7 @@ impl ClientGroup {
         let timed_out = self.timeout_fractions[usize::from(backends.cpus_contended)];
         let timed_out_at_pod = |share: &PodRequestFraction| {
             if backends.serving_behaviour_of(share.pod).slowdown_factor == 1 {
-                let warm = backends.pods[share.pod].is_warmed_up_and_not_cpu_starved();
+                let warm = backends.pods[share.pod].is_at_full_speed();
                 return share.fraction * timed_out[usize::from(warm)];
             }
             let times = self.end_to_end_latencies(share.pod, backends, ctx);
@@ -312,9 +312,7 @@ impl ClientGroup {
                 timed_out[usize::from(true)]
             }
             RequestDistribution::PerPod(shares) => shares.iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
-            RequestDistribution::Even(_) => {
-                self.current_pod_request_fractions().iter().map(timed_out_at_pod).sum::<f64>().min(1.0)
-            }
+            RequestDistribution::Even(_) => self.pod_fractions().iter().map(timed_out_at_pod).sum::<f64>().min(1.0),
         }
     }
 }

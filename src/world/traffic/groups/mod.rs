@@ -69,7 +69,7 @@ pub(crate) struct ClientGroup {
     pub(crate) downstream_losses: Arc<[(PodAndLossCause, f64)]>,
     /// The probabilities that connections succeed or fail, summed over all clients.
     pub(crate) outcome_totals: ClientOutcomeTotals,
-    /// Whether `outcome_totals` has been updated since `refresh_clients_and_outcomes` last ran.
+    /// Whether `outcome_totals` has been updated since `refresh` last ran.
     pub(crate) outcome_totals_changed: bool,
     initial_connections_opened: bool,
     /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
@@ -155,9 +155,9 @@ impl ClientGroup {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
-    /// `record_request_outcomes_until_now` first. If `changed_node` is set, only that node or its kube-proxy rules
+    /// `count_requests` first. If `changed_node` is set, only that node or its kube-proxy rules
     /// changed, so clients on other nodes are skipped.
-    pub(crate) fn refresh_clients_and_outcomes(
+    pub(crate) fn refresh(
         &mut self,
         changed_node: Option<NodeId>,
         backends: &Backends,
@@ -167,12 +167,12 @@ impl ClientGroup {
     ) {
         // If one equal request share was stored for all pods, going back to a share per pod requires recomputing all
         // clients, not only one node's.
-        let changed_node = if self.expand_equal_request_shares_per_pod() { None } else { changed_node };
+        let changed_node = if self.expand_shares() { None } else { changed_node };
         match changed_node {
-            Some(node) => self.add_or_remove_client_on_node(node, backends, routing, ledger, ctx),
+            Some(node) => self.sync_node_client(node, backends, routing, ledger, ctx),
             None => self.add_and_remove_clients(backends, routing, ledger, ctx),
         }
-        let affects_all_clients = self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx);
+        let affects_all_clients = self.initial_connections_opened && self.update_busy_distribution(backends, ctx);
         let changed_node = if affects_all_clients { None } else { changed_node };
         let (indices, app, client_count) = (self.affected_client_range(changed_node), self.app, self.clients.len());
         for index in indices.clone() {
@@ -185,9 +185,7 @@ impl ClientGroup {
                     let rate = ctx.spec.groups[self.id].highest_rate().as_f64() / client_count as f64;
                     addressing.recompute_connect_outcomes(client, app, rate, backends, routing, ctx);
                 }
-                (Some(node), None) => {
-                    client.connect_outcomes.recompute_for_client_on_node(node, app, routing, backends)
-                }
+                (Some(node), None) => client.connect_outcomes.recompute_on_node(node, app, routing, backends),
                 (None, _) => {
                     client.connect_outcomes =
                         ConnectOutcomes::for_external_clients(app, ctx.spec.groups[self.id].timeout, backends, ctx);
@@ -210,23 +208,23 @@ impl ClientGroup {
         }
         for index in indices {
             if self.clients[index].location.is_affected_by(changed_node) {
-                self.update_client_request_outcomes(index, backends, ctx);
+                self.update_client_outcomes(index, backends, ctx);
             }
         }
-        self.schedule_dns_or_conntrack_timer(ctx);
-        self.refresh_changed_client_outcomes(backends, ctx);
+        self.arm_stale_timer(ctx);
+        self.update_changed_outcomes(backends, ctx);
         if let Some(tier) = &mut self.proxy_tier {
             tier.refresh_connect_outcomes(&self.clients, self.id, backends, routing, ctx);
         }
-        self.update_request_distribution(backends);
+        self.update_distribution(backends);
         self.time_at_risk.set_possible_loss_causes(self.id, self.possible_loss_causes(), ctx.now, &mut ctx.out.facts);
         self.track_longest_outage(ledger, ctx.now);
         self.start_request_arrivals(ctx);
-        self.try_compress_equal_pod_fractions(routing, backends, ctx);
+        self.try_compress_shares(routing, backends, ctx);
         self.outcome_totals_changed = false;
     }
     /// Updates the distribution of busy connections for unbounded connection pools. Returns whether it changed.
-    fn update_busy_connection_dist(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+    fn update_busy_distribution(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         if spec.connections != Connections::LastUsed {
             return false;
@@ -247,24 +245,24 @@ impl ClientGroup {
     /// Opens the initial connections of unbounded connection pools. Runs once, after all clients are known.
     pub(crate) fn open_initial_connections(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         let were_opened = std::mem::replace(&mut self.initial_connections_opened, true);
-        if were_opened || !self.update_busy_connection_dist(backends, ctx) {
+        if were_opened || !self.update_busy_distribution(backends, ctx) {
             return;
         }
         for client in &mut self.clients {
             let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
-        self.update_all_request_outcomes(backends, ctx);
+        self.update_all_outcomes(backends, ctx);
     }
     /// Updates unbounded connection pools after the request rate or the service time has changed.
-    pub(crate) fn update_unbounded_connection_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        if self.initial_connections_opened && self.update_busy_connection_dist(backends, ctx) {
-            self.update_all_request_outcomes(backends, ctx);
+    pub(crate) fn update_unbounded_pools(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        if self.initial_connections_opened && self.update_busy_distribution(backends, ctx) {
+            self.update_all_outcomes(backends, ctx);
         }
     }
-    fn update_all_request_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        (0..self.clients.len()).for_each(|index| self.update_client_request_outcomes(index, backends, ctx));
-        self.update_request_distribution(backends);
+    fn update_all_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        (0..self.clients.len()).for_each(|index| self.update_client_outcomes(index, backends, ctx));
+        self.update_distribution(backends);
     }
     /// Returns the index range of the clients that a change on node `changed_node` (`None`: anywhere) may affect.
     fn affected_client_range(&self, changed_node: Option<NodeId>) -> Range<usize> {
@@ -281,7 +279,7 @@ impl ClientGroup {
         self.clients.binary_search_by_key(&location, |client| client.location)
     }
     /// Recomputes one client's probabilities of request success and loss, and updates their sum over the client group.
-    pub(crate) fn update_client_request_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
+    pub(crate) fn update_client_outcomes(&mut self, client_index: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[client_index];
         let idempotent = ctx.spec.groups[self.id].idempotent;
         let outcomes = ClientRequestOutcomeProbabilities::from_client(client, self.mode, idempotent, ctx.now, backends);
@@ -295,13 +293,13 @@ impl ClientGroup {
     }
     /// Recomputes the loss probabilities of clients whose stale conntrack entries have changed. If requests are
     /// simulated individually, pool changes are not tracked, so every client with varying outcomes is recomputed.
-    fn refresh_changed_client_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
-        for location in self.outcome_totals.clients_with_changing_loss_probability() {
+    fn update_changed_outcomes(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
+        for location in self.outcome_totals.changing_clients() {
             let Ok(index) = self.find_client(location) else { continue };
             let client = &self.clients[index];
             let has_conntrack_changed = client.counted_conntrack_version != client.stale_conntrack.modification_count();
             if self.mode == RequestMode::PerRequest || has_conntrack_changed {
-                self.update_client_request_outcomes(index, backends, ctx);
+                self.update_client_outcomes(index, backends, ctx);
             }
         }
     }
@@ -328,7 +326,7 @@ impl ClientGroup {
         }
     }
     /// Adds or removes the node's client, according to the node's power and kube-proxy rules.
-    fn add_or_remove_client_on_node(
+    fn sync_node_client(
         &mut self,
         node: NodeId,
         backends: &Backends,
@@ -339,8 +337,8 @@ impl ClientGroup {
         // Only clients that run directly on a node, not in a pod, appear and disappear with the node's power and its
         // kube-proxy rules.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
-        let is_powered = backends.is_in_node_pool_and_powered_on(node, pool);
-        if is_powered && self.subscribe_and_is_kube_proxy_synced(node, routing, ctx) {
+        let is_powered = backends.is_powered_in_pool(node, pool);
+        if is_powered && self.track_rules(node, routing, ctx) {
             self.add_client(ClientLocation::Node(node), backends, ctx);
         } else {
             self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
@@ -372,20 +370,20 @@ impl ClientGroup {
         self.clients.insert(index, client);
     }
     /// Whether kube-proxy has programmed the node. Also subscribes the client group to changes in those rules.
-    fn subscribe_and_is_kube_proxy_synced(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
+    fn track_rules(&self, node: NodeId, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
         routing.track_proxy_rules(node, self.app, self.id, ctx).has_synced_endpoints()
     }
     fn client_locations(&self, backends: &Backends, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> Vec<ClientLocation> {
         match ctx.spec.groups[self.id].place {
             ClientPlacement::Pool(pool) => {
-                let is_synced = |node: &NodeId| self.subscribe_and_is_kube_proxy_synced(*node, routing, ctx);
+                let is_synced = |node: &NodeId| self.track_rules(*node, routing, ctx);
                 backends.powered_on_nodes(pool).filter(is_synced).map(ClientLocation::Node).collect()
             }
             ClientPlacement::App(app) => {
                 let location = |pod: &PodId| backends.pods[*pod].node().map(|node| ClientLocation::Pod(*pod, node));
                 let locations: Vec<ClientLocation> = backends.accepting_pods(app).iter().filter_map(location).collect();
                 for node in locations.iter().filter_map(|location| location.node()) {
-                    self.subscribe_and_is_kube_proxy_synced(node, routing, ctx);
+                    self.track_rules(node, routing, ctx);
                 }
                 locations
             }
@@ -425,7 +423,7 @@ impl ClientGroup {
         let Connections::Stream { count } = ctx.spec.groups[self.id].connections else { return };
         let missing = u64::from(count).saturating_sub(self.clients.iter().map(|client| client.pool.open_count()).sum());
         let can_keep_stream =
-            |index: &usize| self.clients[*index].connect_outcomes.connection_stays_open_chance(backends) > 0.0;
+            |index: &usize| self.clients[*index].connect_outcomes.stay_open_probability(backends) > 0.0;
         let indices: Vec<usize> = (0..self.clients.len()).filter(can_keep_stream).collect();
         let mut clients_left = indices.len() as u64;
         if missing == 0 || clients_left == 0 {
@@ -450,14 +448,13 @@ impl ClientGroup {
         if let Some(since) = self.outage_start {
             ledger.longest_outage = ledger.longest_outage.max(now.since(since));
         }
-        let all_fail =
-            self.outcome_totals.all_clients_fail(self.clients.len()) || self.all_requests_fail_after_connecting();
+        let all_fail = self.outcome_totals.all_clients_fail(self.clients.len()) || self.all_fail_downstream();
         self.outage_start = if all_fail { self.outage_start.or(Some(now)) } else { None };
     }
 
     /// Sets a timer for the next DNS lookup of a client, or for when requests next start or stop hitting stale
     /// conntrack entries.
-    fn schedule_dns_or_conntrack_timer(&mut self, ctx: &mut Ctx<'_>) {
+    fn arm_stale_timer(&mut self, ctx: &mut Ctx<'_>) {
         let next = match &mut self.addressing {
             Some(addressing) => addressing.retain_clients(&self.clients, ctx.now),
             None => self.expire_conntrack_entries(ctx.now),
@@ -470,16 +467,16 @@ impl ClientGroup {
     /// Drops expired conntrack entries. Returns when requests next start or stop hitting the remaining ones, or else
     /// when the last one expires.
     fn expire_conntrack_entries(&mut self, now: Time) -> Option<Time> {
-        let varying = self.outcome_totals.clients_with_changing_loss_probability();
+        let varying = self.outcome_totals.changing_clients();
         if varying.is_empty() {
             return None;
         }
         let indices: Vec<usize> = varying.into_iter().filter_map(|location| self.find_client(location).ok()).collect();
         let last = indices.iter().filter_map(|index| self.clients[*index].stale_conntrack.expire(now)).max();
         let conntracks = indices.iter().map(|index| &self.clients[*index].stale_conntrack);
-        conntracks.filter_map(|conntrack| conntrack.next_misrouting_start_or_end(now)).min().or(last)
+        conntracks.filter_map(|conntrack| conntrack.next_misrouting_change(now)).min().or(last)
     }
-    pub(crate) fn is_current_dns_or_conntrack_timer(&self, generation: Generation) -> bool {
+    pub(crate) fn is_stale_timer_current(&self, generation: Generation) -> bool {
         self.dns_or_conntrack_timer.is_current(generation)
     }
 
@@ -490,10 +487,10 @@ impl ClientGroup {
         self.request_fraction_at_pod(pod) * self.arrival_process.rate.as_f64()
     }
     /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
-    pub(crate) fn keep_alive_counts_and_request_rates_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
+    pub(crate) fn keep_alive_rates_to(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.arrival_process.rate.as_f64() / self.clients.len().max(1) as f64;
         let kept = self.clients.iter().filter(|_| self.mode != RequestMode::Streams);
-        kept.flat_map(move |client| client.pool.connection_counts_and_request_shares_to(pod))
+        kept.flat_map(move |client| client.pool.connection_shares_to(pod))
             .map(move |(count, share)| (count, share * rate))
     }
     pub(crate) fn streams_to(&self, pod: PodId) -> u64 {

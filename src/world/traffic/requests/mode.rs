@@ -15,7 +15,7 @@ pub(crate) enum RequestMode {
 
 /// Whether the workload's concurrency limit can ever be reached, assuming that all in-flight requests go to one pod. A
 /// limit that is never reached needs no queue simulation.
-fn can_reach_concurrency_limit(app: AppId, spec: &Spec) -> bool {
+fn can_saturate(app: AppId, spec: &Spec) -> bool {
     let workload = &spec.apps[app];
     let Some(limit) = workload.concurrency else { return false };
     let longest = |contended| {
@@ -38,10 +38,7 @@ pub(crate) fn request_simulation_mode(spec: &ClientGroupSpec, cluster: &Spec) ->
     let has_retry_budget = spec.retries > 0 && spec.retry_budget.is_some();
     if matches!(spec.connections, Connections::Stream { .. }) {
         RequestMode::Streams
-    } else if spec.settling == RequestModel::PerRequest
-        || has_retry_budget
-        || can_reach_concurrency_limit(spec.app, cluster)
-    {
+    } else if spec.settling == RequestModel::PerRequest || has_retry_budget || can_saturate(spec.app, cluster) {
         RequestMode::PerRequest
     } else {
         RequestMode::Aggregated

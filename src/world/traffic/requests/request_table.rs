@@ -105,13 +105,13 @@ impl PendingRequestTable {
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(at))
     }
-    pub(crate) fn client_has_connection_checked_out(&self, client: ClientLocation) -> bool {
+    pub(crate) fn holds_connection(&self, client: ClientLocation) -> bool {
         let holds = |request: &IndividualRequest| {
             request.location == client && request.path.is_some() && request.state != Failed
         };
         self.slots.iter().any(|slot| slot.request.as_ref().is_some_and(holds))
     }
-    pub(crate) fn take_oldest_awaiting_connection(&mut self, location: ClientLocation) -> Option<IndividualRequest> {
+    pub(crate) fn take_oldest_connecting(&mut self, location: ClientLocation) -> Option<IndividualRequest> {
         let opening =
             |slot: &RequestSlot| slot.request.filter(|it| it.location == location && matches!(it.state, Connecting(_)));
         let found = self.slots.iter().enumerate().filter_map(|(index, slot)| Some((opening(slot)?, index as u32)));

@@ -6,7 +6,7 @@ use crate::world::spec::AppSpec;
 use crate::world::traffic::numeric::bisect;
 
 /// Tail probability at which unbounded service time distributions are truncated.
-const SERVICE_TIME_CUTOFF_TAIL_PROBABILITY: f64 = 1e-12;
+const TAIL_CUTOFF: f64 = 1e-12;
 const P99_Z_SCORE: f64 = 2.326_347_874_040_841;
 /// The z-score at which service time distributions are truncated: a tail probability of 1e-12.
 const TAIL_TRUNCATION_Z_SCORE: f64 = 7.034_484_090_4;
@@ -71,7 +71,7 @@ impl ServiceTime {
     }
     /// Returns the mean time, in seconds, that a request is in flight between the ages `from` and `to`. Only requests
     /// that finish within the timeout are considered.
-    pub(crate) fn mean_secs_in_flight_between(self, from: Span, to: Span) -> f64 {
+    pub(crate) fn mean_secs_in_flight(self, from: Span, to: Span) -> f64 {
         let (from, to) = (from.min(self.timeout), to.min(self.timeout));
         if to <= from {
             return 0.0;
@@ -84,7 +84,7 @@ impl ServiceTime {
     /// Samples the time until the last in-flight request completes, at `rate` requests per second. `uniform` is a
     /// sample in [0, 1). The time's CDF at x is exp(-rate * E[max(S - x, 0)]), where S is the service time.
     pub(crate) fn sample_last_response_delay(self, rate: f64, uniform: f64) -> Span {
-        let open = |x: Span| rate * self.mean_secs_in_flight_between(x, self.timeout);
+        let open = |x: Span| rate * self.mean_secs_in_flight(x, self.timeout);
         let wanted = -libm::log(uniform.max(f64::MIN_POSITIVE));
         if open(Span::ZERO) <= wanted {
             return Span::ZERO;
@@ -134,17 +134,14 @@ pub(crate) fn longest_modeled_duration(dist: Dist) -> Span {
     match dist {
         Dist::Fixed(span) => span,
         Dist::Uniform { high, .. } => high,
-        Dist::Exponential { base, mean } => {
-            base + span_from_secs(-libm::log(SERVICE_TIME_CUTOFF_TAIL_PROBABILITY) * mean.as_secs_f64())
-        }
+        Dist::Exponential { base, mean } => base + span_from_secs(-libm::log(TAIL_CUTOFF) * mean.as_secs_f64()),
         Dist::LogNormal { median, p99 } => {
             let sigma = lognormal_sigma(median, p99);
             span_from_secs(median.as_secs_f64() * libm::exp(sigma * TAIL_TRUNCATION_Z_SCORE))
         }
-        Dist::Weibull { scale, shape_milli } => span_from_secs(
-            scale.as_secs_f64()
-                * libm::pow(-libm::log(SERVICE_TIME_CUTOFF_TAIL_PROBABILITY), 1.0 / weibull_shape(shape_milli)),
-        ),
+        Dist::Weibull { scale, shape_milli } => {
+            span_from_secs(scale.as_secs_f64() * libm::pow(-libm::log(TAIL_CUTOFF), 1.0 / weibull_shape(shape_milli)))
+        }
     }
 }
 
@@ -285,7 +282,7 @@ mod tests {
         let time = ServiceTime::new(law, true, Span::secs(1));
         assert_eq!(time.max_time_in_flight(), Span::secs(1));
         assert!(time.timeout_fraction() > 0.01);
-        assert_eq!(time.mean_secs_in_flight_between(Span::secs(1), Span::secs(9)), 0.0);
+        assert_eq!(time.mean_secs_in_flight(Span::secs(1), Span::secs(9)), 0.0);
         assert!(time.quantile(0.5) < Span::millis(51) && time.quantile(0.5) > Span::millis(49));
     }
 
@@ -293,7 +290,7 @@ mod tests {
     fn a_warming_pod_takes_twice_as_long() {
         let time = ServiceTime::new(TEST_LATENCY_DISTRIBUTIONS[0], false, Span::secs(1));
         assert_eq!((time.max_time_in_flight(), time.median()), (Span::millis(10), Span::millis(10)));
-        assert!((time.mean_secs_in_flight_between(Span::ZERO, Span::secs(1)) - 0.01).abs() < 1e-12);
+        assert!((time.mean_secs_in_flight(Span::ZERO, Span::secs(1)) - 0.01).abs() < 1e-12);
     }
 
     #[test]

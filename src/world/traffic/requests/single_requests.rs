@@ -109,16 +109,16 @@ impl ClientGroup {
         let mut draw = ctx.draw(Purpose::Outcomes, self.name.part(u64::from(retries_left)), request_number);
         let index = draw.below(self.clients.len() as u64) as usize;
         let idempotent = ctx.spec.groups[self.id].idempotent;
-        let connects = self.connects_per_client_per_sec(ctx);
+        let connects = self.client_connects_per_sec(ctx);
         let client = &mut self.clients[index];
         let outcomes = client
-            .connect_outcomes_between(ctx.now, ctx.now + STALE_CONNTRACK_ODDS_AVERAGING_WINDOW, backends)
-            .expanded_to_individual_lb_target_nodes(backends)
+            .connect_outcomes_between(ctx.now, ctx.now + CONNTRACK_ODDS_WINDOW, backends)
+            .per_lb_node(backends)
             .into_owned();
         let location = client.location;
         // Only requests on unbounded connection pools hold a connection, so skip the search for other pools.
         let is_unbounded = ctx.spec.groups[self.id].connections == Connections::LastUsed;
-        let holds = is_unbounded && self.single_requests.client_has_connection_checked_out(location);
+        let holds = is_unbounded && self.single_requests.holds_connection(location);
         let (checkout, chance) = client.pool.send_one_request(&outcomes, backends, idempotent, holds, &mut draw);
         // Only attempts that the current rules send to an unreachable pod create a conntrack entry. An attempt that a
         // stale entry misroutes reuses that entry.
@@ -129,8 +129,8 @@ impl ClientGroup {
         {
             client.stale_conntrack.record_attempt(pod, ctx.now, connects);
         }
-        self.update_client_request_outcomes(index, backends, ctx);
-        self.update_request_distribution(backends);
+        self.update_client_outcomes(index, backends, ctx);
+        self.update_distribution(backends);
         if retries_left == 0 {
             ledger.expected_lost += chance + (1.0 - chance) * self.post_connect_loss_fraction();
         }
@@ -168,7 +168,7 @@ impl ClientGroup {
 
     /// Returns how many connections each client opens per second. Clients that reuse connections open so few that this
     /// returns zero for them.
-    fn connects_per_client_per_sec(&self, ctx: &Ctx<'_>) -> f64 {
+    fn client_connects_per_sec(&self, ctx: &Ctx<'_>) -> f64 {
         match ctx.spec.groups[self.id].connections {
             Connections::New => self.arrival_process.rate.as_f64() / self.clients.len() as f64,
             Connections::KeptAlive { .. } | Connections::LastUsed | Connections::Stream { .. } => 0.0,
@@ -219,7 +219,7 @@ impl ClientGroup {
         let mut draw = ctx.draw(Purpose::ServiceTime, name, request.sequence_number);
         let lasting =
             service_time_dist(&ctx.spec.apps[self.backend_workload()], backends.cpus_contended).sample(&mut draw);
-        let warm_up_factor = if backends.pods[pod].is_warmed_up_and_not_cpu_starved() { 1 } else { 2 };
+        let warm_up_factor = if backends.pods[pod].is_at_full_speed() { 1 } else { 2 };
         lasting * (u64::from(backends.serving_behaviour_of(pod).slowdown_factor) * warm_up_factor)
     }
     /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
@@ -268,7 +268,7 @@ impl ClientGroup {
         if !self.clients[client].pool.try_return_to_pool(path, backends) {
             return;
         }
-        if let Some(waiting) = self.single_requests.take_oldest_awaiting_connection(call.location)
+        if let Some(waiting) = self.single_requests.take_oldest_connecting(call.location)
             && let Some(path) = self.clients[client].pool.pop_most_recent()
         {
             let name = self.name.part(u64::from(waiting.retries_left)).part(1);
@@ -285,7 +285,7 @@ impl ClientGroup {
                 Err(risk) => self.on_attempt_failed(risk, waiting, ledger, ctx),
             };
         }
-        self.update_client_request_outcomes(client, backends, ctx);
+        self.update_client_outcomes(client, backends, ctx);
     }
     /// Handles a client timeout: the request queued too long, never got a connection, or was processed too slowly.
     pub(crate) fn on_client_timeout(
@@ -381,7 +381,7 @@ impl ClientGroup {
 
     /// Applies a pod's shutdown or failure to the requests to it that are simulated one by one. Each lost request also
     /// adds 1 to `expected_lost`, the statistical mean of lost requests.
-    pub(crate) fn interrupt_individual_requests_to_pod(
+    pub(crate) fn interrupt_singles_to(
         &mut self,
         pod: PodId,
         interruption: ConnectionInterruption,
@@ -412,10 +412,10 @@ impl ClientGroup {
             (is_at_pod(request) || is_via_pod(request)) && outcome_of(request) != InFlightOutcome::Unaffected
         });
         let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
-        self.resend_or_fail_interrupted_requests(Some(pod), hit, ledger, ctx);
+        self.resolve_interrupted(Some(pod), hit, ledger, ctx);
     }
     /// Applies a load balancer target's failure to the individually simulated requests that went through it.
-    pub(crate) fn interrupt_individual_requests_via_lb(
+    pub(crate) fn interrupt_singles_via(
         &mut self,
         target: LbTarget,
         interruption: ConnectionInterruption,
@@ -433,9 +433,9 @@ impl ClientGroup {
             request.location == ClientLocation::Outside && request.goes_through_lb_target(target)
         });
         let hit = hit.into_iter().map(|request| (outcome_of(&request), request)).collect();
-        self.resend_or_fail_interrupted_requests(None, hit, ledger, ctx);
+        self.resolve_interrupted(None, hit, ledger, ctx);
     }
-    fn resend_or_fail_interrupted_requests(
+    fn resolve_interrupted(
         &mut self,
         pod: Option<PodId>,
         interrupted_requests: Vec<(InFlightOutcome, IndividualRequest)>,
@@ -460,12 +460,7 @@ impl ClientGroup {
         }
     }
     /// Fails the in-flight requests of clients on a node that has lost its network link.
-    pub(crate) fn fail_individual_requests_from_node(
-        &mut self,
-        node: NodeId,
-        ledger: &mut RequestTotals,
-        ctx: &mut Ctx<'_>,
-    ) {
+    pub(crate) fn fail_singles_from(&mut self, node: NodeId, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
         let is_from_node = |call: &IndividualRequest| {
             call.location.node() == Some(node) && call.state != IndividualRequestState::Failed
         };
@@ -477,7 +472,7 @@ impl ClientGroup {
 
 /// To find one request's chance of hitting a stale conntrack entry, that chance is averaged over this long after the
 /// request is sent.
-const STALE_CONNTRACK_ODDS_AVERAGING_WINDOW: Span = Span::millis(10);
+const CONNTRACK_ODDS_WINDOW: Span = Span::millis(10);
 
 fn within_retry_budget(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
     budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))

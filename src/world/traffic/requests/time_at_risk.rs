@@ -9,7 +9,7 @@ pub(crate) type PodAndLossCause = (Option<PodId>, LossCause);
 
 /// Packs the pod and cause into one integer that sorts like the tuple, only faster. Sorting dominates the run time when
 /// many pods are unreachable.
-pub(crate) fn pod_and_loss_cause_sort_key((pod, loss): &PodAndLossCause) -> u64 {
+pub(crate) fn loss_sort_key((pod, loss): &PodAndLossCause) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
 
@@ -31,7 +31,7 @@ impl PeriodsAtRiskOfRequestLoss {
         at: Time,
         facts: &mut Vec<Fact>,
     ) {
-        risks.sort_unstable_by_key(pod_and_loss_cause_sort_key);
+        risks.sort_unstable_by_key(loss_sort_key);
         risks.dedup();
         if risks == self.current_risks {
             return;
@@ -88,11 +88,7 @@ mod tests {
         let all: Vec<PodAndLossCause> =
             pods.into_iter().flat_map(|pod| LossCause::ALL.map(|loss| (pod, loss))).collect();
         for (one, other) in all.iter().flat_map(|one| all.iter().map(move |other| (one, other))) {
-            assert_eq!(
-                pod_and_loss_cause_sort_key(one).cmp(&pod_and_loss_cause_sort_key(other)),
-                one.cmp(other),
-                "{one:?} {other:?}"
-            );
+            assert_eq!(loss_sort_key(one).cmp(&loss_sort_key(other)), one.cmp(other), "{one:?} {other:?}");
         }
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::target_classes::BalancerTargets;
-use crate::base::vec_growth::push_growing_in_small_steps;
+use crate::base::vec_growth::push_grow_slowly;
 use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::{Ctx, LossCause};
@@ -93,7 +93,7 @@ impl PodServerProcessState {
         self.speed_and_node = self.speed_and_node & UNBOUND_NODE_ID | (speed as u32) << PACKED_NODE_ID_BIT_WIDTH;
     }
     /// Whether the process is warmed up and not starved of CPU.
-    pub(crate) fn is_warmed_up_and_not_cpu_starved(self) -> bool {
+    pub(crate) fn is_at_full_speed(self) -> bool {
         self.serving_speed() == ServingSpeed::Full
     }
     /// Returns the process generation, which increases on every start and exit. Events for older generations are
@@ -230,7 +230,7 @@ impl Backends {
         if let Some(node) = node
             && !self.nodes[node].pods.contains(&pod)
         {
-            push_growing_in_small_steps(&mut self.nodes[node].pods, pod);
+            push_grow_slowly(&mut self.nodes[node].pods, pod);
         }
     }
     fn track_replica_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
@@ -293,12 +293,12 @@ impl Backends {
     }
     pub(crate) fn powered_on_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
         let nodes = self.nodes_by_pool.get(pool).into_iter().flat_map(IdSet::iter);
-        nodes.filter(move |node| self.is_in_node_pool_and_powered_on(*node, pool))
+        nodes.filter(move |node| self.is_powered_in_pool(*node, pool))
     }
     pub(crate) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.nodes[node].pool == Some(pool)
     }
-    pub(crate) fn is_in_node_pool_and_powered_on(&self, node: NodeId, pool: PoolId) -> bool {
+    pub(crate) fn is_powered_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.is_in_pool(node, pool) && self.nodes[node].host.powered
     }
     #[inline]

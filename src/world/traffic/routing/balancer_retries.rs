@@ -13,7 +13,7 @@ use crate::world::traffic::requests::time_at_risk::PodAndLossCause;
 impl ConnectFailureOdds {
     /// Computes the probabilities that a connection to one load balancer target is refused or times out. Of all the
     /// load balancer's connections, `target_traffic_share` go to this target and `loss_fractions` fail there.
-    pub(crate) fn from_lb_target_loss_fractions(
+    pub(crate) fn from_losses(
         loss_fractions: &[(PodAndLossCause, f64)],
         target_traffic_share: f64,
     ) -> ConnectFailureOdds {
@@ -27,7 +27,7 @@ impl ConnectFailureOdds {
 
     /// Adds `count` load balancer targets to `target_counts_by_odds`, which counts the targets with equal failure
     /// probabilities.
-    pub(crate) fn tally_lb_targets_with_these_odds(self, target_counts_by_odds: &mut Vec<(Self, usize)>, count: usize) {
+    pub(crate) fn tally(self, target_counts_by_odds: &mut Vec<(Self, usize)>, count: usize) {
         match target_counts_by_odds.iter_mut().find(|(other, _)| *other == self) {
             Some((_, known)) => *known += count,
             None => target_counts_by_odds.push((self, count)),
@@ -86,11 +86,7 @@ impl BalancerRetryProbabilities {
 
 /// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
 /// `tries` distinct targets in random order, and the client can wait through `max_timeouts` connect timeouts.
-fn lb_refusal_and_timeout_probabilities(
-    targets: &[(ConnectFailureOdds, usize)],
-    tries: u32,
-    max_timeouts: u64,
-) -> (f64, f64) {
+fn odds_after_retries(targets: &[(ConnectFailureOdds, usize)], tries: u32, max_timeouts: u64) -> (f64, f64) {
     let tries = (tries as usize).min(targets.iter().map(|(_, count)| count).sum());
     let patience = max_timeouts.min(tries as u64) as usize;
     let columns = patience + 2;
@@ -125,7 +121,7 @@ impl ConnectOutcomes {
             self.failures.iter().filter(|bad| is_silent(bad) == silent).map(|(_, part)| part).sum::<f64>()
         };
         let (refused_once, silenced_once) = (sum(false), sum(true));
-        let (refused, silenced) = lb_refusal_and_timeout_probabilities(targets, tries, max_timeouts);
+        let (refused, silenced) = odds_after_retries(targets, tries, max_timeouts);
         let of = |now: f64, once: f64| if once > 0.0 { now / once } else { 0.0 };
         let (refused_left, silenced_left) = (of(refused, refused_once), of(silenced, silenced_once));
         for bad in &mut self.failures {
@@ -142,7 +138,7 @@ impl ConnectOutcomes {
 impl ClientGroup {
     /// Returns `Resent` instead of `Lost` if a new connection failed, but the load balancer retries it on another
     /// target before the client times out.
-    pub(crate) fn outcome_after_balancer_retry(&self, outcome: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
+    pub(crate) fn after_lb_retry(&self, outcome: InFlightOutcome, ctx: &Ctx<'_>) -> InFlightOutcome {
         let spec = &ctx.spec.groups[self.id];
         let (ClientPlacement::Outside, Connections::New) = (spec.place, spec.connections) else { return outcome };
         let Some(balancer) = &ctx.spec.apps[self.app].balancer else { return outcome };
@@ -164,8 +160,8 @@ mod tests {
 
     fn refusal_and_timeout_probabilities(targets: &[ConnectFailureOdds], tries: u32, max_timeouts: u64) -> (f64, f64) {
         let mut distinct = Vec::new();
-        targets.iter().for_each(|fails| fails.tally_lb_targets_with_these_odds(&mut distinct, 1));
-        super::lb_refusal_and_timeout_probabilities(&distinct, tries, max_timeouts)
+        targets.iter().for_each(|fails| fails.tally(&mut distinct, 1));
+        super::odds_after_retries(&distinct, tries, max_timeouts)
     }
 
     /// Enumerates every order in which the load balancer can try the targets.

@@ -12,7 +12,7 @@ use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::ExternalPolicy;
 use crate::world::tables::LbTarget;
 use crate::world::traffic::numeric::sum_adjacent_duplicates;
-use crate::world::traffic::requests::time_at_risk::{PodAndLossCause, pod_and_loss_cause_sort_key};
+use crate::world::traffic::requests::time_at_risk::{PodAndLossCause, loss_sort_key};
 
 /// The route of a connection: the destination pod, and the node whose kube-proxy rules forward it (`None` if direct).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,17 +57,11 @@ impl ConnectOutcomes {
     /// Computes the outcome probabilities for a client that connects through a node's kube-proxy rules.
     pub(crate) fn for_client_on_node(node: NodeId, app: AppId, routing: &RoutingTables, backends: &Backends) -> Self {
         let mut outcomes = ConnectOutcomes::default();
-        outcomes.recompute_for_client_on_node(node, app, routing, backends);
+        outcomes.recompute_on_node(node, app, routing, backends);
         outcomes
     }
     /// Like `for_client_on_node`, but overwrites `self` to reuse its allocations.
-    pub(crate) fn recompute_for_client_on_node(
-        &mut self,
-        node: NodeId,
-        app: AppId,
-        routing: &RoutingTables,
-        backends: &Backends,
-    ) {
+    pub(crate) fn recompute_on_node(&mut self, node: NodeId, app: AppId, routing: &RoutingTables, backends: &Backends) {
         self.successes.clear();
         self.failures.clear();
         if backends.is_name_unresolvable(app) {
@@ -76,8 +70,7 @@ impl ConnectOutcomes {
         if let Some(members) = backends.client_failover_pods(app) {
             return self.add_failover_pod_outcomes(node, members, backends);
         }
-        let add =
-            |pod, part| self.record_connect_success_or_failure(ConnectionPath { via: Some(node), pod }, part, backends);
+        let add = |pod, part| self.add_path(ConnectionPath { via: Some(node), pod }, part, backends);
         let policy =
             if backends.node_local_apps.contains(app) { ExternalPolicy::Local } else { ExternalPolicy::Cluster };
         if let Err(loss) = for_each_forwarded_pod(node, app, policy, routing, backends, add) {
@@ -98,10 +91,9 @@ impl ConnectOutcomes {
         let mut fails = Vec::new();
         for pod in balancer.pod_targets() {
             let before = outcomes.failures.len();
-            outcomes.record_connect_success_or_failure(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
+            outcomes.add_path(ConnectionPath { via: None, pod }, 1.0 / targets, backends);
             if retries.is_some() {
-                ConnectFailureOdds::from_lb_target_loss_fractions(&outcomes.failures[before..], 1.0 / targets)
-                    .tally_lb_targets_with_these_odds(&mut fails, 1);
+                ConnectFailureOdds::from_losses(&outcomes.failures[before..], 1.0 / targets).tally(&mut fails, 1);
             }
         }
         let mut classes = Vec::new();
@@ -115,13 +107,13 @@ impl ConnectOutcomes {
                 LbNodeForwarding::ToPods(pods) => {
                     for &(pod, part) in pods {
                         let path = ConnectionPath { via: None, pod };
-                        outcomes.record_connect_success_or_failure(path, share * part, backends);
+                        outcomes.add_path(path, share * part, backends);
                     }
                 }
             }
             if retries.is_some() {
-                ConnectFailureOdds::from_lb_target_loss_fractions(&outcomes.failures[before..], share)
-                    .tally_lb_targets_with_these_odds(&mut fails, class.node_count as usize);
+                ConnectFailureOdds::from_losses(&outcomes.failures[before..], share)
+                    .tally(&mut fails, class.node_count as usize);
             }
             let paths = first_path..outcomes.successes.len();
             classes.push(EquivalentLbNodeSetSnapshot { id, node_count: class.node_count, paths });
@@ -147,7 +139,7 @@ impl ConnectOutcomes {
     }
     /// Returns these probabilities with each group of load balancer target nodes expanded into its individual nodes, so
     /// that a connection through one specific node can be sampled.
-    pub(crate) fn expanded_to_individual_lb_target_nodes(&self, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
+    pub(crate) fn per_lb_node(&self, backends: &Backends) -> Cow<'_, ConnectOutcomes> {
         let Some((app, classes)) = &self.target_classes else { return Cow::Borrowed(self) };
         let Some(balancer) = backends.balancer_targets(*app) else { return Cow::Borrowed(self) };
         let mut good = self.successes[..classes[0].paths.start].to_vec();
@@ -174,12 +166,7 @@ impl ConnectOutcomes {
     /// Adds the outcome of a connection on `path` (success, refusal or timeout). `probability` is the chance that a new
     /// connection takes this path.
     #[inline]
-    pub(crate) fn record_connect_success_or_failure(
-        &mut self,
-        path: ConnectionPath,
-        probability: f64,
-        backends: &Backends,
-    ) {
+    pub(crate) fn add_path(&mut self, path: ConnectionPath, probability: f64, backends: &Backends) {
         match backends.connect_response(path.via, path.pod) {
             ConnectResponse::Accept => self.successes.push((path, probability)),
             ConnectResponse::Refuse => self.failures.push(((Some(path.pod), LossCause::Refused), probability)),
@@ -187,12 +174,12 @@ impl ConnectOutcomes {
         }
     }
     fn merge_duplicate_failures(&mut self) {
-        self.failures.sort_by_key(|(risk, _)| pod_and_loss_cause_sort_key(risk));
+        self.failures.sort_by_key(|(risk, _)| loss_sort_key(risk));
         sum_adjacent_duplicates(&mut self.failures);
     }
     /// Returns a copy adjusted for stale conntrack entries. `misrouted_fractions` gives the fraction of attempts
     /// misrouted to each pod.
-    pub(crate) fn with_stale_conntrack_failures(
+    pub(crate) fn with_misrouting(
         &self,
         misrouted_fractions: &[(PodId, f64)],
         via_node: NodeId,
@@ -215,7 +202,7 @@ impl ConnectOutcomes {
         if self.failures.is_empty() { 1.0 } else { self.successes.iter().map(|(_, share)| share).sum() }
     }
     /// Returns the probability that a new connection succeeds and stays open, because its pod is not draining.
-    pub(crate) fn connection_stays_open_chance(&self, backends: &Backends) -> f64 {
+    pub(crate) fn stay_open_probability(&self, backends: &Backends) -> f64 {
         let stays_open = |(path, _): &(ConnectionPath, f64)| !backends.is_announcing_shutdown(path.pod);
         if self.failures.is_empty() && self.successes.iter().all(stays_open) {
             return if self.successes.is_empty() { 0.0 } else { 1.0 };
@@ -252,7 +239,7 @@ impl ConnectOutcomes {
 }
 
 /// Returns what a node target does with the connections that the workload's load balancer sends to it.
-pub(crate) fn how_node_forwards_lb_connections(
+pub(crate) fn lb_forwarding(
     node: NodeId,
     app: AppId,
     policy: ExternalPolicy,
@@ -282,7 +269,7 @@ fn for_each_forwarded_pod(
     // Packets to a Service's cluster IP are silently dropped while the node has no kube-proxy rule for it.
     let view = routing
         .node_endpoint_view(node, app)
-        .filter(|view| view.has_synced_endpoints() && !view.awaits_iptables_nat_table_commit())
+        .filter(|view| view.has_synced_endpoints() && !view.awaits_nat_commit())
         .ok_or(LossCause::BlackHole)?;
     let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.replica_set);
     let mut found = false;

@@ -104,7 +104,7 @@ impl ReverseProxyWorkload {
 
     /// Converts the fractions of requests that reach each proxy pod into the fractions that reach each backend pod.
     /// Also returns the fractions that the proxy pods fail to forward.
-    pub(crate) fn backend_fractions_and_losses(
+    pub(crate) fn forward_shares(
         &self,
         shares: &[PodRequestFraction],
     ) -> (Vec<PodRequestFraction>, Vec<(PodAndLossCause, f64)>) {
@@ -178,8 +178,7 @@ fn ingress_connect_outcomes(
         let (good, refusing, silent) =
             (of(ConnectResponse::Accept), of(ConnectResponse::Refuse), of(ConnectResponse::DropPackets));
         let left = [good.len(), refusing.len(), silent.len()];
-        let (refused, timed_out) =
-            ingress_refusal_and_timeout_odds(left, router.next_tries.saturating_add(1), max_timeouts);
+        let (refused, timed_out) = ingress_failure_odds(left, router.next_tries.saturating_add(1), max_timeouts);
         let served = (1.0 - refused - timed_out).max(0.0);
         let even = |all: f64, pods: &[PodId]| share * all / pods.len().max(1) as f64;
         outcomes.successes.extend(good.iter().map(|pod| (ConnectionPath { via, pod: *pod }, even(served, &good))));
@@ -196,7 +195,7 @@ fn ingress_connect_outcomes(
 /// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
 /// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
 /// `max_timeouts` connect timeouts.
-fn ingress_refusal_and_timeout_odds([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
+fn ingress_failure_odds([good, refusing, silent]: [usize; 3], tries: u32, max_timeouts: u64) -> (f64, f64) {
     let (mut refused, mut timed_out) = (0.0, 0.0);
     // Element n is the probability that all connection attempts so far have failed, n of them by timing out.
     let mut all_failed = vec![1.0];
@@ -222,24 +221,24 @@ mod tests {
 
     #[test]
     fn a_retrying_router_loses_a_request_only_if_all_attempts_fail() {
-        assert_eq!(ingress_refusal_and_timeout_odds([3, 1, 0], 1, 0), (0.25, 0.0));
-        assert_eq!(ingress_refusal_and_timeout_odds([3, 1, 0], 2, 0), (0.0, 0.0));
-        assert_eq!(ingress_refusal_and_timeout_odds([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
-        assert_eq!(ingress_refusal_and_timeout_odds([0, 2, 0], 3, 0), (1.0, 0.0));
+        assert_eq!(ingress_failure_odds([3, 1, 0], 1, 0), (0.25, 0.0));
+        assert_eq!(ingress_failure_odds([3, 1, 0], 2, 0), (0.0, 0.0));
+        assert_eq!(ingress_failure_odds([2, 2, 0], 2, 0), (0.5 * (1.0 / 3.0), 0.0));
+        assert_eq!(ingress_failure_odds([0, 2, 0], 3, 0), (1.0, 0.0));
     }
 
     #[test]
     fn an_unresponsive_pod_costs_a_connect_timeout_and_can_time_the_client_out() {
-        assert_eq!(ingress_refusal_and_timeout_odds([3, 0, 1], 3, 0), (0.0, 0.25));
-        assert_eq!(ingress_refusal_and_timeout_odds([3, 0, 1], 3, 1), (0.0, 0.0));
+        assert_eq!(ingress_failure_odds([3, 0, 1], 3, 0), (0.0, 0.25));
+        assert_eq!(ingress_failure_odds([3, 0, 1], 3, 1), (0.0, 0.0));
     }
 
     #[test]
     fn loss_probabilities_stay_cheap_for_a_thousand_pods_and_attempts() {
         // A third of the 3,000 pods are healthy, so 2,000 tries almost surely reach one of them.
-        let (refused, timed_out) = ingress_refusal_and_timeout_odds([1_000, 1_000, 1_000], 2_000, 10_000);
+        let (refused, timed_out) = ingress_failure_odds([1_000, 1_000, 1_000], 2_000, 10_000);
         assert!(refused + timed_out < 1e-9, "{refused} {timed_out}");
-        let (refused, timed_out) = ingress_refusal_and_timeout_odds([0, 500, 500], 1_000, 10_000);
+        let (refused, timed_out) = ingress_failure_odds([0, 500, 500], 1_000, 10_000);
         assert!((refused - 0.5).abs() < 1e-9 && (timed_out - 0.5).abs() < 1e-9, "{refused} {timed_out}");
     }
 }

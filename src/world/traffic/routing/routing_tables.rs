@@ -86,7 +86,7 @@ pub(crate) struct EndpointView {
     synced: bool,
     falls_back_to_terminating: bool,
     /// Whether kube-proxy has removed the Service's reject rule but not yet added its forwarding rule
-    /// ([`IPTABLES_FILTER_TO_NAT_COMMIT_DELAY`]).
+    /// ([`NAT_COMMIT_DELAY`]).
     awaits_nat_commit: bool,
     /// A weighted (canary) traffic split: a ReplicaSet, and the percentage of new connections that its pods get.
     traffic_split: Option<(SetId, u32)>,
@@ -96,8 +96,7 @@ pub(crate) struct EndpointView {
 /// committing the nat table, which adds the first endpoint. kube-proxy passes both tables to one `iptables-restore`,
 /// filter first, and each is committed separately (`pkg/proxy/iptables/proxier.go`, syncProxyRules). A connection
 /// opened in between is black-holed. Estimate: such a restore takes 10 to 20 ms.
-pub(crate) const IPTABLES_FILTER_TO_NAT_COMMIT_DELAY: Dist =
-    Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
+pub(crate) const NAT_COMMIT_DELAY: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
 
 impl EndpointView {
     /// Builds the workload's endpoints as an ingress controller sees them at revision `at`. It uses only ready ones.
@@ -186,7 +185,7 @@ impl EndpointView {
         self.endpoints.len()
     }
     /// Returns the terminating endpoints that kube-proxy knows but does not choose, because there are ready ones.
-    pub(crate) fn terminating_pods_not_routed_to(&self) -> impl Iterator<Item = PodId> + '_ {
+    pub(crate) fn unused_terminating_pods(&self) -> impl Iterator<Item = PodId> + '_ {
         let are_unused = self.falls_back_to_terminating && self.pods_in_state(Endpoint::Ready).next().is_some();
         self.pods_in_state(Endpoint::Terminating).filter(move |_| are_unused)
     }
@@ -196,7 +195,7 @@ impl EndpointView {
     }
     /// Whether kube-proxy is between its iptables filter and nat commits, so new connections are neither rejected nor
     /// forwarded.
-    pub(crate) fn awaits_iptables_nat_table_commit(&self) -> bool {
+    pub(crate) fn awaits_nat_commit(&self) -> bool {
         self.awaits_nat_commit
     }
     fn has_no_usable_endpoint(&self) -> bool {
@@ -261,7 +260,7 @@ impl RoutingTables {
         let new_view = || EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx);
         self.routes.entry((ingress_pod, app)).or_insert_with(new_view);
     }
-    pub(crate) fn client_groups_using_ingress_pod(&self, ingress_pod: PodId) -> Vec<GroupId> {
+    pub(crate) fn groups_using_ingress(&self, ingress_pod: PodId) -> Vec<GroupId> {
         let all = self.groups_by_route.range((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX)));
         let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
         groups.sort_unstable();
@@ -291,7 +290,7 @@ impl RoutingTables {
     }
     /// Sets `changes.groups` to the client groups that use the node's kube-proxy rules for any of `changes.apps`.
     #[inline]
-    fn fill_affected_client_groups(&self, node: NodeId, changes: &mut ProxyRuleChanges) {
+    fn fill_affected_groups(&self, node: NodeId, changes: &mut ProxyRuleChanges) {
         changes.groups.clear();
         let rules = changes.apps.iter().filter_map(|app| self.tracked_proxy_rules(node, *app));
         changes.groups.extend(rules.flat_map(|rules| &rules.client_groups));
@@ -320,7 +319,7 @@ impl RoutingTables {
                 changes.apps.dedup();
             }
         }
-        self.fill_affected_client_groups(node, changes);
+        self.fill_affected_groups(node, changes);
     }
     /// Updates the node's kube-proxy rules from EndpointSlice revision `from` to `to`. `changes` is the result of
     /// [`RoutingTables::collect_proxy_rule_changes`]. Returns whether an iptables nat table commit is now pending,
@@ -364,18 +363,16 @@ impl RoutingTables {
         gains_first
     }
     /// Whether the node's new connections to the workload go to the same pods as before the last kube-proxy sync.
-    pub(crate) fn backends_unchanged_by_last_sync(&self, node: NodeId, app: AppId) -> bool {
+    pub(crate) fn last_sync_kept_destinations(&self, node: NodeId, app: AppId) -> bool {
         self.tracked_proxy_rules(node, app).is_some_and(|kept| kept.last_sync_kept_destinations)
     }
     /// Returns the workloads, and their client groups, for which the node's kube-proxy has committed the iptables
     /// filter table but not yet the nat table.
-    pub(crate) fn changes_awaiting_nat_commit(&self, node: NodeId) -> ProxyRuleChanges {
+    pub(crate) fn pending_nat_changes(&self, node: NodeId) -> ProxyRuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.awaiting_nat_commit.clone());
-        apps.retain(|app| {
-            self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_iptables_nat_table_commit)
-        });
+        apps.retain(|app| self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
         let mut changes = ProxyRuleChanges { apps, ..ProxyRuleChanges::default() };
-        self.fill_affected_client_groups(node, &mut changes);
+        self.fill_affected_groups(node, &mut changes);
         changes
     }
     /// Records that kube-proxy has committed the node's iptables nat table, so connections are forwarded.

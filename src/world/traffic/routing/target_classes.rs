@@ -143,7 +143,7 @@ impl BalancerTargets {
         let added = splice.added_targets(targets).iter().copied();
         for target in Vec::from_iter(self.targets.splice(splice.removed.clone(), added)) {
             if let LbTarget::Node(node) = target {
-                self.move_to_equivalent_node_set(node, None, now);
+                self.set_class(node, None, now);
             }
         }
     }
@@ -159,10 +159,10 @@ impl BalancerTargets {
             self.classes[unused] = class;
             unused
         });
-        self.move_to_equivalent_node_set(node, Some(id), now);
+        self.set_class(node, Some(id), now);
     }
 
-    fn move_to_equivalent_node_set(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
+    fn set_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
         let from = std::mem::replace(&mut self.nodes.entry(node, LbTargetNodeState::default()).class, to);
         if from == to {
             return;

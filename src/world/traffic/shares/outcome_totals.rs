@@ -32,7 +32,7 @@ impl ClientOutcomeTotals {
     ) {
         if old != new {
             self.shares.replace(&old.request_shares, &new.request_shares);
-            self.remove_client_from_failure_totals(location, old);
+            self.subtract_failures(location, old);
             self.add_client(location, new);
         }
     }
@@ -54,13 +54,9 @@ impl ClientOutcomeTotals {
     }
     pub(crate) fn remove_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomeProbabilities) {
         self.shares.replace(&contribution.request_shares, &[]);
-        self.remove_client_from_failure_totals(location, contribution);
+        self.subtract_failures(location, contribution);
     }
-    fn remove_client_from_failure_totals(
-        &mut self,
-        location: ClientLocation,
-        contribution: &ClientRequestOutcomeProbabilities,
-    ) {
+    fn subtract_failures(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomeProbabilities) {
         for (risk, share) in &contribution.failures {
             decrement_count(&mut self.failure_counts, &(*risk, share.to_bits()));
         }
@@ -78,7 +74,7 @@ impl ClientOutcomeTotals {
     }
 
     /// Whether further requests would leave every client unchanged, including its connection pool.
-    pub(crate) fn are_client_pools_and_loss_odds_stable(&self) -> bool {
+    pub(crate) fn is_stable(&self) -> bool {
         self.changing_clients.is_empty() && self.refilling_clients.is_empty()
     }
     pub(crate) fn connections_always_succeed(&self) -> bool {
@@ -86,12 +82,12 @@ impl ClientOutcomeTotals {
     }
     /// Returns the clients whose chances of losing a request change with each request or over time, sorted.
     #[inline]
-    pub(crate) fn clients_with_changing_loss_probability(&self) -> Vec<ClientLocation> {
+    pub(crate) fn changing_clients(&self) -> Vec<ClientLocation> {
         if self.changing_clients.is_empty() { Vec::new() } else { self.changing_clients.iter().copied().collect() }
     }
     /// Returns the clients that are reopening connections and are affected by a change on node `changed_node` (`None`:
     /// anywhere).
-    pub(crate) fn clients_reopening_connections(&self, changed_node: Option<NodeId>) -> Vec<ClientLocation> {
+    pub(crate) fn refilling_clients(&self, changed_node: Option<NodeId>) -> Vec<ClientLocation> {
         let due = |location: &ClientLocation| location.is_affected_by(changed_node);
         match changed_node {
             Some(node) if self.refilling_clients.contains(&ClientLocation::Node(node)) => {
@@ -102,8 +98,8 @@ impl ClientOutcomeTotals {
         }
     }
     /// Returns each way in which a new connection fails, with its probability summed over the clients. Leaves out the
-    /// clients that `clients_with_changing_loss_probability` returns.
-    pub(crate) fn connect_failure_probabilities(&self) -> impl Iterator<Item = (PodAndLossCause, f64)> + '_ {
+    /// clients that `changing_clients` returns.
+    pub(crate) fn connect_failures(&self) -> impl Iterator<Item = (PodAndLossCause, f64)> + '_ {
         self.failure_counts.iter().map(|((risk, share), count)| (*risk, f64::from_bits(*share) * *count as f64))
     }
     pub(crate) fn possible_loss_causes(&self) -> Vec<PodAndLossCause> {

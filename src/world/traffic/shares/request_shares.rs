@@ -47,14 +47,14 @@ impl RequestDistribution {
 pub(crate) struct PackedPodRequestFraction(u128);
 
 /// In a packed load balancer target, this bit marks the id of a group of nodes instead of one node's id.
-const PACKED_LB_TARGET_IS_NODE_SET_BIT: u32 = 1 << 31;
+const NODE_SET_BIT: u32 = 1 << 31;
 
 impl PackedPodRequestFraction {
     pub(crate) fn new(via: LbNodesTraversed, pod: PodId, share: f64) -> PackedPodRequestFraction {
         let target = match via {
             LbNodesTraversed::Direct => 0,
             LbNodesTraversed::Node(node) => node.0 + 1,
-            LbNodesTraversed::Class(class) => PACKED_LB_TARGET_IS_NODE_SET_BIT | class.0,
+            LbNodesTraversed::Class(class) => NODE_SET_BIT | class.0,
         };
         PackedPodRequestFraction(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
@@ -69,8 +69,8 @@ impl PackedPodRequestFraction {
     fn unpack_scaled_by(self, count: u32) -> PodRequestFraction {
         let via = match (self.0 >> 96) as u32 {
             0 => LbNodesTraversed::Direct,
-            node @ ..PACKED_LB_TARGET_IS_NODE_SET_BIT => LbNodesTraversed::Node(NodeId(node - 1)),
-            class => LbNodesTraversed::Class(ClassId(class - PACKED_LB_TARGET_IS_NODE_SET_BIT)),
+            node @ ..NODE_SET_BIT => LbNodesTraversed::Node(NodeId(node - 1)),
+            class => LbNodesTraversed::Class(ClassId(class - NODE_SET_BIT)),
         };
         let (pod, share) = (PodId((self.0 >> 64) as u32), f64::from_bits(self.0 as u64));
         PodRequestFraction { via, proxy_pod: None, pod, fraction: share * f64::from(count) }
@@ -103,10 +103,9 @@ impl ClientCountsByPodRequestFraction {
         let mut all = Vec::with_capacity(self.share_counts.len() + new.len());
         for &(share, count) in &self.share_counts {
             while let Some(&first) = new.first().filter(|first| **first < share) {
-                all.push((first, skip_and_count_leading_equal_shares(&mut new, first)));
+                all.push((first, skip_equal(&mut new, first)));
             }
-            let count = count + skip_and_count_leading_equal_shares(&mut new, share)
-                - skip_and_count_leading_equal_shares(&mut old, share);
+            let count = count + skip_equal(&mut new, share) - skip_equal(&mut old, share);
             if count > 0 {
                 all.push((share, count));
             }
@@ -117,13 +116,11 @@ impl ClientCountsByPodRequestFraction {
 
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
     pub(crate) fn request_shares(&mut self) -> Arc<[PodRequestFraction]> {
-        self.cached_shares.get_or_insert_with(|| normalized_request_fractions_per_pod(&self.share_counts)).clone()
+        self.cached_shares.get_or_insert_with(|| normalized_fractions(&self.share_counts)).clone()
     }
 }
 
-fn normalized_request_fractions_per_pod(
-    fractions_with_client_counts: &[(PackedPodRequestFraction, u32)],
-) -> Arc<[PodRequestFraction]> {
+fn normalized_fractions(fractions_with_client_counts: &[(PackedPodRequestFraction, u32)]) -> Arc<[PodRequestFraction]> {
     let routes = || {
         fractions_with_client_counts
             .chunk_by(|(one, _), (other, _)| one.lb_target_and_pod_bits() == other.lb_target_and_pod_bits())
@@ -142,10 +139,7 @@ fn normalized_request_fractions_per_pod(
 }
 
 /// Skips the leading items that equal `share`, and returns their number.
-fn skip_and_count_leading_equal_shares(
-    shares: &mut &[PackedPodRequestFraction],
-    share: PackedPodRequestFraction,
-) -> u32 {
+fn skip_equal(shares: &mut &[PackedPodRequestFraction], share: PackedPodRequestFraction) -> u32 {
     let count = shares.iter().take_while(|other| **other == share).count();
     *shares = &shares[count..];
     count as u32

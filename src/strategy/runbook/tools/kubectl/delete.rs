@@ -8,7 +8,7 @@ use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
-    running_command_as_start_result,
+    still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -43,8 +43,7 @@ pub(super) fn parse_delete(arguments: &mut CommandArguments, namespace: String) 
     let timeout = arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero());
     let (ignores_missing, has_all) =
         (arguments.take_bool_flag(&["--ignore-not-found"])?, arguments.take_bool_flag(&["--all"])?);
-    let selection =
-        ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?.require_object_name_or_all_flag(has_all)?;
+    let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?.require_target(has_all)?;
     Ok(DeleteCommand { selection, grace_period: grace, waits, timeout, ignores_missing })
 }
 
@@ -68,7 +67,7 @@ impl DeleteCommand {
         }
         // If a named pod does not exist, kubectl still deletes the other pods and reports the error at the end.
         let not_found_error = self.selection.pods(context).err().filter(|_| !self.ignores_missing);
-        running_command_as_start_result(RunningPodDelete {
+        still_running(RunningPodDelete {
             grace_period: self.grace_period,
             to_await: if self.waits { pods.clone() } else { Vec::new() },
             to_delete: pods.into(),
@@ -113,7 +112,7 @@ impl RunningCommand for RunningPodDelete {
         self.to_await.retain(|pod| seen.api.is_err() || seen.pod(*pod).is_some());
         let Some(&pod) = self.to_await.first() else { return Some(Ok(())) };
         let timed_out = format!("error: timed out waiting for the condition on pods/{}", context.pod_name(pod));
-        (!context.schedule_recheck_unless_timed_out(self.poll_schedule, WaitReason::Terminating { pod }))
+        (!context.keep_waiting(self.poll_schedule, WaitReason::Terminating { pod }))
             .then(|| Err(CommandError::new(timed_out)))
     }
 }

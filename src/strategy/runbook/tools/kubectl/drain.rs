@@ -8,8 +8,7 @@ use crate::config::selector::Selector;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb, drain_continues};
 use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
-    running_command_as_start_result,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::tools::node_list;
@@ -21,7 +20,7 @@ use crate::world::store::ApiError;
 /// The former name of `--delete-emptydir-data`.
 const LOCAL_DATA_FLAG: &str = "--delete-local-data";
 /// The first minor version of kubectl without [`LOCAL_DATA_FLAG`]. Source: kubernetes `CHANGELOG/CHANGELOG-1.31.md`.
-const LOCAL_DATA_FLAG_REMOVED_IN_MINOR: u16 = 31;
+const LOCAL_DATA_REMOVED_MINOR: u16 = 31;
 
 type WorkloadPredicate = fn(&AppSpec) -> bool;
 
@@ -88,15 +87,13 @@ impl CordonOrDrainCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         // The runbook does not show kubectl's version, so assume that it is the target version.
         let kubectl = context.turn.seen.spec.control_plane.to;
-        if self.has_local_data_flag && kubectl.at_least(1, LOCAL_DATA_FLAG_REMOVED_IN_MINOR) {
-            let fix = format!(
-                "use --delete-emptydir-data; kubectl 1.{LOCAL_DATA_FLAG_REMOVED_IN_MINOR} removed the old flag"
-            );
+        if self.has_local_data_flag && kubectl.at_least(1, LOCAL_DATA_REMOVED_MINOR) {
+            let fix = format!("use --delete-emptydir-data; kubectl 1.{LOCAL_DATA_REMOVED_MINOR} removed the old flag");
             return Err(CommandError::new(format!("error: unknown flag: {LOCAL_DATA_FLAG}")).with_suggested_fix(fix));
         }
         let selected = self.selector.as_ref().map(|selector| node_list::select_now(selector, context)).transpose()?;
         let command = DrainCommand::new(self.verb, find_nodes(selected.as_ref().unwrap_or(&self.nodes), context)?);
-        running_command_as_start_result(Running { verb: self.verb, command, output: None, failure: None })
+        still_running(Running { verb: self.verb, command, output: None, failure: None })
     }
 }
 
@@ -218,7 +215,7 @@ impl DrainOutput {
 
     fn report_failure(&self, drained: &DrainResult, context: &mut CommandContext<'_, '_, '_>) -> CommandError {
         let name = context.node_name(self.node);
-        let filter = |error: &DrainError| error.kubectl_cannot_delete_reason_and_pod().map(|(text, _)| text);
+        let filter = |error: &DrainError| error.rejected_pod().map(|(text, _)| text);
         let groups = drained.errors.chunk_by(|one, next| filter(one).is_some() && filter(one) == filter(next));
         let errors = groups.map(|errors| self.kubectl_error_message(errors, context)).collect_vec();
         context.print(if drain_continues(context.turn.seen) {
@@ -243,7 +240,7 @@ impl DrainOutput {
         };
         match errors[0] {
             DrainError::DaemonSet(_) | DrainError::Unmanaged(_) | DrainError::LocalData(_) => {
-                let rejections = || errors.iter().filter_map(DrainError::kubectl_cannot_delete_reason_and_pod);
+                let rejections = || errors.iter().filter_map(DrainError::rejected_pod);
                 let pods = rejections().map(|(_, pod)| context.qualified_pod_name(pod)).collect_vec();
                 format!("cannot delete {}: {}", rejections().next().map_or("", |(why, _)| why), pods.join(", "))
             }

@@ -12,7 +12,7 @@ use crate::strategy::machinery::rollout::{
 };
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
-    running_command_as_start_result,
+    still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -40,10 +40,10 @@ impl RolloutCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (resource, apps) = (self.selection.resource, self.selection.workloads(context)?.into());
         if self.is_restart {
-            return running_command_as_start_result(RunningRolloutRestart { resource, apps, request_id: None });
+            return still_running(RunningRolloutRestart { resource, apps, request_id: None });
         }
         let poll_schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, self.timeout);
-        running_command_as_start_result(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
+        still_running(RunningRolloutStatus { resource, apps, poll_schedule, last_printed: None })
     }
 }
 
@@ -107,7 +107,7 @@ impl RunningCommand for RunningRolloutStatus {
                 }
                 None => WaitReason::ApiSilent,
             };
-            if !context.schedule_recheck_unless_timed_out(self.poll_schedule, reason) {
+            if !context.keep_waiting(self.poll_schedule, reason) {
                 return fail("timed out waiting for the condition");
             }
             context.turn.until(WorkloadRolloutPodCounts::count_pods_of(app, seen).next_available_at);

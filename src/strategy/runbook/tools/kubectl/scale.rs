@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::strategy::runbook::context::{
-    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand,
-    running_command_as_start_result,
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::AppId;
@@ -26,7 +25,7 @@ pub(super) fn parse_scale(arguments: &mut CommandArguments, namespace: String) -
     let has_all = arguments.take_bool_flag(&["--all"])?;
     let selection =
         ObjectSelection::parse(arguments, namespace, &[ResourceKind::Deployment, ResourceKind::StatefulSet])?
-            .require_object_name_or_all_flag(has_all)?;
+            .require_target(has_all)?;
     let missing = || UsageError::new("`kubectl scale` needs a replica count", "add --replicas=COUNT, with 0 or more");
     Ok(ScaleCommand { selection, replicas: replicas.ok_or_else(missing)? })
 }
@@ -47,7 +46,7 @@ impl ScaleCommand {
             }
         }
         let (resource, replicas) = (self.selection.resource, self.replicas);
-        running_command_as_start_result(RunningScale { resource, apps: apps.into(), replicas, request_id: None })
+        still_running(RunningScale { resource, apps: apps.into(), replicas, request_id: None })
     }
 
     /// The reason and the remedy, if the simulation would not show what scaling `app` does.

@@ -35,7 +35,7 @@ impl ResourceKind {
     /// The simulated kinds of the category `all`, in kubectl's order.
     const IN_ALL: [Self; 5] = [Self::Pod, Self::Service, Self::DaemonSet, Self::Deployment, Self::StatefulSet];
 
-    const fn kubectl_names_and_api_group(self) -> ResourceNames {
+    const fn names(self) -> ResourceNames {
         let (singular, short, group) = match self {
             Self::Node => ("node", "no", ""),
             Self::Pod => ("pod", "po", ""),
@@ -51,23 +51,22 @@ impl ResourceKind {
     }
 
     pub(super) const fn singular(self) -> &'static str {
-        self.kubectl_names_and_api_group().singular
+        self.names().singular
     }
 
     fn matches_name(self, word: &str) -> bool {
-        let (ResourceNames { singular, short, group }, word) =
-            (self.kubectl_names_and_api_group(), word.to_lowercase());
+        let (ResourceNames { singular, short, group }, word) = (self.names(), word.to_lowercase());
         let word = word.strip_suffix(group).unwrap_or(&word);
         word == singular || word == short || word.strip_suffix('s') == Some(singular)
     }
 
     /// An object as kubectl prints it, such as `deployment.apps/web`.
     pub(super) fn qualified_name(self, name: &str) -> String {
-        format!("{}{}/{name}", self.singular(), self.kubectl_names_and_api_group().group)
+        format!("{}{}/{name}", self.singular(), self.names().group)
     }
 
     pub(super) fn not_found_error(self, name: &str) -> CommandError {
-        let (stem, group) = (self.singular().trim_end_matches('s'), self.kubectl_names_and_api_group().group);
+        let (stem, group) = (self.singular().trim_end_matches('s'), self.names().group);
         let fix = format!("use a name that `kubectl get {stem}s -A` shows in `rollproof shell`");
         CommandError::new(format!("Error from server (NotFound): {stem}s{group} \"{name}\" not found"))
             .with_suggested_fix(fix)
@@ -114,7 +113,7 @@ impl ObjectSelection {
     ) -> Result<Vec<Self>, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
         let selector = arguments.take_flag_value(&["--selector", "-l"])?;
-        let workload = selector.as_deref().map(workload_name_from_label_selector).transpose()?;
+        let workload = selector.as_deref().map(parse_selector).transpose()?;
         let mut operands = arguments.take_operands(1.., "a resource type")?;
         let kinds = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
         let mut resources = Vec::new();
@@ -153,7 +152,7 @@ impl ObjectSelection {
     }
 
     /// Checks that the command has an object name, a label selector or the flag `--all`.
-    pub(super) fn require_object_name_or_all_flag(self, has_all_flag: bool) -> Result<Self, UsageError> {
+    pub(super) fn require_target(self, has_all_flag: bool) -> Result<Self, UsageError> {
         if has_all_flag || !self.names.is_empty() || self.workload.is_some() {
             return Ok(self);
         }
@@ -166,7 +165,7 @@ impl ObjectSelection {
 
     /// Returns the objects in `candidates` that the kubectl command names, in command-line order, or all objects if it
     /// names none. Fails if a name matches no object.
-    pub(super) fn select_objects_named_on_command_line<T: Copy>(
+    pub(super) fn select_named<T: Copy>(
         &self,
         candidates: Vec<T>,
         has_name: impl Fn(T, &str) -> bool,
@@ -206,7 +205,7 @@ impl ObjectSelection {
         apps.retain(|app| {
             ResourceKind::of_workload_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource)
         });
-        self.select_objects_named_on_command_line(apps, |app, name| context.workload_name(app) == name)
+        self.select_named(apps, |app, name| context.workload_name(app) == name)
             .map_err(|error| CommandError { names_unknown_object: true, ..error })
     }
 
@@ -218,14 +217,14 @@ impl ObjectSelection {
         let used = called.chain(spec.webhooks.iter().map(|webhook| webhook.app)).collect_set();
         let mut apps = self.matching_workloads(context)?;
         apps.retain(|app| used.contains(app) || spec.apps[*app].balancer.is_some());
-        self.select_objects_named_on_command_line(apps, |app, name| context.workload_name(app) == name)
+        self.select_named(apps, |app, name| context.workload_name(app) == name)
     }
 
     /// The indices of the selected PodDisruptionBudgets.
     pub(super) fn pdbs(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<usize>, CommandError> {
         let budgets = &context.turn.seen.spec.budgets;
         let all = (0..budgets.len()).filter(|index| self.includes_namespace(pdb_namespace(*index, context)));
-        self.select_objects_named_on_command_line(all.collect_vec(), |index, name| budgets[index].name == name)
+        self.select_named(all.collect_vec(), |index, name| budgets[index].name == name)
     }
 
     /// What kubectl prints if nothing is selected.
@@ -252,7 +251,7 @@ impl ObjectSelection {
         };
         let is_called =
             |pod, name: &str| context.pod_name(pod) == name || seen.store().pod_label(pod, seen.spec) == name;
-        self.select_objects_named_on_command_line(pods.filter(is_visible).collect_vec(), is_called)
+        self.select_named(pods.filter(is_visible).collect_vec(), is_called)
             .map_err(|error| CommandError { names_unknown_object: !self.names.iter().all(has_workload), ..error })
     }
 
@@ -284,7 +283,7 @@ pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>)
     names.iter().map(find).collect()
 }
 
-fn workload_name_from_label_selector(selector: &str) -> Result<String, UsageError> {
+fn parse_selector(selector: &str) -> Result<String, UsageError> {
     match selector.split_once('=').map(|(key, name)| (key, name.trim_start_matches('='))) {
         Some((key, name)) if WORKLOAD_NAME_LABEL_KEYS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),
         Some(_) | None => Err(UsageError::new(

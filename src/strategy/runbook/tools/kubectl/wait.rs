@@ -8,7 +8,7 @@ use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
-    running_command_as_start_result,
+    still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
@@ -52,7 +52,7 @@ pub(super) fn parse_wait(arguments: &mut CommandArguments, namespace: String) ->
     let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(KUBECTL_WAIT_DEFAULT_TIMEOUT);
     let has_all = arguments.take_bool_flag(&["--all"])?;
     Ok(WaitCommand {
-        selection: ObjectSelection::parse(arguments, namespace, resources)?.require_object_name_or_all_flag(has_all)?,
+        selection: ObjectSelection::parse(arguments, namespace, resources)?.require_target(has_all)?,
         condition,
         timeout,
     })
@@ -72,7 +72,7 @@ impl WaitCommand {
         }
         let poll_schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
         let resource = selection.resource;
-        running_command_as_start_result(RunningKubectlWait { resource, objects, condition, poll_schedule })
+        still_running(RunningKubectlWait { resource, objects, condition, poll_schedule })
     }
 }
 
@@ -132,7 +132,7 @@ impl RunningCommand for RunningKubectlWait {
                 Some(false) => {
                     let why = format!("timed out waiting for the condition on {}s/{name}", self.resource.singular());
                     let reason = WaitReason::Gate(format!("{name} does not meet the condition"));
-                    if !context.schedule_recheck_unless_timed_out(self.poll_schedule, reason) {
+                    if !context.keep_waiting(self.poll_schedule, reason) {
                         let error = CommandError::new(format!("error: {why}"));
                         return Some(Err(error.with_suggested_fix("wait with a longer --timeout")));
                     }
