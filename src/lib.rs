@@ -143,7 +143,7 @@ pub mod results {
     };
     pub use crate::sim::runbook::{ClusterStatus, CommandResult, EtcdStatus, RunbookLine};
 
-    // Backward compatibility: programs written for earlier releases use the name after `as`.
+    // Names from earlier releases.
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub use self::{
         AcceptedResult as Accepted, AdvisedChange as Needed, MetricSpread as Spread, PairedComparison as Pair,
@@ -170,7 +170,7 @@ pub mod extend {
     pub use crate::world::messages::reported::ReportedState;
     pub use crate::world::purpose::Purpose;
 
-    // Backward compatibility: programs written for earlier releases use the name after `as`.
+    // Names from earlier releases.
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub use self::{
         CatalogEntry as Entry, CommandResponse as Answer, Extensions as Own, FaultActions as Strike,

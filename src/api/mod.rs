@@ -38,15 +38,23 @@ mod regressions;
 pub(crate) mod session;
 mod verification;
 
-pub use crate::observe::own::{ClusterState, ClusterState as Truth, Invariant, Invariant as Law};
-pub use crate::scenario::{Extensions, Extensions as Own, ScenarioError as Problems};
+pub use crate::observe::own::{ClusterState, Invariant};
+pub use crate::scenario::Extensions;
 pub use assertions::VerdictError;
 pub use builder::ScenarioBuilder;
 #[cfg(feature = "proptest")]
-pub use check::{FailingCase, FailingCase as Found, PropertyTestError, PropertyTestError as Unsound, Search};
+pub use check::{FailingCase, PropertyTestError, Search};
 pub use load::ImportError;
-pub use operations::{SearchError, SearchError as Unanswered};
+pub use operations::SearchError;
 pub use parts::{App, Fault, Pool, Traffic};
 pub use regressions::{BaselineCheck, BaselineError};
-pub use session::{Session, SessionError, SessionReply, SessionReply as Reply};
+pub use session::{Session, SessionError, SessionReply};
 pub use verification::{Verification, VerificationMethod};
+
+// Names from earlier releases.
+pub use self::{
+    ClusterState as Truth, Extensions as Own, Invariant as Law, SearchError as Unanswered, SessionReply as Reply,
+};
+#[cfg(feature = "proptest")]
+pub use self::{FailingCase as Found, PropertyTestError as Unsound};
+pub use crate::scenario::ScenarioError as Problems;

@@ -22,7 +22,7 @@ pub(crate) use id_set::IdSet;
 pub use name::Name;
 pub(crate) use ordering::DynSort;
 pub use pages::Pages;
-pub use pool::{SlotPool, SlotPool as Pool};
+pub use pool::SlotPool;
 pub use quantity::{IntOrPercent, Rate, Ratio};
 pub use time::{Span, Time};
 pub use version::Version;
@@ -33,3 +33,6 @@ pub use version::Version;
 pub(crate) fn scaled_proptest_case_count(default_cases: u32) -> u32 {
     default_cases.saturating_mul((proptest::test_runner::Config::default().cases / 256).max(1))
 }
+
+// Names from earlier releases.
+pub use self::SlotPool as Pool;

@@ -4,9 +4,6 @@ use std::ops::{Index, IndexMut};
 
 use super::IdVec;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::SlotPool as Pool;
-
 crate::ids! {
     /// The index of a slot in a [`SlotPool`].
     Spot,
@@ -68,6 +65,9 @@ impl<T> IndexMut<u32> for SlotPool<T> {
         &mut self.items[Spot(place)]
     }
 }
+
+// Names from earlier releases.
+pub use self::SlotPool as Pool;
 
 #[cfg(test)]
 mod tests {

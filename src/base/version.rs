@@ -3,9 +3,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ParseVersionError as NotAVersion;
-
 /// A version such as `1.14.10`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
@@ -63,6 +60,9 @@ impl FromStr for Version {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::ParseVersionError as NotAVersion;
 
 #[cfg(test)]
 mod tests {

@@ -5,9 +5,6 @@ use std::cell::{Cell, RefCell};
 use super::source::{SourceId, TextSpan};
 use crate::base::DynSort;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{Diagnostic as Problem, InputLocation as Place};
-
 /// Diagnostic codes for reading configuration. Codes are stable: a code is never reused with another meaning.
 pub mod code {
     /// The file cannot be read: it is missing, not a regular file, or too large.
@@ -233,6 +230,9 @@ impl Diagnostics {
         self.broken_syntax_offsets.borrow().iter().any(|&(damaged, from)| source == damaged && span.end >= from)
     }
 }
+
+// Names from earlier releases.
+pub use self::{Diagnostic as Problem, InputLocation as Place};
 
 #[cfg(test)]
 mod tests {

@@ -35,10 +35,8 @@ mod tests;
 pub mod value;
 mod wildcard;
 
-pub use diagnostic::{
-    Diagnostic, Diagnostic as Problem, Diagnostics, InputLocation, InputLocation as Place, Label, Severity, code,
-};
-pub use encoding::{binary_file_error, binary_file_error as no_text, utf16};
+pub use diagnostic::{Diagnostic, Diagnostics, InputLocation, Label, Severity, code};
+pub use encoding::{binary_file_error, utf16};
 pub use escape::{escaped, is_unsafe};
 pub(crate) use file_kind::FileKind;
 pub(crate) use handle::{Handle, SettingType, settings};
@@ -48,15 +46,18 @@ pub use manual::{manual, manual_within, resolved, schema};
 pub use nearest::nearest;
 pub use overrides::Override;
 pub use reader::Reader;
-pub use records::{DiagnosticRecord, DiagnosticRecord as Record, records};
-pub use render::{count_distinct_errors, count_distinct_errors as mistakes, render, render_wrapped};
+pub use records::{DiagnosticRecord, records};
+pub use render::{count_distinct_errors, render, render_wrapped};
 pub use resource::Resource;
-pub use settings::{
-    CatalogEntry, CatalogEntry as Entry, Setting, SettingKind, SettingKind as Kind, SettingValues,
-    SettingValues as Values, read,
-};
+pub use settings::{CatalogEntry, Setting, SettingKind, SettingValues, read};
 pub(crate) use source::Origin;
 pub use source::{Source, SourceId, Sources, TextSpan};
 pub use table::parse;
 pub use value::{Key, Table, Value, ValueKind};
 pub(crate) use wildcard::matches_wildcard;
+
+// Names from earlier releases.
+pub use self::{
+    CatalogEntry as Entry, Diagnostic as Problem, DiagnosticRecord as Record, InputLocation as Place,
+    SettingKind as Kind, SettingValues as Values, binary_file_error as no_text, count_distinct_errors as mistakes,
+};

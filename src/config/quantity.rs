@@ -2,9 +2,6 @@
 
 use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::MAX_DURATION as LONGEST;
-
 /// Maximum accepted duration: 100 years of 365 days. The sum of a few still fits in 64-bit nanoseconds (584 years).
 pub const MAX_DURATION: Span = Span::secs(100 * 365 * 86_400);
 
@@ -162,6 +159,9 @@ pub fn label_of(text: &str) -> Option<String> {
     label.truncate(label.trim_end_matches('-').len());
     (!label.is_empty()).then_some(label)
 }
+
+// Names from earlier releases.
+pub use self::MAX_DURATION as LONGEST;
 
 #[cfg(test)]
 mod tests {

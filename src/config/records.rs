@@ -6,9 +6,6 @@ use super::diagnostic::Diagnostics;
 use super::source::Sources;
 use crate::base::Collect;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::DiagnosticRecord as Record;
-
 /// One diagnostic in serializable form. The field names are stable JSON keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DiagnosticRecord {
@@ -44,6 +41,9 @@ pub fn records(sources: &Sources, problems: &Diagnostics) -> Vec<DiagnosticRecor
     };
     problems.sorted().into_iter().map(record).collect_vec()
 }
+
+// Names from earlier releases.
+pub use self::DiagnosticRecord as Record;
 
 #[cfg(test)]
 mod tests {

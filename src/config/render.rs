@@ -10,9 +10,6 @@ use crate::base::Collect;
 use crate::base::text_width::{OverlongWordWrapping, wrap_words};
 use crate::base::words::counted;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{MAX_SHOWN as SHOWN, count_distinct_errors as mistakes};
-
 /// Maximum number of diagnostics shown. The rest are only counted.
 pub const MAX_SHOWN: usize = 50;
 
@@ -225,6 +222,9 @@ fn push_wrapped(text: &mut String, indent: &str, paragraph: &str, width: usize) 
 pub(super) fn wrap_into_lines(text: &str, width: usize) -> Vec<String> {
     wrap_words(text.split(' '), width, OverlongWordWrapping::Keep)
 }
+
+// Names from earlier releases.
+pub use self::{MAX_SHOWN as SHOWN, count_distinct_errors as mistakes};
 
 #[cfg(test)]
 mod tests {

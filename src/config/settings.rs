@@ -15,9 +15,6 @@ use super::value::Table;
 use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
 use crate::engine::Dist;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{CatalogEntry as Entry, SettingKind as Kind, SettingValues as Values};
-
 /// The declaration of a named, configurable item, such as an upgrade strategy, a fault kind or a metric.
 #[derive(Debug)]
 pub struct CatalogEntry {
@@ -358,6 +355,9 @@ impl SettingValues {
         self.settings_with_values().find(|(setting, _)| setting.key == key).map(|(_, field)| field)
     }
 }
+
+// Names from earlier releases.
+pub use self::{CatalogEntry as Entry, SettingKind as Kind, SettingValues as Values};
 
 #[cfg(test)]
 pub(super) mod tests {

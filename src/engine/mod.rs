@@ -15,5 +15,8 @@ pub use draws::{Draw, Draws};
 pub use fingerprint::fingerprint;
 pub use log_pmf::ln_binomial as ln_binomial_mass;
 pub use normal::quantile as normal_quantile;
-pub use queue::{PoppedEvent, PoppedEvent as Popped, Queue};
+pub use queue::{PoppedEvent, Queue};
 pub use timer::{Generation, Timer};
+
+// Names from earlier releases.
+pub use self::PoppedEvent as Popped;

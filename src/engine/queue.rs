@@ -24,9 +24,6 @@ use std::mem;
 
 use crate::base::Time;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::PoppedEvent as Popped;
-
 /// Timestamp bits that each level of the ladder queue covers. A level has one bucket for each value of these bits.
 const BITS_PER_LEVEL: u32 = 6;
 const BUCKETS_PER_LADDER_QUEUE_LEVEL: usize = 1 << BITS_PER_LEVEL;
@@ -417,6 +414,9 @@ impl<E: Copy> Default for Queue<E> {
         Queue::new()
     }
 }
+
+// Names from earlier releases.
+pub use self::PoppedEvent as Popped;
 
 #[cfg(test)]
 mod tests {

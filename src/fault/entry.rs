@@ -5,9 +5,6 @@ use crate::base::Span;
 use crate::config::{CatalogEntry, SettingValues};
 use crate::world::messages::Disturbance;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{FaultActions as Strike, FaultDuration as Lasting};
-
 /// A kind of fault that scenarios can name.
 ///
 /// A program can add a custom kind to a scenario and use it in proofs like a built-in one:
@@ -116,3 +113,6 @@ pub struct FaultActions {
     /// The change that ends the fault, or `None` if the cluster recovers on its own.
     pub repair: Option<Disturbance>,
 }
+
+// Names from earlier releases.
+pub use self::{FaultActions as Strike, FaultDuration as Lasting};

@@ -21,12 +21,13 @@ pub mod trigger;
 mod upgrade_tool;
 
 pub use catalog::{CATALOG, UnknownFault, find};
-pub use entry::{FaultActions, FaultActions as Strike, FaultDuration, FaultDuration as Lasting, FaultEntry, FaultSet};
+pub use entry::{FaultActions, FaultDuration, FaultEntry, FaultSet};
 pub use spec::FaultSpec;
-pub use target::{
-    FaultTarget, FaultTarget as Target, FaultTargetKind, FaultTargetKind as Aim, ResolvedTarget,
-    ResolvedTarget as Victim, UnknownTarget,
-};
-pub use trigger::{
-    Trigger, UnknownUpgradeStep, UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef, UpgradeUnitRef as PlanUnit,
+pub use target::{FaultTarget, FaultTargetKind, ResolvedTarget, UnknownTarget};
+pub use trigger::{Trigger, UnknownUpgradeStep, UpgradeUnitRef};
+
+// Names from earlier releases.
+pub use self::{
+    FaultActions as Strike, FaultDuration as Lasting, FaultTarget as Target, FaultTargetKind as Aim,
+    ResolvedTarget as Victim, UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef as PlanUnit,
 };

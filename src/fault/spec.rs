@@ -1,7 +1,7 @@
 //! A scenario's fault, validated and ready to inject.
 
+pub use super::entry::FaultActions;
 use super::entry::FaultEntry;
-pub use super::entry::{FaultActions, FaultActions as Strike};
 use super::target::{FaultTarget, ResolvedTarget};
 use super::trigger::Trigger;
 use crate::base::Span;
@@ -51,6 +51,9 @@ impl FaultSpec {
         Some((strike.disturbance, self.lasting.zip(strike.repair)))
     }
 }
+
+// Names from earlier releases.
+pub use self::FaultActions as Strike;
 
 #[cfg(test)]
 mod tests {

@@ -7,9 +7,6 @@ use crate::config::nearest;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
 use crate::world::spec::{AppSpec, PoolSpec, Spec};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{FaultTarget as Target, FaultTargetKind as Aim, ResolvedTarget as Victim};
-
 /// The type of target that a fault kind accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -377,3 +374,6 @@ fn unknown_target_error(label: &str, aim: FaultTargetKind, spec: &Spec) -> Unkno
     };
     UnknownTarget { what, help }
 }
+
+// Names from earlier releases.
+pub use self::{FaultTarget as Target, FaultTargetKind as Aim, ResolvedTarget as Victim};

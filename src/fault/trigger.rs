@@ -7,9 +7,6 @@ use crate::world::ids::{MasterId, PoolId};
 use crate::world::messages::StepPhase;
 use crate::world::spec::Spec;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef as PlanUnit};
-
 /// When a fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trigger {
@@ -147,3 +144,6 @@ fn parse_unit(name: &str, spec: &Spec) -> Result<UpgradeUnitRef, UnknownUpgradeS
         }
     })
 }
+
+// Names from earlier releases.
+pub use self::{UnknownUpgradeStep as UnknownMoment, UpgradeUnitRef as PlanUnit};

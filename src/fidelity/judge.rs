@@ -25,9 +25,6 @@ use crate::statistics::coverage::{Dependence, IntervalHit, PredictionInterval, c
 use crate::statistics::quantiles::of_floats;
 use crate::statistics::{holm, ranks};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{MeasuredValue as Measured, MetricSamples as Sample, test_metrics as judge};
-
 /// Family-wise error rate: the highest probability of rejecting a correct simulation model. It applies separately to
 /// the Mann-Whitney tests and to the tests of how many measured values fall in the simulated intervals.
 pub const FAMILY_ERROR: f64 = 0.01;
@@ -233,3 +230,6 @@ fn interval_coverage(samples: &[MetricSamples], aspect: Option<MetricCategory>, 
         fits: true,
     })
 }
+
+// Names from earlier releases.
+pub use self::{MeasuredValue as Measured, MetricSamples as Sample, test_metrics as judge};

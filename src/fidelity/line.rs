@@ -6,9 +6,6 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{Measurement as Line, MeasurementError as Problem, MeasurementErrors as Unreadable};
-
 /// The highest load average of the measurement host at which a measurement is compared with the simulation.
 /// Measurements above it are only shown. The host has two cores, and the cluster slowed down from about three runnable
 /// processes per core.
@@ -145,6 +142,9 @@ fn parse_measurement(place: &str, text: &str) -> Result<Measurement, Measurement
     let Value::Object(result) = result else { return Err(problem("`result` must be a JSON object".to_owned())) };
     Ok(Measurement { place: place.to_owned(), experiment, params, rep, load, result })
 }
+
+// Names from earlier releases.
+pub use self::{Measurement as Line, MeasurementError as Problem, MeasurementErrors as Unreadable};
 
 #[cfg(test)]
 mod tests {

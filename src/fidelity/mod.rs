@@ -28,15 +28,12 @@ use report::{
     Repetition, Totals,
 };
 use row::Metrics;
-pub use simulate::{FidelityError, FidelityError as Failed, FidelityOptions, FidelityOptions as Work, Progress};
+pub use simulate::{FidelityError, FidelityOptions, Progress};
 
 use self::UnusableMeasurement::{Invalid, UnknownExperimentOrParam};
 use crate::base::Collect;
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ExperimentConfig as Case;
 
 /// The bundled measurement files, as name and contents.
 ///
@@ -312,3 +309,6 @@ fn worse_mismatch(worst: Option<(f64, String)>, case: &ExperimentConfig, row: &M
         Some(_) | None => Some((rank, format!("{}: \"{}\" {what} ({})", case.experiment.name, row.name, case.params))),
     }
 }
+
+// Names from earlier releases.
+pub use self::{ExperimentConfig as Case, FidelityError as Failed, FidelityOptions as Work};

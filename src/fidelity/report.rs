@@ -4,12 +4,6 @@ use serde::{Serialize, Serializer};
 
 use super::row::{MetricCategory, Unit};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    ConfigResult as Setting, ExperimentResult as Family, FidelityReport as Fidelity, MetricResult as Figure,
-    MetricTests as Judgement, MetricVerdict as Verdict, PublishedResult as PublicCase,
-};
-
 /// The complete result of validating the simulator against measurements and published reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct FidelityReport {
@@ -217,3 +211,9 @@ pub struct PublishedResult {
     /// Whether the simulation meets the acceptance criterion.
     pub fits: bool,
 }
+
+// Names from earlier releases.
+pub use self::{
+    ConfigResult as Setting, ExperimentResult as Family, FidelityReport as Fidelity, MetricResult as Figure,
+    MetricTests as Judgement, MetricVerdict as Verdict, PublishedResult as PublicCase,
+};

@@ -2,9 +2,6 @@
 
 use serde::Serialize;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{Metric as Row, MetricCategory as Aspect, Metrics as Rows};
-
 /// The unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -127,6 +124,9 @@ pub fn least(values: impl IntoIterator<Item = f64>) -> Option<f64> {
 pub fn most(values: impl IntoIterator<Item = f64>) -> Option<f64> {
     values.into_iter().max_by(f64::total_cmp)
 }
+
+// Names from earlier releases.
+pub use self::{Metric as Row, MetricCategory as Aspect, Metrics as Rows};
 
 #[cfg(test)]
 mod tests {

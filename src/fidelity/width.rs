@@ -26,9 +26,6 @@
 use super::row::{Unit, least, median, most};
 use crate::base::Collect;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::MAX_IQR_RATIO as MULTIPLE;
-
 /// The interquartile range of a metric's simulated values may be at most this multiple of the metric's scale. The scale
 /// comes from the measured values, such as their median; see [`limit`].
 pub const MAX_IQR_RATIO: f64 = 1.5;
@@ -51,6 +48,9 @@ pub fn limit(unit: Unit, measured: &[f64], act: Option<f64>) -> Option<f64> {
     };
     Some(MAX_IQR_RATIO * middle.max(range).max(floor).max(act.unwrap_or_default()))
 }
+
+// Names from earlier releases.
+pub use self::MAX_IQR_RATIO as MULTIPLE;
 
 #[cfg(test)]
 mod tests {

@@ -44,22 +44,22 @@ mod upgrade_plan;
 mod workload;
 
 pub use facts::FACTS_FILE;
-pub use message::{Message, UnusableInput, UnusableInput as Unusable, code};
+pub use message::{Message, UnusableInput, code};
+pub use objects::ObjectFilter;
 pub use objects::selector::Selector;
-pub use objects::{ObjectFilter, ObjectFilter as Wanted};
 #[cfg(feature = "cli")]
 pub(crate) use sources::declaration::Declarations;
-pub use sources::files::{InputFiles, InputFiles as Files, MAX_BYTES};
+pub use sources::files::{InputFiles, MAX_BYTES};
 pub use sources::input::Input;
-pub use sources::live::{EXPORT_COMMAND, EXPORT_COMMAND as GATHER, gather_command};
+pub use sources::live::{EXPORT_COMMAND, gather_command};
 pub use sources::read::MAX_FILES;
 #[cfg(feature = "cli")]
 pub(crate) use sources::render::rendered_label;
 pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
-pub use summary::{Imported, ValueOriginCounts, ValueOriginCounts as Counts};
-pub use syntax::pattern::{GlobPattern, GlobPattern as Pattern};
+pub use summary::{Imported, ValueOriginCounts};
+pub use syntax::pattern::GlobPattern;
 pub use syntax::sniff::{is_manifests, names_a_kind};
-pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_ALIAS_COPIES as MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
+pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub(crate) use upgrade_plan::UNNAMED_CLUSTER;
 pub use workload::Workload;
 
@@ -191,3 +191,9 @@ fn no_objects_error(earlier_messages: &[Message], has_other_objects: bool) -> Me
     Message::error(code::NO_OBJECT, "", text)
         .with_help("read a live cluster with --context NAME, or export it with `$(rollproof import --print-command)`")
 }
+
+// Names from earlier releases.
+pub use self::{
+    EXPORT_COMMAND as GATHER, GlobPattern as Pattern, InputFiles as Files, MAX_ALIAS_COPIES as MAX_COPIED,
+    ObjectFilter as Wanted, UnusableInput as Unusable, ValueOriginCounts as Counts,
+};

@@ -26,21 +26,21 @@ mod submission;
 
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
 
-pub use answers::{answer_syntax_errors, answer_syntax_errors as misread};
+pub use answers::answer_syntax_errors;
 pub(crate) use answers::{blank_answers_file, reference_answers_file};
 pub(crate) use definition::{
     FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabHint,
     LabQuestion as AskedQuestion, README_FILE, RUNBOOK_FILE, StudentEditableKeys, is_yaml_file_name,
 };
 pub use diff::changes;
-pub use first_edition::{LabCheck, LabCheck as Checked, check, check_solution, check_solution as own_answer};
+pub use first_edition::{LabCheck, check, check_solution};
 pub(crate) use format::{
     LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER, LAB_TASK_FILE, parse_lab_folder, unix_newlines,
 };
+pub use grade::grade_by_simulation;
 pub(crate) use grade::{LabGrade, LabGrader, LabGradingError};
-pub use grade::{grade_by_simulation, grade_by_simulation as proof};
 pub(crate) use progress::StudentProgressRow;
-pub use progress::{LabProgress, LabProgress as Progress, LabState, LabState as State};
+pub use progress::{LabProgress, LabState};
 pub(crate) use review::LabWithDefects;
 pub(crate) use submission::LabSubmission;
 
@@ -133,3 +133,9 @@ pub fn of_plan(name: &str) -> Option<(usize, &'static Lab)> {
     let index = CATALOG.iter().position(|lab| lab.slug == slug)?;
     Some((index + 1, CATALOG[index]))
 }
+
+// Names from earlier releases.
+pub use self::{
+    LabCheck as Checked, LabProgress as Progress, LabState as State, answer_syntax_errors as misread,
+    check_solution as own_answer, grade_by_simulation as proof,
+};

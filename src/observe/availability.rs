@@ -4,9 +4,6 @@ use super::figures::{Occurrence, RunStatistics};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, Spec, WorkloadKind};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{min_healthy_pods as needed, unavailable_workloads as down};
-
 /// Returns the minimum number of healthy pods for the workload to count as available.
 ///
 /// A Deployment may be missing up to `maxUnavailable` pods (kubernetes `pkg/controller/deployment/sync.go`,
@@ -45,3 +42,6 @@ pub fn unavailable_workloads<'a>(
         (pods.healthy < needed).then_some((app, since))
     })
 }
+
+// Names from earlier releases.
+pub use self::{min_healthy_pods as needed, unavailable_workloads as down};

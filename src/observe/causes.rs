@@ -18,9 +18,6 @@ use crate::world::messages::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::store::Endpoint;
 use crate::world::tables::ClientKind;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::causal_chain_indices as leading_to;
-
 /// The cluster object or component that a trace event is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EventSubject {
@@ -373,3 +370,6 @@ fn last_upgrade_step_index(subjects: &ObjectsInCausalChain, trace: &Trace, befor
     };
     trace.records[..before_index].iter().rposition(|record| is_own(&record.fact))
 }
+
+// Names from earlier releases.
+pub use self::causal_chain_indices as leading_to;

@@ -2,9 +2,6 @@
 
 use crate::base::{Span, Time};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::IntervalUnion as Covered;
-
 /// A union of time intervals, some of which may still be open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IntervalUnion {
@@ -63,6 +60,9 @@ impl IntervalUnion {
         total
     }
 }
+
+// Names from earlier releases.
+pub use self::IntervalUnion as Covered;
 
 #[cfg(test)]
 mod tests {

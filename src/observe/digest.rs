@@ -11,9 +11,6 @@ use crate::world::messages::{Fact, UpgradeUnit};
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::ClientKind;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::StableNames as Named;
-
 /// Maps object IDs to names, so that a run's trace hash does not depend on the order in which IDs were allocated.
 pub trait StableNames {
     /// Returns the pod's stable name.
@@ -416,3 +413,6 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         Fact::FaultStruck { fault } | Fact::FaultRepaired { fault } => put(&[fault.index() as u64]),
     }
 }
+
+// Names from earlier releases.
+pub use self::StableNames as Named;

@@ -18,8 +18,6 @@ use crate::world::spec::PdbRule;
 use crate::world::store::{ApiError, PodObject, Store};
 
 pub use super::occurrence::Occurrence;
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{Occurrence as First, PdbDemand as Demand, RunStatistics as Figures};
 
 /// The time that a node, a node pool, the control plane or the cluster spent in one upgrade phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -440,3 +438,6 @@ impl RunStatistics {
         self.apps.iter().map(|app| app.created).sum()
     }
 }
+
+// Names from earlier releases.
+pub use self::{Occurrence as First, PdbDemand as Demand, RunStatistics as Figures};

@@ -11,9 +11,6 @@ use crate::world::messages::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::StatefulIdentities as Identities;
-
 /// Tracks the running processes of each StatefulSet identity and records duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatefulIdentities {
@@ -61,3 +58,6 @@ impl StatefulIdentities {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::StatefulIdentities as Identities;

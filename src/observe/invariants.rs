@@ -9,9 +9,6 @@ use crate::world::messages::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::{Endpoint, NodeReady, Phase, Revision, Store};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{SelfCheckFailure as Broken, SelfChecks as Invariants};
-
 /// A failed simulator self-check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SelfCheckFailure {
@@ -314,6 +311,9 @@ fn check_eviction(pod: PodId, store: &Store) -> Result<(), SelfCheckFailure> {
         [_, ..] => broken("although more than one PodDisruptionBudget selects it"),
     }
 }
+
+// Names from earlier releases.
+pub use self::{SelfCheckFailure as Broken, SelfChecks as Invariants};
 
 #[cfg(test)]
 mod tests {

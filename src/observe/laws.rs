@@ -9,12 +9,6 @@ use crate::world::ids::AppId;
 use crate::world::messages::Fact;
 use crate::world::spec::Spec;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    BuiltinInvariant as Law, InvariantViolation as Breach, RunEvidence as Evidence, UpgradeEnding as Ending,
-    can_violate as shows,
-};
-
 /// How an upgrade ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpgradeEnding {
@@ -455,6 +449,12 @@ fn format_occurrence_count(n: u64) -> String {
         n => format!("{n} times"),
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    BuiltinInvariant as Law, InvariantViolation as Breach, RunEvidence as Evidence, UpgradeEnding as Ending,
+    can_violate as shows,
+};
 
 #[cfg(test)]
 mod tests {

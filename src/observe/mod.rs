@@ -22,9 +22,6 @@ pub mod trace;
 use crate::base::{Span, Time};
 use crate::world::messages::Fact;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ConditionTimer as Lasting, ObservedEvent as Heard};
-
 /// A trace event as delivered to observers, with its time and the simulation event that emitted it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ObservedEvent {
@@ -67,6 +64,9 @@ impl ConditionTimer {
         (self.total, self.longest, self.occurrences)
     }
 }
+
+// Names from earlier releases.
+pub use self::{ConditionTimer as Lasting, ObservedEvent as Heard};
 
 #[cfg(test)]
 mod tests {

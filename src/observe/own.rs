@@ -10,9 +10,6 @@ use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::store::{NodeReady, Store};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ClusterState as Truth, Invariant as Law, InvariantFailure as Shown, InvariantMonitor as Watched};
-
 /// A read-only view of the actual cluster state at one time, which no single component in the cluster has.
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterState<'a> {
@@ -191,6 +188,9 @@ impl InvariantMonitor {
         })
     }
 }
+
+// Names from earlier releases.
+pub use self::{ClusterState as Truth, Invariant as Law, InvariantFailure as Shown, InvariantMonitor as Watched};
 
 #[cfg(test)]
 mod tests {

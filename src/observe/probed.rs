@@ -5,9 +5,6 @@ use std::collections::BTreeMap;
 use crate::base::{Span, Time};
 use crate::world::ids::{MasterId, ProbeId};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ProbeResults as Probed, ProbeSeries as Series};
-
 /// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.
 const SLOW_THRESHOLD: Span = Span::millis(500);
 
@@ -74,6 +71,9 @@ impl ProbeSeries {
         self.failed_sent = Some((first.min(sent), last.max(sent)));
     }
 }
+
+// Names from earlier releases.
+pub use self::{ProbeResults as Probed, ProbeSeries as Series};
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! Renders trace events (`Fact`s) and their causal chains as text.
 
-pub use super::causes::{causal_chain_indices, causal_chain_indices as leading_to};
+pub use super::causes::causal_chain_indices;
 use super::trace::{DisplayNames, Record, Trace};
 use crate::base::{Collect, Id, Span};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId};
@@ -346,3 +346,6 @@ fn causal_chain_at(trace: &Trace, effect_index: usize) -> Vec<String> {
     }
     lines
 }
+
+// Names from earlier releases.
+pub use self::causal_chain_indices as leading_to;

@@ -5,12 +5,6 @@ use std::collections::BTreeMap;
 use crate::base::{IdVec, Rate, Time};
 use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, WebhookId};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::DisplayNames as Names;
-
-/// A trace event with its time and the simulation event that emitted it.
-pub use super::ObservedEvent as Record;
-
 /// Display names of the objects in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DisplayNames {
@@ -92,6 +86,10 @@ impl Trace {
         own.enumerate().map(move |(offset, record)| (start + offset, record))
     }
 }
+
+// Names from earlier releases.
+pub use self::DisplayNames as Names;
+pub use super::ObservedEvent as Record;
 
 #[cfg(test)]
 mod tests {

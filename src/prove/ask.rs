@@ -6,9 +6,6 @@ use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::scenario::Extensions;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ProveOptions as Ask, UnknownFaultKind as UnknownKind, UnknownInvariant as UnknownLaw};
-
 /// The options of a proof (a search over seeds and faults): fault kinds, invariants and the statistical target.
 #[derive(Clone, Debug)]
 pub struct ProveOptions {
@@ -147,6 +144,9 @@ pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownInvariant> {
     };
     names.iter().map(law).collect()
 }
+
+// Names from earlier releases.
+pub use self::{ProveOptions as Ask, UnknownFaultKind as UnknownKind, UnknownInvariant as UnknownLaw};
 
 #[cfg(test)]
 mod tests {

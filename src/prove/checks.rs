@@ -11,9 +11,6 @@ use super::rules::{self, Check, Match};
 use crate::base::{Collect, DynSort};
 use crate::scenario::Scenario;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{StaticCheck as Rule, StaticFinding as Finding};
-
 /// A problem that a static check found in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StaticFinding {
@@ -150,6 +147,9 @@ fn notes_of(scenario: &Scenario, is_wanted: &dyn Fn(Check) -> bool) -> Vec<Note>
     notes.dyn_sort_by_key(|(order, _)| *order);
     notes.into_iter().map(|(_, note)| note).collect_vec()
 }
+
+// Names from earlier releases.
+pub use self::{StaticCheck as Rule, StaticFinding as Finding};
 
 #[cfg(test)]
 mod tests {

@@ -11,9 +11,6 @@ use crate::sim::FinishedRun;
 use crate::sim::outcome::{LIMIT, Reason};
 use crate::world::messages::{Fact, LossCause};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::CausalStep as Step;
-
 /// The maximum number of trace events shown in a causal chain, including its root cause.
 const MAX_CAUSAL_CHAIN_EVENTS: usize = 10;
 const MAX_CAUSAL_CHAIN_INDENT: usize = 6;
@@ -184,3 +181,6 @@ fn last_refused_eviction(trace: &Trace) -> Option<usize> {
         _ => false,
     })
 }
+
+// Names from earlier releases.
+pub use self::CausalStep as Step;

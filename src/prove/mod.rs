@@ -45,16 +45,17 @@ pub use proof::search;
 pub use runs::{batch, drawn, sweep, tally};
 pub use stored::{baseline, certificate};
 
-pub use ask::{
-    ProveOptions, ProveOptions as Ask, UnknownFaultKind, UnknownFaultKind as UnknownKind, UnknownInvariant,
-    UnknownInvariant as UnknownLaw,
-};
+pub use ask::{ProveOptions, UnknownFaultKind, UnknownInvariant};
 pub use assess::violations::Violations;
 pub(crate) use explore::screening::SampleFaultsBeforeFullSearch;
-pub use options::{
-    InjectionCoverage, InjectionCoverage as Reach, SearchOptions, SearchOptions as Manner, Shard, Shard as Part,
-};
+pub use options::{InjectionCoverage, SearchOptions, Shard};
 pub(crate) use proof::search::prove_screened;
 pub use proof::search::{prove, prove_within};
 pub use report::Proof;
-pub use runs::batch::{ExecOptions, ExecOptions as Work, Journal, NoJournal, SearchFailure, SearchFailure as Failed};
+pub use runs::batch::{ExecOptions, Journal, NoJournal, SearchFailure};
+
+// Names from earlier releases.
+pub use self::{
+    ExecOptions as Work, InjectionCoverage as Reach, ProveOptions as Ask, SearchFailure as Failed,
+    SearchOptions as Manner, Shard as Part, UnknownFaultKind as UnknownKind, UnknownInvariant as UnknownLaw,
+};

@@ -46,9 +46,6 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-#[cfg(feature = "cli")]
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};
 use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
 use super::options::ENUMERATED_SEED;
 use super::remedies::change::CUSTOM_RESOURCE_FIELD;
@@ -494,3 +491,7 @@ fn manual_change_instruction(change: &AdvisedChange, strategy: &str) -> String {
         _ => format!("Set {} = {} ({}), which {}.", change.path, change.value, change.field, change.about),
     }
 }
+
+// Names from earlier releases.
+#[cfg(feature = "cli")]
+pub use self::{PatchTrial as Trial, PatchVerdicts as Verified};

@@ -4,9 +4,6 @@ use crate::base::Collect;
 use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger};
 use crate::world::spec::Spec;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::TargetedFault as Aimed;
-
 /// A fault kind and its target, without an injection time.
 #[derive(Clone, Copy, Debug)]
 pub struct TargetedFault {
@@ -64,3 +61,6 @@ impl TargetedFault {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::TargetedFault as Aimed;

@@ -27,11 +27,6 @@ use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, LevelCounts, RareProcess, Replicate};
 use crate::world::ids::AppId;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    RareEvent as Distance, RareEventError as NoDistance, RareEventOptions as RareAsk, RareProbability as RareFound,
-};
-
 /// The most intermediate steps towards a rare event (such as 2, 1 and 0 Ready pods) at which runs are cloned. More
 /// steps cost more runs than they save.
 const MAX_SPLITTING_LEVELS: u32 = 12;
@@ -439,6 +434,11 @@ fn build_rare_event_result(
         .simulated(),
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    RareEvent as Distance, RareEventError as NoDistance, RareEventOptions as RareAsk, RareProbability as RareFound,
+};
 
 #[cfg(test)]
 mod tests {

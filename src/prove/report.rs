@@ -29,9 +29,6 @@ use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::Interval;
 use crate::statistics::sequential::{Decision, TrialCounts, confidence_sequence};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{NoUpgradeComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};
-
 /// The result of a proof (a search over seeds and faults): its verdict, scope and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
@@ -374,3 +371,6 @@ pub(in crate::prove) fn format_count_with_noun(n: u32, thing: &str) -> String {
 pub(super) fn rng_output_fingerprint() -> String {
     crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }
+
+// Names from earlier releases.
+pub use self::{NoUpgradeComparison as QuietDay, PassCriteria as HeldTo, ProofStage as Stage, SearchMethod as Method};

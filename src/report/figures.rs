@@ -1,13 +1,8 @@
 //! Formats times and numbers for reports.
 
 use crate::base::words::seconds_to_rounded_millis;
-pub use crate::base::words::{
-    counted, format_count, format_count as count, format_duration, format_duration as length, listed,
-};
+pub use crate::base::words::{counted, format_count, format_duration, listed};
 use crate::observe::tell::split_time;
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{reformat_timestamp as timed, rough_duration as about};
 
 /// Formats a time as minutes and seconds (`3:07`), with hours from 100 minutes on (`1:43:07`).
 pub fn clock(seconds: f64) -> String {
@@ -73,6 +68,11 @@ pub fn expected(n: f64) -> String {
         format_count(n.round() as u64)
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    format_count as count, format_duration as length, reformat_timestamp as timed, rough_duration as about,
+};
 
 #[cfg(test)]
 mod tests {

@@ -4,9 +4,6 @@ use crate::base::text_width::{OverlongWordWrapping, wrap_words};
 pub use crate::base::text_width::{columns, width};
 pub use crate::config::escaped;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::wrap_verbatim as broken;
-
 /// Escapes text for a chart, and replaces the characters that XML 1.0 forbids (U+FFFE and U+FFFF).
 pub fn drawable(text: &str) -> String {
     escaped(text).chars().map(|c| if matches!(c, '\u{fffe}' | '\u{ffff}') { '\u{fffd}' } else { c }).collect()
@@ -73,6 +70,9 @@ fn fitting_prefix_len(text: &str, max_columns: usize) -> usize {
 pub(super) fn escape_html(text: &str) -> String {
     escaped(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
+
+// Names from earlier releases.
+pub use self::wrap_verbatim as broken;
 
 #[cfg(test)]
 mod tests {

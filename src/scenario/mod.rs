@@ -36,18 +36,23 @@ pub(crate) use crate::world::spec::WorkloadRole;
 pub use accepted::Severity;
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
 pub use context::SCHEMA;
-pub use custom_definitions::{Extensions, Extensions as Own};
+pub use custom_definitions::Extensions;
 pub use gaps::Gap;
 pub use load::{
-    Scenario, ScenarioError, ScenarioError as Refused, Warnings, document, from_table, load, parse, parse_bytes,
-    parse_with, resolved,
+    Scenario, ScenarioError, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved,
 };
 pub(crate) use load::{parse_imported, table_hash_hex};
 pub(crate) use runbook::RunbookFile;
-pub use scale_traffic::{scaled_load_overrides, scaled_load_overrides as more_load};
+pub use scale_traffic::scaled_load_overrides;
 pub use schema::schema;
-pub use upgrade::actors::{BackgroundActor, BackgroundActor as Beside};
+pub use upgrade::actors::BackgroundActor;
 pub(crate) use upgrade::fault::RUNBOOK_TRIGGER;
-pub use upgrade::objective::{Limits, default_with_faults, default_with_faults as of_any_plan};
-pub use upgrade::strategy::{SelectedStrategy, SelectedStrategy as Chosen};
+pub use upgrade::objective::{Limits, default_with_faults};
+pub use upgrade::strategy::SelectedStrategy;
 pub use workload::objects::ObjectName;
+
+// Names from earlier releases.
+pub use self::{
+    BackgroundActor as Beside, Extensions as Own, ScenarioError as Refused, SelectedStrategy as Chosen,
+    default_with_faults as of_any_plan, scaled_load_overrides as more_load,
+};

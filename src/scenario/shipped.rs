@@ -2,9 +2,6 @@
 
 use crate::config::{Diagnostics, Sources, Value, nearest, parse};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{BuiltinScenario as Shipped, closest_name as meant};
-
 /// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BuiltinScenario {
@@ -277,3 +274,6 @@ pub static ALL: &[BuiltinScenario] = files![
     "flaws/workers-at-once",
     "flaws/workers-at-once-repaired",
 ];
+
+// Names from earlier releases.
+pub use self::{BuiltinScenario as Shipped, closest_name as meant};

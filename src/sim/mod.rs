@@ -27,19 +27,23 @@ pub mod sweep;
 #[cfg(test)]
 mod tests;
 
-pub use complete::{FinishedRun, FinishedRun as Finished, run};
+pub use complete::{FinishedRun, run};
 pub(crate) use complete::{OutcomeDetailLevel, pre_upgrade_problems, run_with_detail_level};
-pub use early_stop::{FaultFreeReference, FaultFreeReference as Calm};
+pub use early_stop::FaultFreeReference;
 pub(crate) use faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
-pub use fork::{PauseReason, PauseReason as Held, StartedPhase, StartedPhase as Begun};
+pub use fork::{PauseReason, StartedPhase};
 pub use result::outcome::Outcome;
 pub(crate) use result::verdict::Evidence;
 pub use result::{caveats, findings, outcome};
-pub use simulation::{
-    RunError, RunError as InternalError, RunOptions, RunOptions as Watch, Simulation, settles_within,
-};
+pub use simulation::{RunError, RunOptions, Simulation, settles_within};
 pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
 pub const MODEL_VERSION: &str = "17";
+
+// Names from earlier releases.
+pub use self::{
+    FaultFreeReference as Calm, FinishedRun as Finished, PauseReason as Held, RunError as InternalError,
+    RunOptions as Watch, StartedPhase as Begun,
+};

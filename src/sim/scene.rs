@@ -12,9 +12,6 @@ use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Component, NodeReady};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_classes as likeness};
-
 /// To decide whether two fault targets are equivalent, the other Ready pods or nodes around each are counted, up to
 /// this limit. Higher counts make no difference, because a workload with two other Ready pods keeps serving.
 pub(super) const MAX_READY_PEERS_TO_COUNT: u32 = 2;
@@ -275,3 +272,6 @@ pub fn equivalence_classes(spec: &Spec) -> IdVec<AppId, u32> {
     };
     spec.apps.ids().map(number).collect()
 }
+
+// Names from earlier releases.
+pub use self::{FaultTargetState as Situation, RunSnapshot as Scene, equivalence_classes as likeness};

@@ -10,9 +10,6 @@ use super::result::outcome::{Outcome, Verdict};
 use super::simulation::RunOptions;
 use crate::scenario::Scenario;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::FailedSeed as Failed;
-
 /// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is
 /// large enough that threads rarely idle at the end of a batch.
 const SWEEP_BATCH_SEEDS_PER_THREAD: u64 = 256;
@@ -129,6 +126,9 @@ impl Sweep {
 pub(crate) fn panic_message(panic: &(dyn std::any::Any + Send)) -> Option<&str> {
     panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied())
 }
+
+// Names from earlier releases.
+pub use self::FailedSeed as Failed;
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,6 @@
 
 use super::{Interval, beta};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::fewest_plausible as fewest;
-
 /// Maximum number of bisection steps on `[0, 1]`: enough to reach floating-point precision, even near 0.
 const MAX_BISECTION_STEPS: u32 = 200;
 
@@ -77,6 +74,9 @@ pub(super) fn bisect(predicate: impl Fn(f64) -> bool) -> f64 {
     }
     high
 }
+
+// Names from earlier releases.
+pub use self::fewest_plausible as fewest;
 
 #[cfg(test)]
 mod tests {

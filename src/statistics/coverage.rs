@@ -5,9 +5,6 @@ use std::ops::RangeInclusive;
 use super::Tails;
 use crate::base::Ratio;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{IntervalHit as Placed, PredictionInterval as Central};
-
 /// A central prediction interval of simulated values, with the probability that a new value from the same distribution
 /// falls inside it.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -106,6 +103,9 @@ fn poisson_binomial_pmf(probabilities: impl Iterator<Item = f64>) -> Vec<f64> {
     }
     weights
 }
+
+// Names from earlier releases.
+pub use self::{IntervalHit as Placed, PredictionInterval as Central};
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,6 @@
 
 use crate::base::DynSort;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::rejected_hypotheses as refused;
-
 /// Returns Holm-adjusted p-values, which can be compared directly with the family-wise error rate.
 ///
 /// The probability of rejecting any true hypothesis is then at most that rate, even if the tests are dependent. The
@@ -25,6 +22,9 @@ pub fn adjusted(p_values: &[f64]) -> Vec<f64> {
 pub fn rejected_hypotheses(p_values: &[f64], family_error: f64) -> Vec<bool> {
     adjusted(p_values).into_iter().map(|p| p <= family_error).collect()
 }
+
+// Names from earlier releases.
+pub use self::rejected_hypotheses as refused;
 
 #[cfg(test)]
 mod tests {

@@ -7,9 +7,6 @@
 
 use super::{Interval, beta, binomial};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::TrialCounts as Count;
-
 /// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.
 const JEFFREYS_PRIOR: f64 = 0.5;
 
@@ -165,6 +162,9 @@ fn log_mixture_ratio(count: TrialCounts, rate: f64) -> f64 {
     let at_rate = times(failed, libm::log(rate)) + times(passed, libm::log1p(-rate));
     log_beta(failed + JEFFREYS_PRIOR, passed + JEFFREYS_PRIOR) - log_beta(JEFFREYS_PRIOR, JEFFREYS_PRIOR) - at_rate
 }
+
+// Names from earlier releases.
+pub use self::TrialCounts as Count;
 
 #[cfg(test)]
 mod tests {

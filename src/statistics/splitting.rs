@@ -13,9 +13,6 @@ use super::student::two_sided_critical_value;
 use crate::base::Name;
 use crate::engine::Draws;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{LevelCounts as Passed, RareProcess as Rare};
-
 /// A random process that may reach a rare event by passing a sequence of intermediate levels.
 pub trait RareProcess {
     /// The state of a run. The run's future must depend only on this state and on the next random seed.
@@ -122,6 +119,9 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
         Interval { low: mean - reach, high: if mean > 0.0 { mean + reach } else { limit() } }.clamp_to_unit();
     Estimate { mean, interval, levels: sums }
 }
+
+// Names from earlier releases.
+pub use self::{LevelCounts as Passed, RareProcess as Rare};
 
 #[cfg(test)]
 mod tests {

@@ -2,7 +2,7 @@
 
 use super::checks::setting_checks::ToolSettingProblem;
 use super::descriptor::{Descriptor, Platform, Role};
-pub use super::entry::{StrategyEntry, TargetVersionUse, TargetVersionUse as Target};
+pub use super::entry::{StrategyEntry, TargetVersionUse};
 use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_pool};
 use super::providers::{
     aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
@@ -188,6 +188,9 @@ pub fn find(name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
         nearest: nearest(name, CATALOG.iter().map(|strategy| strategy.entry.name)),
     })
 }
+
+// Names from earlier releases.
+pub use self::TargetVersionUse as Target;
 
 #[cfg(test)]
 mod tests {

@@ -4,9 +4,6 @@ use super::actor::Actor;
 pub(crate) use super::managed_provider::ManagedProvider;
 use crate::config::{CatalogEntry, SettingValues};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::TargetVersionUse as Target;
-
 /// An upgrade strategy that a scenario can select by name.
 ///
 /// You can add your own strategy to a scenario. Most upgrade tools can be described as a plan built from the steps in
@@ -85,3 +82,6 @@ pub enum TargetVersionUse {
     /// The strategy does not change the Kubernetes version.
     Ignored,
 }
+
+// Names from earlier releases.
+pub use self::TargetVersionUse as Target;

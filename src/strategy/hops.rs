@@ -13,9 +13,6 @@ use super::plan_check::{VersionSkewError, plan_check};
 use crate::base::Version;
 use crate::world::messages::{CommandResponse, ReportedState, TargetVersions};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};
-
 /// Checks that the control plane may be upgraded from `from` through each of `hops`, the last of which is the target
 /// version.
 ///
@@ -105,6 +102,9 @@ impl Actor for MultiVersionUpgrade {
         Box::new(self.clone())
     }
 }
+
+// Names from earlier releases.
+pub use self::{MultiVersionUpgrade as Hops, check_upgrade_path as walk_check};
 
 #[cfg(test)]
 mod tests {

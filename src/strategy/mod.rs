@@ -44,16 +44,16 @@ pub use self_hosted::{
     system_upgrade_controller, talos,
 };
 
-pub use actor::{
-    Actor, Orders, Poll, SubtaskWakeups, SubtaskWakeups as Part, WaitReason, WaitReason as NotYet, Wakeups,
-    Wakeups as Wait,
-};
+pub use actor::{Actor, Orders, Poll, SubtaskWakeups, WaitReason, Wakeups};
 pub use catalog::CATALOG;
-pub use entry::{StrategyEntry, TargetVersionUse, TargetVersionUse as Target};
-pub use hops::{
-    MultiVersionUpgrade, MultiVersionUpgrade as Hops, check_upgrade_path, check_upgrade_path as walk_check, each_minor,
-    goals,
+pub use entry::{StrategyEntry, TargetVersionUse};
+pub use hops::{MultiVersionUpgrade, check_upgrade_path, each_minor, goals};
+pub use plan_check::{VersionSkewError, plan_check};
+pub use shell::kubectl_drain_settings;
+
+// Names from earlier releases.
+pub use self::{
+    MultiVersionUpgrade as Hops, SubtaskWakeups as Part, TargetVersionUse as Target, VersionSkewError as Refusal,
+    WaitReason as NotYet, Wakeups as Wait, check_upgrade_path as walk_check, kubectl_drain_settings as typed_drain,
 };
-pub use plan_check::{VersionSkewError, VersionSkewError as Refusal, plan_check};
 pub use self_hosted::cluster_api::webhook_error as cluster_api_refuses;
-pub use shell::{kubectl_drain_settings, kubectl_drain_settings as typed_drain};

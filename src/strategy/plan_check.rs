@@ -2,9 +2,6 @@
 
 use crate::base::Version;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::VersionSkewError as Refusal;
-
 /// A version change that is not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VersionSkewError {
@@ -81,6 +78,9 @@ pub fn plan_check(from: Version, to: Version) -> Result<(), VersionSkewError> {
     }
     Ok(())
 }
+
+// Names from earlier releases.
+pub use self::VersionSkewError as Refusal;
 
 #[cfg(test)]
 mod tests {

@@ -4,9 +4,6 @@ use super::turn::ActorTurn;
 use crate::base::{Span, Time};
 use crate::config::{Handle, Setting, SettingKind};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::waits_for_start as waits_for;
-
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
 const MAX_START_DELAY: Span = Span::mins(365 * 24 * 60);
 
@@ -31,3 +28,6 @@ pub fn waits_for_start(start: Span, turn: &mut ActorTurn<'_, '_>) -> bool {
     }
     waits
 }
+
+// Names from earlier releases.
+pub use self::waits_for_start as waits_for;

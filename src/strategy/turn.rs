@@ -11,9 +11,6 @@ use crate::world::messages::{
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ActorTurn as Turn, CommandIds as OrderNumbers};
-
 /// Allocates IDs for the commands of an upgrade tool or controller, starting at 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommandIds {
@@ -161,3 +158,6 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         self.orders.blocked.push(reason);
     }
 }
+
+// Names from earlier releases.
+pub use self::{ActorTurn as Turn, CommandIds as OrderNumbers};

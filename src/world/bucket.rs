@@ -2,9 +2,6 @@
 
 use crate::base::{Span, Time};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::TokenBucket as Bucket;
-
 /// A token-bucket rate limiter. Models client-go's `--kube-api-qps` and `--kube-api-burst`, and kube-proxy's sync rate
 /// limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +33,9 @@ impl TokenBucket {
         now.max(self.full_at - room.min(self.full_at.since(Time::ZERO)))
     }
 }
+
+// Names from earlier releases.
+pub use self::TokenBucket as Bucket;
 
 #[cfg(test)]
 mod tests {

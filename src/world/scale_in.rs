@@ -8,9 +8,6 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::instance::Instance;
 use crate::world::spec::ScaleIn;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::instances_to_terminate as leavers;
-
 /// Returns the instances that `pool` terminates, in order, when it scales in by `count`.
 pub fn instances_to_terminate(
     instances: &IdVec<NodeId, Instance>,
@@ -39,6 +36,9 @@ pub fn instances_to_terminate(
     }
     leavers
 }
+
+// Names from earlier releases.
+pub use self::instances_to_terminate as leavers;
 
 #[cfg(test)]
 mod tests {

@@ -20,9 +20,6 @@ use crate::base::{Span, Time};
 use crate::config::nearest;
 use crate::sim::FinishedRun;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ExperimentScenario as Plan;
-
 /// The simulated time of the experiment's action (the signal, cordon or restart), which is time zero of the
 /// measurements.
 ///
@@ -114,3 +111,6 @@ fn result_field<T: serde::de::DeserializeOwned>(
         MeasurementError::new(&measurement.place, format!("`result.{key}` cannot be read: {error}"), help)
     })
 }
+
+// Names from earlier releases.
+pub use self::ExperimentScenario as Plan;

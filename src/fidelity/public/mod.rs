@@ -24,13 +24,7 @@ use crate::base::Collect;
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::{self, FinishedRun, RunError, RunOptions};
 
-pub use sample::{RunFigures, RunFigures as Sample};
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    PublishedCase as PublicCase, PublishedCaseError as Unrunnable, PublishedComparison as Judged,
-    PublishedVariant as Variant,
-};
+pub use sample::RunFigures;
 
 /// All published reports that the simulator is checked against, in report order.
 pub static PUBLIC: &[&PublishedCase] = &[
@@ -163,3 +157,9 @@ const SINGLE_VARIANT: &[PublishedVariant] = &[PublishedVariant { name: "plain", 
 fn request_counts(finished: &FinishedRun) -> Vec<f64> {
     vec![finished.outcome.requests.sent as f64, finished.outcome.requests.lost as f64]
 }
+
+// Names from earlier releases.
+pub use self::{
+    PublishedCase as PublicCase, PublishedCaseError as Unrunnable, PublishedComparison as Judged,
+    PublishedVariant as Variant, RunFigures as Sample,
+};

@@ -14,12 +14,9 @@ mod trials;
 
 use std::collections::BTreeMap;
 
-pub use faults::{SingleFaultResults, SingleFaultResults as WithFaults};
+pub use faults::SingleFaultResults;
 pub(super) use finding_fixes::test_fixes;
-pub use result::{
-    Advice, AdvisedChange, AdvisedChange as Needed, Fix, RemainingProblem, RemainingProblem as Remains, SeedResults,
-    SeedResults as Came,
-};
+pub use result::{Advice, AdvisedChange, Fix, RemainingProblem, SeedResults};
 
 use super::findings::AffectedObject;
 use super::options::ENUMERATED_SEED;
@@ -33,9 +30,6 @@ use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim::{self, Evidence};
 use search::{CandidateFixWithResults, FixSearch};
 use trials::{CandidateFixRunner, NormalAndSlowPodStartResults, ScenarioWithSeeds, last_change_per_setting};
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{AdviseOptions as Question, quick_advice as next};
 
 /// The options for `advise`, which searches for changes that make an upgrade safe.
 #[derive(Clone, Debug)]
@@ -296,3 +290,9 @@ impl FixSearch<'_, '_> {
         Ok(apps.map(|app| worse.workload_object_name(app).clone()).collect_vec())
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    AdviseOptions as Question, AdvisedChange as Needed, RemainingProblem as Remains, SeedResults as Came,
+    SingleFaultResults as WithFaults, quick_advice as next,
+};

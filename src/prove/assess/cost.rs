@@ -6,9 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Span;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{FaultTimeAtRisk as Ordinary, NoUpgradeHarm as Cost};
-
 /// The worst harm that a set of faults does to the whole cluster in runs without an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct NoUpgradeHarm {
@@ -61,3 +58,6 @@ impl FaultTimeAtRisk {
 pub(in crate::prove) fn to_nanos(seconds: f64) -> u64 {
     (seconds * 1e9).round().max(0.0) as u64
 }
+
+// Names from earlier releases.
+pub use self::{FaultTimeAtRisk as Ordinary, NoUpgradeHarm as Cost};

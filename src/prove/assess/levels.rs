@@ -4,9 +4,6 @@ use serde::Serialize;
 
 use crate::sim::outcome::Verdict;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::FaultCountVerdict as Level;
-
 /// The verdict for one number of injected faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
@@ -22,3 +19,6 @@ pub struct FaultCountVerdict {
     /// Whether some fault injections were skipped, as equivalent to others or because only every n-th time was used.
     pub reduced: bool,
 }
+
+// Names from earlier releases.
+pub use self::FaultCountVerdict as Level;

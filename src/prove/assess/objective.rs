@@ -5,9 +5,6 @@ use crate::observe::laws::{self, Completion, Objective};
 use crate::prove::ask::ProveOptions;
 use crate::scenario::{Scenario, default_with_faults};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::with_objective_for as held_to;
-
 /// Returns the pass criteria for runs with this number of faults. If the scenario sets none for that number, those for
 /// the closest lower number of faults apply, or else the defaults.
 ///
@@ -88,3 +85,6 @@ pub(in crate::prove) fn describe_pass_criteria(
     clauses.extend(scenario.own.laws().iter().map(|law| format!("invariant {} holds", law.name())));
     clauses
 }
+
+// Names from earlier releases.
+pub use self::with_objective_for as held_to;

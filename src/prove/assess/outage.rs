@@ -12,9 +12,6 @@ use crate::world::behaviour::Behaviour;
 use crate::world::components::api::{HTTP2_PING_TIMEOUT, TCP_RETRANSMIT_TIMEOUT};
 use crate::world::spec::{ClientGroupSpec, Connections, Spec};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::OutageDelay as Term;
-
 /// One delay that contributes to the worst-case outage after a node failure.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct OutageDelay {
@@ -106,3 +103,6 @@ pub(in crate::prove) fn dead_connection_timeout(spec: &Spec) -> Span {
 pub fn sum(terms: &[OutageDelay]) -> Span {
     terms.iter().map(|term| term.span).sum()
 }
+
+// Names from earlier releases.
+pub use self::OutageDelay as Term;

@@ -7,19 +7,16 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use super::budget::Budget;
+pub use super::violations::HarmMetric;
 use super::violations::{
     FaultKeys, HarmAvoidability, HarmVsFaultTimePlotPoint, ViolatingRun, ViolationGroup, ViolationGroupingKey,
     Violations,
 };
-pub use super::violations::{HarmMetric, HarmMetric as Measure};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::observe::laws;
 use crate::prove::probability;
 use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{FlawFix as Fix, TriggeringFault as Trigger};
 
 /// The default mean time between failures of one kind on one node, process or pod: 90 days. An estimate.
 pub const DEFAULT_MTBF: Span = Span::mins(90 * 24 * 60);
@@ -514,3 +511,6 @@ const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {
 
 const MANAGED_EXPLANATION: &str = "The fault delays endpoint updates and the replacement of pods. The \
     provider runs this control plane, so its size and failover times are assumptions.";
+
+// Names from earlier releases.
+pub use self::{FlawFix as Fix, HarmMetric as Measure, TriggeringFault as Trigger};

@@ -9,9 +9,6 @@ use serde::Serialize;
 use crate::base::{Collect, Span};
 use crate::statistics::sequential::{TrialCounts, confidence_sequence};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{FailureProbability as Weighed, FaultCountTerm as Part, MIN_SEEDS as SEEDS_LEAST};
-
 /// The fewest seeds for each number of faults when estimating a failure probability. If many runs fail, the sequential
 /// test would stop after a handful, which says little about the rate.
 pub const MIN_SEEDS: u64 = 1_000;
@@ -72,6 +69,9 @@ pub(in crate::prove) fn failure_probability(
 pub(in crate::prove) fn poisson_pmf(mean: f64, count: u32) -> f64 {
     (1..=count).fold(libm::exp(-mean), |chance, k| chance * mean / f64::from(k))
 }
+
+// Names from earlier releases.
+pub use self::{FailureProbability as Weighed, FaultCountTerm as Part, MIN_SEEDS as SEEDS_LEAST};
 
 #[cfg(test)]
 mod tests {

@@ -18,9 +18,6 @@ use crate::prove::probability;
 use crate::prove::runs::drawn::RunMetrics;
 use crate::statistics::{holm, paired};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ComparedMetric as Figure;
-
 /// A metric in which the compared variants can differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -284,3 +281,6 @@ fn pairwise_mcnemar_p_values(rows: &[VariantResult], is_success: fn(&VariantResu
     let splits = pairs.map(|(one, other)| discordant_seeds(&rows[one], &rows[other], is_success));
     holm::adjusted(&splits.map(|(one, other)| paired::mcnemar(one, other).two_sided()).collect_vec())
 }
+
+// Names from earlier releases.
+pub use self::ComparedMetric as Figure;

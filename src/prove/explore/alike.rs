@@ -21,9 +21,6 @@ use crate::world::spec::{ClientPlacement, PoolSpec};
 
 pub use crate::prove::options::{InjectionCoverage, SearchOptions, Shard};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
-
 /// About how many randomly chosen fault injections are simulated to the end of the upgrade. They check that no failure
 /// is missed by skipping similar injections, or by stopping a run once the cluster has recovered.
 const CROSS_CHECK_RUNS: u64 = 64;
@@ -277,3 +274,6 @@ fn intern<T: Ord>(known: &mut BTreeMap<T, u32>, item: T) -> u32 {
     let next = known.len() as u32;
     *known.entry(item).or_insert(next)
 }
+
+// Names from earlier releases.
+pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};

@@ -10,9 +10,6 @@ use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::Fact;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
-
 /// How long before and after a leader or endpoint change a fault is injected.
 pub(in crate::prove) const CHANGE_OFFSET: Span = Span::millis(1);
 /// An upgrade phase shorter than this gets faults injected only at its start.
@@ -99,6 +96,9 @@ fn times_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Nea
     }
     all
 }
+
+// Names from earlier releases.
+pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
 
 #[cfg(test)]
 mod tests {

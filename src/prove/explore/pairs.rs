@@ -19,9 +19,6 @@ use crate::prove::runs::batch::{
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::sim::{FaultFreeReference, PauseReason, Simulation, StartedPhase};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::FaultPairResults as Pairs;
-
 /// How many choices for the first fault of a pair form one batch of runs. Each is combined with many second faults.
 const FIRST_FAULTS_PER_BATCH: usize = 16;
 /// One in this many runs with two faults, chosen at random, continues to the end of the upgrade. The others stop once
@@ -191,3 +188,6 @@ fn is_sampled_for_full_run(first_at: Time, second_index: usize, second_at: Time)
     let pair = Name::new("a check of pairs").part(first_at.nanos()).part(second_at.nanos());
     Draws::new(ENUMERATED_SEED, 1).at(0, pair, second_index as u64).below(PAIRS_PER_CROSS_CHECK) == 0
 }
+
+// Names from earlier releases.
+pub use self::FaultPairResults as Pairs;

@@ -18,9 +18,6 @@ use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, no
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::SamplingResult as Sampled;
-
 /// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed decides the verdict.
 const MAX_RANDOM_SEEDS_PER_RUN_BATCH: u64 = 256;
 const SEEDS_IN_FIRST_BATCH: u64 = 8;
@@ -177,3 +174,6 @@ fn sample_faults(seed: u64, faults: u32, kinds: &[Vec<TargetedFault>], from: Tim
     all.dyn_sort_by_key(|(_, at)| *at);
     all
 }
+
+// Names from earlier releases.
+pub use self::SamplingResult as Sampled;

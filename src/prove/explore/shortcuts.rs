@@ -8,9 +8,6 @@ use serde::{Serialize, Serializer};
 use crate::base::Collect;
 use crate::prove::runs::tally::RunTotals;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ShortcutChecks as Shortcuts;
-
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
 /// injections.
 pub(in crate::prove) const DEDUPLICATED_PREFIX: &str = "singles/";
@@ -66,6 +63,9 @@ pub(in crate::prove) fn serialize_checks<S: Serializer>(
 ) -> Result<S::Ok, S::Error> {
     ShortcutChecks::of(batches).serialize(serializer)
 }
+
+// Names from earlier releases.
+pub use self::ShortcutChecks as Shortcuts;
 
 #[cfg(test)]
 mod tests {

@@ -19,10 +19,7 @@ use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none
 use crate::prove::runs::tally::{RunAggregator, RunTotals};
 use crate::sim::FaultFreeReference;
 
-pub use super::forks::{MAX_EXHAUSTIVE_INJECTIONS, MAX_EXHAUSTIVE_INJECTIONS as WHOLE};
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{SingleFaultSearch as Singles, SkippedInjections as Alike};
+pub use super::forks::MAX_EXHAUSTIVE_INJECTIONS;
 
 /// The minimum size of a batch of fault injections that are simulated and stored together. Injections at the same time
 /// share a batch. The first batches are smaller, so that an early failure is reported quickly.
@@ -166,3 +163,6 @@ pub(super) fn run_injection_batch(
     });
     Ok(batch?.tally)
 }
+
+// Names from earlier releases.
+pub use self::{MAX_EXHAUSTIVE_INJECTIONS as WHOLE, SingleFaultSearch as Singles, SkippedInjections as Alike};

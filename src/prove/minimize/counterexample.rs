@@ -23,9 +23,6 @@ use crate::sim::runbook::RunbookLine;
 use crate::sim::{self, FinishedRun, RunOptions};
 use crate::world::messages::Fact;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::OriginalFailure as PlansOwn;
-
 /// The smallest scenario found that reproduces a failure of the upgrade plan.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
@@ -274,3 +271,6 @@ fn trace_lines_around_time(finished: &FinishedRun, time_secs: f64) -> Vec<String
     let shown = before.iter().chain(after.iter().take(TRACE_LINES_AFTER_VIOLATION));
     shown.map(|record| tell::describe_trace_record(record, &trace.names)).collect_vec()
 }
+
+// Names from earlier releases.
+pub use self::OriginalFailure as PlansOwn;

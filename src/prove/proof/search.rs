@@ -20,9 +20,6 @@ use crate::sim::{self, Evidence, RunError, RunOptions};
 
 pub use crate::prove::options::ENUMERATED_SEED;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::SearchVersion as Course;
-
 /// The version of the procedure that searches seeds and faults; it sets the order and length of runs. It affects the
 /// digests in a stored result (a proof certificate), but not the verdict. Only the newest version is run. A certificate
 /// with an older version is from an older simulation model, so its search is redone from scratch.
@@ -161,3 +158,6 @@ fn run_past_deadline<T>(
         result => result,
     }
 }
+
+// Names from earlier releases.
+pub use self::SearchVersion as Course;

@@ -15,9 +15,6 @@ use crate::scenario::Scenario;
 use crate::sim::sweep::panic_message;
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ExecOptions as Work, SearchFailure as Failed};
-
 /// Why a search over seeds and faults ended without a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -378,3 +375,6 @@ pub(in crate::prove) fn run_seed_with_detail(
     let run = || sim::run_with_detail_level(detail, scenario, seed, RunOptions::cancellable(stop));
     Ok(catch_run_failure(seed, Vec::new, run)?.outcome)
 }
+
+// Names from earlier releases.
+pub use self::{ExecOptions as Work, SearchFailure as Failed};

@@ -11,9 +11,6 @@ use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{RunEnding as Ending, RunMetrics as Drawn};
-
 /// How an upgrade ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -167,3 +164,6 @@ fn time_to_control_plane(outcome: &Outcome) -> Option<u64> {
     let first = steps.iter().find(|step| is_control_plane(&step.unit) && step.phase == "transition")?;
     Some(to_nanos(first.start_s - start))
 }
+
+// Names from earlier releases.
+pub use self::{RunEnding as Ending, RunMetrics as Drawn};

@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{HistogramSample as Point, SeedHistograms as Sweep};
-
 /// Histograms of the results of many runs. Runs are counted by value, so the size does not grow with their number.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SeedHistograms {
@@ -85,6 +82,9 @@ impl SeedHistograms {
         self.runs().saturating_sub(self.lost.get(&0).copied().unwrap_or_default())
     }
 }
+
+// Names from earlier releases.
+pub use self::{HistogramSample as Point, SeedHistograms as Sweep};
 
 #[cfg(test)]
 mod tests {

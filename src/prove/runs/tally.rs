@@ -18,9 +18,6 @@ use crate::world::spec::Spec;
 
 pub use crate::prove::assess::violations::FaultKeys;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{RefutingRun as Witness, RunAggregator as Sum, RunSummary as Seen, RunTotals as Tally};
-
 /// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RunTotals {
@@ -315,3 +312,6 @@ fn is_zero(count: &u64) -> bool {
 fn min_ignoring_none(one: Option<i64>, other: Option<i64>) -> Option<i64> {
     one.into_iter().chain(other).min()
 }
+
+// Names from earlier releases.
+pub use self::{RefutingRun as Witness, RunAggregator as Sum, RunSummary as Seen, RunTotals as Tally};

@@ -14,9 +14,6 @@ use crate::prove::{Proof, ProveOptions};
 use crate::sim::outcome::Verdict;
 use crate::sim::result::gate::GateFinding;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{AcceptedResult as Accepted, baseline_key as plan_of, format_options as question};
-
 /// The accepted proof results of each upgrade plan, against which later proofs are checked for regressions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
@@ -221,6 +218,9 @@ impl AcceptedResult {
         lines
     }
 }
+
+// Names from earlier releases.
+pub use self::{AcceptedResult as Accepted, baseline_key as plan_of, format_options as question};
 
 #[cfg(test)]
 mod tests {

@@ -22,9 +22,6 @@ use crate::scenario::{self, Extensions, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{StoredProveOptions as Asked, UnusableCertificate as Unusable};
-
 /// Version of the proof certificate format.
 pub const SCHEMA: u32 = 1;
 
@@ -434,3 +431,6 @@ impl Journal for Verifier<'_> {
         Ok(())
     }
 }
+
+// Names from earlier releases.
+pub use self::{StoredProveOptions as Asked, UnusableCertificate as Unusable};

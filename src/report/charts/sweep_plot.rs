@@ -13,9 +13,6 @@ use crate::prove::sweep::SeedHistograms;
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::statistics::binomial::clopper_pearson;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::SweepCharts as Pictures;
-
 const CHART_HEIGHT_PX: i32 = 760;
 /// Pointwise confidence level of the band around the share of runs that have lost no request.
 const CONFIDENCE_BAND_LEVEL: f64 = 0.95;
@@ -285,6 +282,9 @@ fn draw_confidence_band(canvas: &mut Canvas, frame: ChartPanelBounds, series: &C
         (left, lost) = (right, lost.saturating_add(count));
     }
 }
+
+// Names from earlier releases.
+pub use self::SweepCharts as Pictures;
 
 #[cfg(test)]
 mod tests {

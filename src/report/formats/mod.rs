@@ -17,9 +17,6 @@ use crate::prove::Proof;
 use crate::sim::Outcome;
 use crate::sim::result::gate::Gate;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{RenderedResult as Found, ResultOrigin as Origin};
-
 /// The result to render: a single simulation run, or a proof (a search over seeds and faults).
 #[derive(Clone, Copy, Debug)]
 pub enum RenderedResult<'a> {
@@ -83,3 +80,6 @@ pub fn reproduce(words: &[String]) -> String {
 pub fn find(name: &str) -> Option<&'static Format> {
     CATALOG.iter().find(|format| format.name == name).copied()
 }
+
+// Names from earlier releases.
+pub use self::{RenderedResult as Found, ResultOrigin as Origin};

@@ -1,8 +1,5 @@
 //! Terminal settings for text reports: colour, width and amount of detail.
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::TerminalStyle as Look;
-
 /// The default line width, used when the terminal's width is unknown.
 pub(crate) const DEFAULT_COLUMNS: usize = 80;
 
@@ -38,3 +35,6 @@ pub(crate) enum Detail {
     /// Everything, as in `report.txt`.
     Full,
 }
+
+// Names from earlier releases.
+pub use self::TerminalStyle as Look;

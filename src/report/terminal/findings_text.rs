@@ -5,9 +5,6 @@ use crate::prove::checks::StaticFinding;
 use crate::report::layout::look::{DEFAULT_COLUMNS, TerminalStyle};
 use crate::report::layout::page::Page;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{SharedFinding as Shared, group_similar as shared};
-
 /// A finding, with the names of the other workloads that have the same finding.
 pub struct SharedFinding<'a> {
     finding: &'a StaticFinding,
@@ -69,6 +66,9 @@ pub(in crate::report) fn print_findings(page: &mut Page, findings: &[StaticFindi
         page.paragraph("        → ", &finding.help);
     }
 }
+
+// Names from earlier releases.
+pub use self::{SharedFinding as Shared, group_similar as shared};
 
 #[cfg(test)]
 mod tests {

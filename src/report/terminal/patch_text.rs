@@ -16,9 +16,6 @@ use crate::report::layout::page::{Page, verdict_tone_and_label};
 use crate::report::safe::columns;
 use crate::sim::outcome::Verdict;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};
-
 /// The full report in a patch folder. It has the commands that apply the patch.
 pub(crate) const REPORT_FILE: &str = "report.txt";
 
@@ -224,3 +221,6 @@ fn print_trial(page: &mut Page, trial: &PatchTrial, condition: &str) {
         page.paragraph("    ", &format!("{}{reason}", seed.unwrap_or_default()));
     }
 }
+
+// Names from earlier releases.
+pub use self::{PatchProcedure as Procedure, WrittenPatch as Delivery};

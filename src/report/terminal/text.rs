@@ -16,9 +16,6 @@ use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, Share, UpgradeResult, Verdict};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ReportDestination as Read;
-
 /// Options for a text report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Style {
@@ -306,3 +303,6 @@ fn print_pod_moves(page: &mut Page, outcome: &Outcome) {
         page.line(&format!("  version skew policy violated by {pairs}"));
     }
 }
+
+// Names from earlier releases.
+pub use self::ReportDestination as Read;

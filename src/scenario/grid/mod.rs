@@ -17,9 +17,6 @@ use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::GridRequest as Request;
-
 /// The maximum number of variants in one comparison.
 pub const MAX_VARIANTS: usize = 256;
 
@@ -301,3 +298,6 @@ fn number_duplicates(cells: &mut [Cell]) {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::GridRequest as Request;

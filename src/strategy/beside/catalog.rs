@@ -1,6 +1,6 @@
 //! The catalog of background controllers, such as autoscalers, that can run during an upgrade.
 
-pub use super::entry::{BackgroundActorEntry, BackgroundActorEntry as BesideEntry};
+pub use super::entry::BackgroundActorEntry;
 use super::{cluster_autoscaler, descheduler, machine_health_check, node_repair, out_of_service, spot};
 use crate::config::nearest;
 
@@ -39,3 +39,6 @@ pub fn find(name: &str) -> Result<&'static BackgroundActorEntry, UnknownActor> {
         nearest: nearest(name, CATALOG.iter().map(|actor| actor.entry.name)),
     })
 }
+
+// Names from earlier releases.
+pub use self::BackgroundActorEntry as BesideEntry;

@@ -3,9 +3,6 @@
 use crate::config::{CatalogEntry, SettingValues};
 use crate::strategy::actor::Actor;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::BackgroundActorEntry as BesideEntry;
-
 /// A background actor, such as an autoscaler, that a scenario can select by name.
 #[derive(Debug)]
 pub struct BackgroundActorEntry {
@@ -14,3 +11,6 @@ pub struct BackgroundActorEntry {
     /// Builds the background controller from the values of its settings.
     pub build: fn(&SettingValues) -> Box<dyn Actor>,
 }
+
+// Names from earlier releases.
+pub use self::BackgroundActorEntry as BesideEntry;

@@ -14,4 +14,7 @@ mod spot;
 mod tests;
 
 pub use catalog::{CATALOG, UnknownActor, find};
-pub use entry::{BackgroundActorEntry, BackgroundActorEntry as BesideEntry};
+pub use entry::BackgroundActorEntry;
+
+// Names from earlier releases.
+pub use self::BackgroundActorEntry as BesideEntry;

@@ -11,12 +11,6 @@ use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{AppId, SetId};
 use crate::world::purpose::Purpose;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    AnalysisConfig as Series, AnalysisStatus as Verdict, AnalysisThresholds as Bounds, MeasurementResult as Finding,
-    RunningAnalysis as Running,
-};
-
 /// The error rate and latency thresholds that each measurement of a rollout analysis must meet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct AnalysisThresholds {
@@ -235,3 +229,9 @@ impl RunningAnalysis {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    AnalysisConfig as Series, AnalysisStatus as Verdict, AnalysisThresholds as Bounds, MeasurementResult as Finding,
+    RunningAnalysis as Running,
+};

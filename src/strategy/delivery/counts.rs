@@ -4,9 +4,6 @@ use crate::base::{Span, Time};
 use crate::world::ids::{AppId, SetId};
 use crate::world::messages::ReportedState;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ReplicaSetCounts as Count, next_scaling_step as toward};
-
 /// A ReplicaSet's desired and available replica counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaSetCounts {
@@ -114,6 +111,9 @@ pub fn split(replicas: u32, weight: u32, surges: bool) -> (u32, u32) {
         .reduce(|best, next| if weight_error(&next) < weight_error(&best) { next } else { best });
     nearest.map_or((0, replicas), |(canary, total)| (canary, total - canary))
 }
+
+// Names from earlier releases.
+pub use self::{ReplicaSetCounts as Count, next_scaling_step as toward};
 
 #[cfg(test)]
 mod tests {

@@ -8,9 +8,6 @@ use crate::strategy::wait::Poll;
 use crate::world::messages::{Command, WatchedState};
 use crate::world::store::ApiError;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::SerialWrites as Hand;
-
 /// Delay before a failed write is retried. Estimate: client-go's workqueue requeues a failed reconcile with a backoff
 /// of milliseconds to minutes, and API server outages last seconds.
 const API_WRITE_RETRY_DELAY: Span = Span::secs(1);
@@ -72,3 +69,6 @@ impl SerialWrites {
         turn.poll(poll, WatchedState::Anything);
     }
 }
+
+// Names from earlier releases.
+pub use self::SerialWrites as Hand;

@@ -21,9 +21,6 @@ use crate::base::Time;
 use crate::config::{CatalogEntry, SettingValues, nearest};
 use crate::world::ids::AppId;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::RolloutRequest as Asked;
-
 /// A progressive delivery tool that a scenario can select in `[[rollout]]`.
 #[derive(Debug)]
 pub struct DeliveryEntry {
@@ -78,6 +75,9 @@ pub fn find(name: &str) -> Result<&'static DeliveryEntry, Option<&'static str>> 
     let known = CATALOG.iter().find(|tool| tool.entry.name == name);
     known.copied().ok_or_else(|| nearest(name, CATALOG.iter().map(|tool| tool.entry.name)))
 }
+
+// Names from earlier releases.
+pub use self::RolloutRequest as Asked;
 
 #[cfg(test)]
 mod tests {

@@ -3,9 +3,6 @@
 use crate::base::{Collect, Span};
 use crate::config::quantity;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::CanaryStep as Step;
-
 /// One step of an Argo Rollouts canary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CanaryStep {
@@ -52,6 +49,9 @@ fn parse_canary_step(text: &str) -> Result<CanaryStep, String> {
         _ => Err(unknown()),
     }
 }
+
+// Names from earlier releases.
+pub use self::CanaryStep as Step;
 
 #[cfg(test)]
 mod tests {

@@ -19,10 +19,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
-pub use settings::{
-    DELETION_POLL, DELETION_POLL as GONE_POLL, DrainAttempts, DrainAttempts as Attempts, DrainSettings, EVICT_RETRY,
-    PdbBypass, PdbBypass as Bypass, SkipWait,
-};
+pub use settings::{DELETION_POLL, DrainAttempts, DrainSettings, EVICT_RETRY, PdbBypass, SkipWait};
 
 use super::checks::annotations::DoNotDisruptAnnotationPolicy;
 use super::turn::ActorTurn;
@@ -33,9 +30,6 @@ use crate::world::messages::{Command, ReportedState};
 use crate::world::store::{ApiError, Revision};
 use EvictionState::*;
 use task::{CachedEvictionPollTimes, EvictionState, EvictionTask, evict_or_delete_pod};
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::DrainResult as Drained;
 
 /// Why a drain failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -458,3 +452,6 @@ fn drain_result(tasks: &[EvictionTask]) -> Option<DrainResult> {
     let retries429 = tasks.iter().map(|task| task.retries).sum();
     Some(DrainResult { pods: tasks.len(), retries429, errors })
 }
+
+// Names from earlier releases.
+pub use self::{DELETION_POLL as GONE_POLL, DrainAttempts as Attempts, DrainResult as Drained, PdbBypass as Bypass};

@@ -6,9 +6,6 @@ use crate::world::ids::{MasterId, NodeId, PoolId};
 use crate::world::messages::{Instance, RefusedLaunch, ReportedState, StepPhase, UpgradeUnit};
 use crate::world::store::NodeReady;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{BootProgress as Standing, InstanceRef as Machine, NodeSlot as Place, UpgradeGroup as Group};
-
 /// A set of nodes that one stage of an upgrade plan upgrades together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpgradeGroup {
@@ -208,3 +205,6 @@ pub(super) fn awaiting_replacement<'a>(
         .filter(move |(_, machine)| !machine.running && !machine.detached && machine.pool == pool);
     gone.filter(move |(node, machine)| !later(*node, machine.slot)).map(|(node, _)| node)
 }
+
+// Names from earlier releases.
+pub use self::{BootProgress as Standing, InstanceRef as Machine, NodeSlot as Place, UpgradeGroup as Group};

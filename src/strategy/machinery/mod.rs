@@ -34,10 +34,13 @@ mod surge;
 mod tests;
 pub mod toml;
 
-pub use arrival::{UpgradeGroup, UpgradeGroup as Group};
+pub use arrival::UpgradeGroup;
 pub use condition::Condition;
 pub(super) use node_upgrade::restart_node_processes;
 pub use plan::*;
-pub use run::{PlanExecutor, PlanExecutor as Run};
+pub use run::PlanExecutor;
 pub use settings::*;
 pub(super) use single_node::SingleNodeStepRunner;
+
+// Names from earlier releases.
+pub use self::{PlanExecutor as Run, UpgradeGroup as Group};

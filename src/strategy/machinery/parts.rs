@@ -9,14 +9,6 @@ use crate::strategy::drain::{DrainAttempts, DrainSettings};
 use crate::strategy::shell::{DRAIN_TIMEOUT, kubectl_drain_settings};
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    FORCED_DELETION_WAIT as FORCED, MIN_EVICT_RETRY as NO_DELAY, NON_ETCD_STATIC_PODS as SERVERS,
-    SCRIPT_POLL as SCRIPT_LOOKS, WATCH_POLL as WATCHES, launch_then_remove_steps as master_behind_its_successor,
-    replacement_steps as replaced, single_binary_swap as swap_as_one, surge_plus_unavailable as surge_and,
-    untimed_drain as evicts,
-};
-
 /// client-go's default QPS and burst. Source: client-go `rest/config.go`.
 pub const CLIENT_GO_RATE: (u32, u32) = (5, 10);
 /// Polling interval that approximates a controller's watch. Estimate: it sees a change within a second.
@@ -235,3 +227,11 @@ pub fn replacement_steps(drain: Step, settle: Span) -> Vec<Step> {
         Step::Gate(Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL)),
     ]
 }
+
+// Names from earlier releases.
+pub use self::{
+    FORCED_DELETION_WAIT as FORCED, MIN_EVICT_RETRY as NO_DELAY, NON_ETCD_STATIC_PODS as SERVERS,
+    SCRIPT_POLL as SCRIPT_LOOKS, WATCH_POLL as WATCHES, launch_then_remove_steps as master_behind_its_successor,
+    replacement_steps as replaced, single_binary_swap as swap_as_one, surge_plus_unavailable as surge_and,
+    untimed_drain as evicts,
+};

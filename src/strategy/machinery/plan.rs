@@ -12,12 +12,6 @@ pub use crate::strategy::actor::Window;
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{
-    Concurrency as Pace, ErrorAction as Action, ErrorClass as Class, FinalStep as Finish, NodeAdmission as Admits,
-    NodeSelection as Select, NodeTimeLimit as Limit, OnSurgeShortage as Scarce, StaticPodSwap as Swap,
-};
-
 /// A cluster upgrade procedure as plain data: a start time, a maintenance window and a list of stages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
@@ -556,3 +550,9 @@ impl OnError {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    Concurrency as Pace, ErrorAction as Action, ErrorClass as Class, FinalStep as Finish, NodeAdmission as Admits,
+    NodeSelection as Select, NodeTimeLimit as Limit, OnSurgeShortage as Scarce, StaticPodSwap as Swap,
+};

@@ -10,9 +10,6 @@ use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, surge_first, sur
 use crate::strategy::machinery::*;
 use crate::strategy::start::{START, START_DELAY};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::webhook_error as refused;
-
 /// The `cluster-api` strategy.
 pub static CLUSTER_API: StrategyEntry = StrategyEntry {
     entry: &CLUSTER_API_CATALOG_ENTRY,
@@ -199,6 +196,9 @@ pub fn webhook_error(values: &SettingValues, masters: u32) -> Option<String> {
 /// Minimum number of control-plane nodes for a rollout with maxSurge 0. Source: cluster-api controlplane/kubeadm
 /// webhook, validateRolloutStrategy.
 const MIN_NODES_WITHOUT_SURGE: u32 = 3;
+
+// Names from earlier releases.
+pub use self::webhook_error as refused;
 
 #[cfg(test)]
 mod tests {

@@ -3,9 +3,6 @@
 
 use crate::base::{Collect, DynSort};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{HOST_REQUIREMENTS as OF_HOSTS, HostRequirement as Need};
-
 /// A host requirement that a kubelet version introduces, or a feature that it drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HostRequirement {
@@ -60,6 +57,9 @@ pub(crate) fn host_requirements() -> impl Iterator<Item = &'static HostRequireme
     all.dyn_sort_by_key(|need| need.minor);
     all.into_iter()
 }
+
+// Names from earlier releases.
+pub use self::{HOST_REQUIREMENTS as OF_HOSTS, HostRequirement as Need};
 
 #[cfg(test)]
 mod tests {

@@ -28,9 +28,6 @@ use crate::world::tables::pulse::{Heartbeats, LEASE_RENEW};
 use crate::world::tables::{ClientKind, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
 use crate::world::traffic::Traffic;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::UnschedulableAtStart as NeverHealthy;
-
 /// Error: some pods cannot be scheduled even before the upgrade starts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("only {placed} of the {replicas} pods of workload {app} can be scheduled: {why}")]
@@ -406,3 +403,6 @@ fn repeats_initial_state(notice: &Notice) -> bool {
     use Notice::{Kubelet, Leads, Rules, Serves, TargetsChanged};
     matches!(notice, Rules(..) | TargetsChanged(_) | Serves(..) | Kubelet(KubeletNotice::Pulse(..)) | Leads(..))
 }
+
+// Names from earlier releases.
+pub use self::UnschedulableAtStart as NeverHealthy;

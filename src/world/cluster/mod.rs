@@ -43,9 +43,6 @@ use crate::world::tables::{
 };
 use crate::world::traffic::Traffic;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ExternalEvent as Outside;
-
 /// The current instance and API clients of one control-plane replica.
 #[derive(Clone, Debug)]
 struct ControlPlaneReplica {
@@ -379,3 +376,6 @@ impl World {
         ctx!(self)
     }
 }
+
+// Names from earlier releases.
+pub use self::ExternalEvent as Outside;

@@ -14,9 +14,6 @@ use crate::world::messages::{ApiResult, Ctx, Event, Fact};
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ProbeRequest as Flight;
-
 /// Request ids from this value up belong to synthetic probes (periodic test requests). Other clients count from zero.
 const FIRST_API_PROBE_REQUEST_ID: u32 = 1 << 31;
 
@@ -208,6 +205,9 @@ impl Probes {
         Some(flight)
     }
 }
+
+// Names from earlier releases.
+pub use self::ProbeRequest as Flight;
 
 #[cfg(test)]
 mod tests {

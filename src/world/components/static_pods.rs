@@ -11,9 +11,6 @@ use crate::world::ids::MasterId;
 use crate::world::messages::{ControlPlaneProcess, Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ManifestSwapStep as SwapTurn;
-
 /// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
 const PLEG_RELIST_PERIOD: Span = Span::secs(1);
 /// Grace period of a static pod whose manifest sets none. Source: API default `terminationGracePeriodSeconds`.
@@ -166,3 +163,6 @@ impl StaticPods {
 fn static_pod_rng_name(replica: MasterId, process: ControlPlaneProcess) -> Name {
     Name::new("static-pod").part(u64::from(replica.0)).part(process as u64)
 }
+
+// Names from earlier releases.
+pub use self::ManifestSwapStep as SwapTurn;

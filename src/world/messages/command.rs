@@ -5,9 +5,6 @@ use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::disturbance::{ControlPlaneProcess, Signal};
 use crate::world::store::{ApiError, DeliveryChange};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::CommandResponse as Answer;
-
 /// A node-level process that can be stopped and started in place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeProcess {
@@ -202,3 +199,6 @@ pub struct CommandResponse {
     /// Success, or the reason for the failure.
     pub result: Result<(), ApiError>,
 }
+
+// Names from earlier releases.
+pub use self::CommandResponse as Answer;

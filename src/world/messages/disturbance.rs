@@ -9,13 +9,8 @@ use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::traffic::TrafficDisturbance;
 
-pub use crate::world::components::cloud::{
-    InstanceDefect, InstanceDefect as Flaw, LaunchProblem, LaunchProblem as Trouble,
-};
-pub use crate::world::components::kubelet::{CrashTarget, CrashTarget as Doomed, Registry};
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ControlPlaneProcess as MasterProcess;
+pub use crate::world::components::cloud::{InstanceDefect, LaunchProblem};
+pub use crate::world::components::kubelet::{CrashTarget, Registry};
 
 /// A termination signal sent to a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -229,3 +224,8 @@ pub enum Disturbance {
     /// Starts or ends a cluster DNS outage. Same as [`TrafficDisturbance::Dns`].
     Dns { answers: bool },
 }
+
+// Names from earlier releases.
+pub use self::{
+    ControlPlaneProcess as MasterProcess, CrashTarget as Doomed, InstanceDefect as Flaw, LaunchProblem as Trouble,
+};

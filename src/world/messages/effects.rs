@@ -16,9 +16,6 @@ use crate::world::tables::{
     Heartbeats, LbTarget, LbTargets, Network, ProxyRules, Runtimes, Serving, ServingTable, Watches,
 };
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ApiResult as Outcome, ReplyPolicy as Reply};
-
 /// Shared state and output buffers for one simulation step. A component mutates only its own state; every other effect
 /// goes through this context.
 pub struct Ctx<'a> {
@@ -192,3 +189,6 @@ impl Ctx<'_> {
         self.watches.cursor(client)
     }
 }
+
+// Names from earlier releases.
+pub use self::{ApiResult as Outcome, ReplyPolicy as Reply};

@@ -8,8 +8,6 @@ use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::ClientKind;
 
 pub use crate::world::instance::LaunchFailure;
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{LaunchFailure as Refusal, LossCause as Loss, UpgradeUnit as Unit};
 
 /// Why a client request was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -327,3 +325,6 @@ pub enum Fact {
     /// An operator deletes one of its pods to move it off a node that is being drained.
     OperatorDeletes { pod: PodId },
 }
+
+// Names from earlier releases.
+pub use self::{LaunchFailure as Refusal, LossCause as Loss, UpgradeUnit as Unit};

@@ -14,8 +14,6 @@ use crate::world::tables::{CloudInstancesByNodeGroup, EventLog};
 use crate::world::traffic::{PodRequestMetrics, Traffic};
 
 pub use crate::world::instance::{Instance, RefusedLaunch};
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ReportedState as Reported, TargetVersions as Goal, VisibleChanges as Changes, WatchedState as Sight};
 
 /// A control-plane static pod, as its mirror pod reports it. For etcd, this includes the health endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -298,3 +296,6 @@ impl<'a> ReportedState<'a> {
         self.store
     }
 }
+
+// Names from earlier releases.
+pub use self::{ReportedState as Reported, TargetVersions as Goal, VisibleChanges as Changes, WatchedState as Sight};

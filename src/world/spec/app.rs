@@ -7,9 +7,6 @@ use crate::engine::Dist;
 use crate::world::behaviour::removed_apis::RemovedApi;
 use crate::world::ids::{AppId, PoolId};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{PdbRule as BudgetRule, PdbSpec as BudgetSpec, PodController as Keeper, TemplateDefects as FlawSpec};
-
 /// How a workload's process reacts to SIGTERM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnSigterm {
@@ -457,3 +454,6 @@ impl AppSpec {
         })
     }
 }
+
+// Names from earlier releases.
+pub use self::{PdbRule as BudgetRule, PdbSpec as BudgetSpec, PodController as Keeper, TemplateDefects as FlawSpec};

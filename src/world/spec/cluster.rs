@@ -3,9 +3,6 @@
 use crate::base::{Span, Version};
 use crate::engine::Dist;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::BalancingPolicy as Balance;
-
 /// Maximum number of pods on a control-plane node (kubelet `--max-pods`).
 pub const MASTER_MAX_PODS: u32 = 110;
 
@@ -324,3 +321,6 @@ pub struct Timings {
     /// kube-proxy's `--iptables-min-sync-period`. `None` uses the version's default.
     pub proxy_min_sync: Option<Span>,
 }
+
+// Names from earlier releases.
+pub use self::BalancingPolicy as Balance;

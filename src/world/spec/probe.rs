@@ -4,9 +4,6 @@ use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::MasterId;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ControlPlaneProbeSpec as PlaneProbeSpec;
-
 /// The request that a synthetic probe sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeKind {
@@ -62,3 +59,6 @@ impl ControlPlaneProbeSpec {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::ControlPlaneProbeSpec as PlaneProbeSpec;

@@ -3,9 +3,6 @@
 use crate::base::{Rate, Ratio, Span, Time};
 use crate::world::ids::{AppId, PoolId};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{ClientGroupSpec as GroupSpec, ClientPlacement as Place, RequestModel as Settling};
-
 /// How a client group uses connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Connections {
@@ -140,3 +137,6 @@ impl ClientGroupSpec {
         Rate::from_micros((base.micros() as f64 * factor) as u64)
     }
 }
+
+// Names from earlier releases.
+pub use self::{ClientGroupSpec as GroupSpec, ClientPlacement as Place, RequestModel as Settling};

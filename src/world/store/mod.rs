@@ -14,8 +14,8 @@ mod objects;
 mod operators;
 mod pods;
 
-pub use change::{ApiError, Change, DeliveryChange, DeliveryChange as Delivery};
-pub use history::{Revision, VersionedObjects, VersionedObjects as Versions};
+pub use change::{ApiError, Change, DeliveryChange};
+pub use history::{Revision, VersionedObjects};
 pub use local_volumes::LocalVolume;
 pub use objects::*;
 pub(crate) use operators::{PdbDecision, ReplicatedAppStatus};
@@ -28,9 +28,6 @@ use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId, ZoneId};
 use crate::world::spec::{ClusterLayout, NodeLocation, Spec, SpecExtension, UnhealthyEviction};
 use log::ChangeLog;
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ModifiedObject as Touched;
 
 /// The object that a committed write modified. Watchers are notified according to its kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -332,6 +329,9 @@ impl Store {
         self.log.push(self.revision, modified_object, node);
     }
 }
+
+// Names from earlier releases.
+pub use self::{DeliveryChange as Delivery, ModifiedObject as Touched, VersionedObjects as Versions};
 
 #[cfg(test)]
 mod tests {

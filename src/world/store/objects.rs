@@ -3,9 +3,6 @@
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, ZoneId};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{DisruptedPod as Disrupted, PdbObject as BudgetObject, ReplicaSetObject as SetObject};
-
 /// `status.phase` of a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
@@ -194,3 +191,6 @@ pub struct LeaseObject {
     /// The holder's control-plane node and process incarnation. `None` once released.
     pub holder: Option<(MasterId, u32)>,
 }
+
+// Names from earlier releases.
+pub use self::{DisruptedPod as Disrupted, PdbObject as BudgetObject, ReplicaSetObject as SetObject};

@@ -3,9 +3,6 @@
 use crate::base::{IdSet, IdVec, Span, Time};
 use crate::world::ids::NodeId;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{Heartbeat as Pulse, Heartbeats as Pulses};
-
 /// How often a kubelet renews its node's lease: a quarter of `nodeLeaseDurationSeconds` (40 s).
 /// Source: kubelet `pkg/kubelet/kubelet.go`, `component-helpers/apimachinery/lease`.
 pub const LEASE_RENEW: Span = Span::secs(10);
@@ -66,3 +63,6 @@ impl Heartbeats {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::{Heartbeat as Pulse, Heartbeats as Pulses};

@@ -4,9 +4,6 @@ use crate::base::IdVec;
 use crate::world::ids::NodeId;
 use crate::world::store::Revision;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ProxyRules as Rules;
-
 /// The EndpointSlice revision in each node's kube-proxy rules. Nodes that carry no client traffic stay at revision 0.
 #[derive(Clone, Debug, Default)]
 pub struct ProxyRules {
@@ -29,3 +26,6 @@ impl ProxyRules {
         self.revision_by_node[node] = revision;
     }
 }
+
+// Names from earlier releases.
+pub use self::ProxyRules as Rules;

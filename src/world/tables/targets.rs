@@ -5,9 +5,6 @@ use std::ops::Range;
 use crate::base::IdVec;
 use crate::world::ids::{AppId, NodeId, PodId};
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{LbTarget as Target, LbTargets as Targets};
-
 /// A target of an external load balancer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LbTarget {
@@ -50,3 +47,6 @@ impl LbTargets {
         &mut self.apps[app]
     }
 }
+
+// Names from earlier releases.
+pub use self::{LbTarget as Target, LbTargets as Targets};

@@ -44,8 +44,8 @@ mod tests;
 
 pub(crate) use changes::containers::schedule_container_stop;
 pub use changes::faults::TrafficDisturbance;
-pub use groups::downstream::{PodRequestMetrics, PodRequestMetrics as Served};
-pub use requests::ledger::{Latency, RequestTotals, RequestTotals as Ledger};
+pub use groups::downstream::PodRequestMetrics;
+pub use requests::ledger::{Latency, RequestTotals};
 
 use std::sync::Arc;
 
@@ -498,3 +498,6 @@ impl Traffic {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::{PodRequestMetrics as Served, RequestTotals as Ledger};

@@ -11,7 +11,7 @@ use serde::Serialize;
 pub use self::differences::{DifferenceKind, SettingDifference};
 pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::VariantRuns;
-pub use self::row::{FinalState, MetricSpread, MetricSpread as Spread, VariantResult, VariantResult as Row};
+pub use self::row::{FinalState, MetricSpread, VariantResult};
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, DynSort, Version};
 use crate::prove::assess::risk::FailureRate;
@@ -28,9 +28,6 @@ use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::sim::{self, Evidence, MODEL_VERSION};
 use crate::strategy::TargetVersionUse;
 use crate::world::spec::PoolSpec;
-
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::{PairedComparison as Pair, run_shard as draw_part};
 
 /// One of the upgrade plans that are compared.
 #[derive(Clone, Debug)]
@@ -370,3 +367,6 @@ fn simulate_variants_on_seeds(
     }
     Ok(all_runs)
 }
+
+// Names from earlier releases.
+pub use self::{MetricSpread as Spread, PairedComparison as Pair, VariantResult as Row, run_shard as draw_part};

@@ -22,11 +22,8 @@ mod synthetic_probes;
 mod virtual_ip;
 mod watch_caches;
 
-pub use admission::{WebhookRejection, WebhookRejection as Refusing};
-pub use client::{
-    HTTP2_PING_TIMEOUT, HTTP2_PING_TIMEOUT as PING_FINDS_DEAD, Route, TCP_RETRANSMIT_TIMEOUT,
-    TCP_RETRANSMIT_TIMEOUT as TCP_GIVES_UP,
-};
+pub use admission::WebhookRejection;
+pub use client::{HTTP2_PING_TIMEOUT, Route, TCP_RETRANSMIT_TIMEOUT};
 pub use faults::ApiDisturbance;
 
 use admission::AdmissionState;
@@ -470,3 +467,8 @@ impl Api {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::{
+    HTTP2_PING_TIMEOUT as PING_FINDS_DEAD, TCP_RETRANSMIT_TIMEOUT as TCP_GIVES_UP, WebhookRejection as Refusing,
+};

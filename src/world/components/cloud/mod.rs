@@ -14,7 +14,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
 use crate::world::tables::CloudInstancesByNodeGroup;
 use extra_capacity::SurgeCapacityUsage;
-pub use faults::{CloudDisturbance, InstanceDefect, InstanceDefect as Flaw, LaunchProblem, LaunchProblem as Trouble};
+pub use faults::{CloudDisturbance, InstanceDefect, LaunchProblem};
 use instance_health::InstanceFaultState;
 use launches::{InstanceLaunchState, LaunchRequest};
 use rebalance::ZoneRebalancingState;
@@ -426,3 +426,6 @@ fn instance_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
 fn node_group_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a NodeGroupSpec {
     pool.map_or(&ctx.spec.control_plane.group, |pool| &ctx.spec.pools[pool].group)
 }
+
+// Names from earlier releases.
+pub use self::{InstanceDefect as Flaw, LaunchProblem as Trouble};

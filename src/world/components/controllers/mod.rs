@@ -37,9 +37,6 @@ use crate::world::store::{Change, Component, Revision};
 use context::{InstanceInfo, Instances};
 use manager::ControllerManager;
 
-// Backward compatibility: programs written for earlier releases use the name after `as`.
-pub use self::ReconcileKey as Key;
-
 /// A work queue key: identifies the object to reconcile and the controller responsible for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReconcileKey {
@@ -334,3 +331,6 @@ impl Controllers {
         }
     }
 }
+
+// Names from earlier releases.
+pub use self::ReconcileKey as Key;

@@ -30,8 +30,8 @@ mod restore;
 mod tests;
 
 pub use faults::EtcdDisturbance;
-pub use invariants::{RaftViolation, RaftViolation as Broken};
-pub use member::{VoteKind, VoteKind as Ask};
+pub use invariants::RaftViolation;
+pub use member::VoteKind;
 
 use self::clients::PendingWrite;
 use self::delays::{EtcdSettings, member_rng_stream_name};
@@ -472,3 +472,6 @@ impl Etcd {
         ctx.at(at, Event::Etcd(event));
     }
 }
+
+// Names from earlier releases.
+pub use self::{RaftViolation as Broken, VoteKind as Ask};

@@ -36,7 +36,7 @@ use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::{ApiResult, Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::store::{ModifiedObject, Phase, PodObject, Revision};
-pub use faults::{CrashTarget, CrashTarget as Doomed, KubeletDisturbance, Registry};
+pub use faults::{CrashTarget, KubeletDisturbance, Registry};
 use lifecycle::Kubelet;
 pub use lifecycle::KubeletFlaw;
 use worker::{PodWorker, PodWorkerStage};
@@ -404,3 +404,6 @@ impl Default for Kubelets {
         Kubelets::new()
     }
 }
+
+// Names from earlier releases.
+pub use self::CrashTarget as Doomed;
