@@ -20,6 +20,9 @@ const COLUMN_GAP_SPACES: usize = 2;
 #[derive(Debug)]
 pub(crate) struct DescribeCommand(ObjectSelection);
 
+/// The subject of an object's events, and the lines that precede them.
+type Description = (Option<Subject>, Vec<String>);
+
 pub(super) fn parse_describe(
     arguments: &mut CommandArguments,
     namespace: String,
@@ -47,11 +50,7 @@ impl DescribeCommand {
         Ok(())
     }
 
-    /// The subject of each selected object's events, and the lines that precede them.
-    fn describe(
-        &self,
-        context: &CommandContext<'_, '_, '_>,
-    ) -> Result<Vec<(Option<Subject>, Vec<String>)>, CommandError> {
+    fn describe(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<Description>, CommandError> {
         use ResourceKind::{DaemonSet, Deployment, Endpoints, Event, Node, Pdb, Pod, Service, StatefulSet};
         let selection = &self.0;
         let subjects = match selection.resource {
