@@ -182,7 +182,7 @@ pub(super) const CLIENT_WARM_UP_DURATION: Span = Span::secs(3);
 
 impl ClientRequestLoad {
     /// Returns the scenario overrides that make the simulated clients at `client_key_path` send this load.
-    pub(super) fn to_overrides(&self, client_key_path: &str, disruption_time: Span) -> Vec<String> {
+    pub(super) fn overrides(&self, client_key_path: &str, disruption_time: Span) -> Vec<String> {
         let from = disruption_time.saturating_sub(CLIENT_WARM_UP_DURATION);
         let (begin, end) = (from.as_nanos() / 1_000_000, (from + self.duration).as_nanos() / 1_000_000);
         let connections = self.uses_keep_alive.map(|kept| if kept { "kept-alive" } else { "new" });

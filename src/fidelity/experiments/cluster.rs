@@ -154,7 +154,7 @@ pub(super) fn traffic_overrides(params: &ParamReader<'_>, measurement: &Measurem
     let duration = params.duration("secs", default_duration).max(CLIENT_WARM_UP_DURATION + Span::secs(1));
     let load = ClientRequestLoad { rps, duration, uses_keep_alive };
     let mut overrides = web_overrides(params);
-    overrides.extend(load.to_overrides("app.web.traffic.load", time_until_disruption()));
+    overrides.extend(load.overrides("app.web.traffic.load", time_until_disruption()));
     (overrides, duration.saturating_sub(CLIENT_WARM_UP_DURATION))
 }
 
