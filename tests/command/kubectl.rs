@@ -219,7 +219,6 @@ fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
         ("k edit pdb web", "edit the manifests"),
         ("kubectl logs web-0", "`kubectl get events`"),
         ("kubectl top nodes", "`kubectl describe node`"),
-        ("kubectl cluster-info", "-n kube-system"),
         ("kubectl drain --help", "--ignore-daemonsets"),
         ("kops get cluster", "`kops get ig`"),
         ("kops version", "strategy.kops"),
@@ -227,4 +226,7 @@ fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
     ] {
         shell(command).assert_code(2).assert_says(alternative);
     }
+    // These are harmless, so they succeed.
+    shell("kubectl cluster-info").assert_code(0).assert_says("kube-system");
+    shell("ssh master-1 systemctl status kubelet").assert_code(0).assert_says("not simulated");
 }

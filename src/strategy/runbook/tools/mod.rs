@@ -73,7 +73,8 @@ pub(crate) enum NodeAction {
 pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookCommandKind), UsageError> {
     let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program_name(program), rest));
     if let Some(name) = harmless::parse(program, rest)? {
-        return Ok((name.to_owned(), Nothing));
+        let note = unavailable::explain(name, &[]).map(|reason| Echo(format!("({reason})")));
+        return Ok((name.to_owned(), note.unwrap_or(Nothing)));
     }
     let mut arguments = CommandArguments::new(program, rest);
     let action = match program {

@@ -1,7 +1,7 @@
 //! Says why a well-known command is not simulated, and what to use instead.
 
 /// Commands, as a usage error quotes them, and the help for each group.
-const REASONS: [(&[&str], &str); 12] = [
+const REASONS: [(&[&str], &str); 13] = [
     (
         &["kubectl apply", "kubectl create", "kubectl replace", "kubectl edit", "kubectl patch", "kubectl set"],
         "objects are read once, before the simulation starts; edit the manifests or the scenario and start again \
@@ -12,6 +12,7 @@ const REASONS: [(&[&str], &str); 12] = [
         "simulated containers run no programs; `kubectl get events` shows when they start, stop and fail requests",
     ),
     (&["kubectl top"], "resource usage is not simulated; `kubectl describe node` shows what the pods request"),
+    (&["systemctl status"], "a unit's status is not simulated; `kubectl get nodes` shows whether a kubelet reports"),
     (&["kubectl events"], "use `kubectl get events`"),
     (
         &["kubectl cluster-info"],
