@@ -32,7 +32,6 @@ mod sections;
 mod terminal;
 #[cfg(all(test, feature = "cli"))]
 mod tests;
-#[cfg(feature = "cli")]
 mod title;
 
 #[cfg(feature = "cli")]
