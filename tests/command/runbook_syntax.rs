@@ -215,11 +215,17 @@ fn markdown_is_read_by_its_shell_blocks_and_never_overwritten() {
     for step in [
         "Run `kubectl drain web-2`.",
         "Then `helm upgrade web .`.",
+        "    for n in web-1 web-2; do ssh $n sudo reboot; done",
+        "| 1 | kubectl delete pod -l app=web |",
         "    kubectl drain web-2",
         "```console\n# ssh web-2 reboot\n```",
     ] {
         folder.write("r.md", format!("{text}\n{step}\n"));
         folder.run("run c.toml --runbook r.md").assert_error(2, "would not be simulated");
+    }
+    for prompt in ["me@bastion:~$", "[root@bastion ~]#"] {
+        folder.write("r.md", format!("```console\n$ kubectl get nodes\n{prompt} kubectl cordon web-1\n```\n"));
+        folder.run("run c.toml --runbook r.md --seed 1 --no-out").assert_code(1).assert_says("uncordon");
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) fn commands(text: &str) -> Result<String, usize> {
             Event::Text(piece) | Event::Code(piece) | Event::Html(piece) => {
                 for (index, line) in (first..script.len()).zip(piece.lines()) {
                     let is_continued = index > 0 && script[index - 1].ends_with('\\');
-                    let typed = ["$ ", "> "].iter().find_map(|prompt| line.trim_start().strip_prefix(prompt));
+                    let typed = after_prompt(line);
                     match has_prompts
                         .and_then(|prompts| if prompts { typed.or(is_continued.then_some(line)) } else { Some(line) })
                     {
@@ -69,13 +69,28 @@ pub(super) fn commands(text: &str) -> Result<String, usize> {
     Ok(script.join("\n"))
 }
 
-/// Whether `line` is a command with arguments that is not known to be harmless. `kubectl drain` alone is a mention.
+/// What was typed after a prompt such as `$`, `>`, `me@host:~$` or `[root@host ~]#`.
+fn after_prompt(line: &str) -> Option<&str> {
+    let line = line.trim_start();
+    ["$ ", "> "].iter().find_map(|prompt| line.strip_prefix(prompt)).or_else(|| {
+        let (prompt, typed) = line.split_once(['$', '#'])?;
+        let is_prompt = prompt.contains('@') && (!prompt.contains(' ') || prompt.ends_with(']'));
+        is_prompt.then_some(typed)
+    })
+}
+
+/// Whether `line` has a command with arguments that is not known to be harmless. `kubectl drain` alone is a mention.
 fn is_step(line: &str) -> bool {
-    let line = line.trim_start_matches([' ', '\t', '$', '#']);
-    let words: Vec<&str> = line.split_whitespace().collect();
-    let is_harmless = || {
-        let runbook = Runbook::parse(line);
+    let line = after_prompt(line).unwrap_or(line).trim_start_matches([' ', '\t', '$', '#']);
+    let is_command = |text: &str| {
+        let words =
+            text.split_whitespace().skip_while(|word| ["do", "then", "else", "if", "time", "xargs"].contains(word));
+        matches!(words.collect::<Vec<_>>()[..], [program, _, _, ..] if PROGRAMS.contains(&program))
+    };
+    let is_harmless = |text: &str| {
+        let runbook = Runbook::parse(text);
         runbook.errors.is_empty() && runbook.steps.iter().all(|step| step.only_reads())
     };
-    matches!(words[..], [program, _, _, ..] if PROGRAMS.contains(&program)) && !is_harmless()
+    // `|` also separates the cells of a table.
+    line.split([';', '&', '|', '`']).any(|text| is_command(text) && !is_harmless(text))
 }
