@@ -14,7 +14,7 @@ export const PARTS = {
 };
 
 const REPORT_HEIGHT = `<script>
-  new ResizeObserver(() => parent.postMessage(document.documentElement.offsetHeight, "*")).observe(document.body);
+  new ResizeObserver(([{ target }]) => parent.postMessage(target.offsetHeight, "*")).observe(document.documentElement);
 </script>`;
 
 addEventListener("message", ({ source, data }) => {
@@ -24,7 +24,9 @@ addEventListener("message", ({ source, data }) => {
 
 /** Replaces the contents of `parent` with a report, once that has loaded. `at` is the replay's time, in seconds. */
 export function showReport(parent, html, { title, part = PARTS.whole, at }) {
-  const url = URL.createObjectURL(new Blob([html, `<style>${part}</style>`, REPORT_HEIGHT], { type: "text/html" }));
+  // A report's own content security policy may forbid the scripts that follow it.
+  const measured = html.replace("<meta ", `${REPORT_HEIGHT}<meta `);
+  const url = URL.createObjectURL(new Blob([measured, `<style>${part}</style>`], { type: "text/html" }));
   const frame = element("iframe", { title, className: "loading", sandbox: "allow-scripts" });
   frame.onload = () => {
     URL.revokeObjectURL(url);

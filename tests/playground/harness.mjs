@@ -46,7 +46,10 @@ export const native = (args, cwd) => spawnSync(process.env.PROGRAM, args, { cwd,
 export async function shot(page, name) {
   const size = page.viewportSize();
   await page.setViewportSize({ ...size, height: await page.evaluate(() => document.documentElement.scrollHeight) });
-  for (const frame of page.frames()) await frame.evaluate(() => new Promise(requestAnimationFrame));
+  // A hidden frame is never painted.
+  for (const iframe of await page.$$("iframe:visible")) {
+    await (await iframe.contentFrame()).evaluate(() => new Promise(requestAnimationFrame));
+  }
   await page.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
   await page.setViewportSize(size);
 }

@@ -37,7 +37,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
 
   await choose(page, 2);
   await type(page, "kubectl cordon workers-1");
-  await (await frame(page, "cluster")).getByText("cordoned").waitFor();
+  await (await frame(page, "cluster")).getByLabel("Nodes").getByText("cordoned").waitFor();
   assert.match(await type(page, "undo"), /Undone/);
   await type(page, "ssh master-3");
   assert.equal(await page.textContent("#prompt"), "master-3$ ");
@@ -60,7 +60,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
   assert.match(await press(page, "Check"), /^✓/);
 
   await choose(page, 13);
-  assert.match(await type(page, "kubectl drain workers-1 --ignore-daemonsets --timeout=20s"), /disruption budget/);
+  assert.match(await type(page, "kubectl drain workers-3 --ignore-daemonsets --timeout=20s"), /disruption budget/);
   assert.match(await type(page, "kubectl get pdb"), /ALLOWED DISRUPTIONS/);
   await frame(page, "cluster");
   await shot(page, "labs");
@@ -91,7 +91,7 @@ test("every lab opens with its cluster, and passes with its reference solution",
     await choose(page, lab);
     await (await frame(page, "cluster")).waitForSelector("#pools .card");
     const folder = `src/lab/builtin/${name}`;
-    const answers = [...readFileSync(`${folder}/lab.toml`, "utf8").matchAll(/^key = "(.*)"\ntext = [^]*?^answers = \[(".*?")/gm)];
+    const answers = [...readFileSync(`${folder}/lab.toml`, "utf8").matchAll(/^key = "(.*)"\ntext = [^]*?^answers = \[\s*(".*?")/gm)];
     const files = answers.length > 0
       ? [["answers.toml", answers.map(([, key, answer]) => `${key} = ${answer}\n`).join("")]]
       : readdirSync(`${folder}/solution`).map((file) => [file, solution(name, file)]);
