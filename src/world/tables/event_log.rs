@@ -19,26 +19,12 @@ pub(crate) struct EventLog {
 impl EventLog {
     /// Keeps `fact` if it is shown as an event. A repeated event replaces the earlier one, as in Kubernetes.
     pub(crate) fn record(&mut self, now: Time, fact: Fact) {
-        let fact = match fact {
-            Fact::ExposureBegan { group, pod, loss } | Fact::Exposed { group, pod, loss, .. } => {
-                Fact::Exposed { group, pod, loss, lasting: Span::ZERO }
-            }
-            Fact::PodBound { .. }
-            | Fact::PullFailed { .. }
-            | Fact::PodStarted { .. }
-            | Fact::PodRestarted { .. }
-            | Fact::PodListens { .. }
-            | Fact::PodReady { .. }
-            | Fact::EvictionRefused { .. }
-            | Fact::PodPreempted { .. }
-            | Fact::PodDeleting { .. }
-            | Fact::PodTerminating { .. }
-            | Fact::PodKilled { .. }
-            | Fact::PodExited { .. }
-            | Fact::AppScaled { .. }
-            | Fact::NodeReadyIs { .. }
-            | Fact::NodeCordoned { .. } => fact,
-            _ => return,
+        let fact = if let Fact::ExposureBegan { group, pod, loss } | Fact::Exposed { group, pod, loss, .. } = fact {
+            Fact::Exposed { group, pod, loss, lasting: Span::ZERO }
+        } else if is_shown(fact) {
+            fact
+        } else {
+            return;
         };
         let repeated = self.entries.iter().rev().take(REPEAT_WINDOW_EVENTS).position(|(_, earlier)| *earlier == fact);
         if let Some(from_end) = repeated {
@@ -52,4 +38,25 @@ impl EventLog {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Time, Fact)> + '_ {
         self.entries.iter().copied()
     }
+}
+
+const fn is_shown(fact: Fact) -> bool {
+    matches!(
+        fact,
+        Fact::PodBound { .. }
+            | Fact::PullFailed { .. }
+            | Fact::PodStarted { .. }
+            | Fact::PodRestarted { .. }
+            | Fact::PodListens { .. }
+            | Fact::PodReady { .. }
+            | Fact::EvictionRefused { .. }
+            | Fact::PodPreempted { .. }
+            | Fact::PodDeleting { .. }
+            | Fact::PodTerminating { .. }
+            | Fact::PodKilled { .. }
+            | Fact::PodExited { .. }
+            | Fact::AppScaled { .. }
+            | Fact::NodeReadyIs { .. }
+            | Fact::NodeCordoned { .. }
+    )
 }
