@@ -155,6 +155,7 @@ fn a_node_list_that_may_differ_from_the_real_one_is_refused() {
         ("echo $(kubectl get nodes -l topology.kubernetes.io/zone!=a -o name)", "label `topology"),
         ("echo $(kubectl get nodes | grep '<none>' | awk '{print $1}')", "roles or ages"),
         ("echo $(kubectl get nodes --no-headers | grep -v gpu | awk '{print $1}')", "roles or ages"),
+        ("echo $(kubectl get nodes --no-headers | grep db | awk '{print $1}')", "roles or ages"),
         ("echo $(kubectl get nodes -o name | sort)", "sort"),
         ("echo $(kubectl get nodes -o name >/dev/null)", "not supported"),
         ("IFS=,; echo $(kubectl get nodes -o name)", "IFS"),
@@ -215,6 +216,8 @@ fn markdown_is_read_by_its_shell_blocks_and_never_overwritten() {
     for step in [
         "Run `kubectl drain web-2`.",
         "Then `helm upgrade web .`.",
+        "Next, run kubectl delete pod web-0 and wait.",
+        "Log in and `sudo reboot`.",
         "    for n in web-1 web-2; do ssh $n sudo reboot; done",
         "| 1 | kubectl delete pod -l app=web |",
         "    kubectl drain web-2",

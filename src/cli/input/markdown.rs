@@ -26,6 +26,27 @@ const PROGRAMS: [&str; 14] = [
     "systemctl",
     "terraform",
 ];
+/// Text that is a step wherever it stands in a sentence. A trailing space requires a further word.
+const CHANGES: [&str; 18] = [
+    "helm upgrade ",
+    "kops rolling-update ",
+    "kops update ",
+    "kubeadm upgrade apply",
+    "kubeadm upgrade node",
+    "kubectl apply ",
+    "kubectl cordon ",
+    "kubectl delete ",
+    "kubectl drain ",
+    "kubectl patch ",
+    "kubectl rollout restart ",
+    "kubectl scale ",
+    "kubectl taint ",
+    "sudo reboot",
+    "sudo shutdown",
+    "systemctl restart ",
+    "systemctl stop ",
+    "terraform apply",
+];
 
 pub(crate) fn is_markdown(path: &Path) -> bool {
     let is_ending = |ending: &OsStr| ["md", "markdown"].iter().any(|known| ending.eq_ignore_ascii_case(known));
@@ -93,4 +114,5 @@ fn is_step(line: &str) -> bool {
     };
     // `|` also separates the cells of a table.
     line.split([';', '&', '|', '`']).any(|text| is_command(text) && !is_harmless(text))
+        || CHANGES.iter().any(|change| line.trim_end().contains(change))
 }

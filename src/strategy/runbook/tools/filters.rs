@@ -86,13 +86,21 @@ pub(crate) fn apply(filters: &[Filter], input: &str) -> Filtered {
     filtered
 }
 
-/// Whether each `grep` pattern that is applied to whole lines occurs in `text`.
-pub(crate) fn patterns_occur(filters: &[Filter], text: &str) -> bool {
+/// Whether a `grep` could match a column of unknown text. It cannot if each pattern is anchored at the start of the
+/// line, is one of `names`, or occurs in `words`.
+pub(crate) fn may_match_unknown(filters: &[Filter], names: &[&str], words: &[String]) -> bool {
     let on_lines = filters.iter().take_while(|filter| !matches!(filter, Filter::Field { .. } | Filter::Cut { .. }));
     let mut greps = on_lines.filter_map(|filter| if let Filter::Grep(grep) = filter { Some(grep) } else { None });
-    greps.all(|grep| {
-        let text = if grep.ignores_case { text.to_ascii_lowercase() } else { text.to_owned() };
-        grep.patterns.iter().all(|pattern| text.lines().any(|line| pattern.matches(line).next().is_some()))
+    greps.any(|grep| {
+        let occurs = |pattern: &Pattern, text: &str| {
+            let text = if grep.ignores_case { text.to_ascii_lowercase() } else { text.to_owned() };
+            pattern.matches(&text).next().is_some()
+        };
+        !grep.patterns.iter().all(|pattern| {
+            pattern.at_start
+                || names.iter().any(|name| name.len() == pattern.bytes.len() && occurs(pattern, name))
+                || words.iter().any(|word| occurs(pattern, word))
+        })
     })
 }
 

@@ -19,8 +19,8 @@ use crate::world::store::NodeReady;
 /// of them, so a filter must give the same result for each.
 const UNKNOWN_COLUMNS: [[&str; 3]; 3] =
     [["control-plane", "<none>", "60s"], ["control-plane,master", "worker", "45d"], ["control-plane", "node", "2y7d"]];
-/// Words that a table of nodes may lack, and that are not a role of the user's own.
-const STANDARD_WORDS: &str = "NAME\nNotReady,SchedulingDisabled\ncontrol-plane,master";
+/// Words in a table of nodes that are not a role of the user's own.
+const STANDARD_WORDS: [&str; 3] = ["NAME", "NotReady,SchedulingDisabled", "control-plane,master"];
 
 #[derive(Clone)]
 pub(crate) struct ListedNode<'c> {
@@ -226,12 +226,12 @@ impl NodeList {
         let nodes = select(nodes, &self.selector)?;
         let [output, others @ ..] =
             UNKNOWN_COLUMNS.map(|unknown| filters::apply(&self.filters, &self.format.print(&nodes, unknown)).text);
-        // A pattern that matches nothing here may match a role such as `gpu` in the real table.
-        let may_match_role = matches!(self.format, Format::Table { .. })
-            && !filters::patterns_occur(
-                &self.filters,
-                &(self.format.print(&nodes, UNKNOWN_COLUMNS[0]) + STANDARD_WORDS),
-            );
+        // A pattern such as `gpu` may match a role in the real table, even if it also matches names.
+        let names = nodes.iter().map(|node| node.name.as_str()).collect_vec();
+        let versions = nodes.iter().map(|node| format!("v{}", node.version));
+        let words = STANDARD_WORDS.map(str::to_owned).into_iter().chain(versions).collect_vec();
+        let may_match_role =
+            matches!(self.format, Format::Table { .. }) && filters::may_match_unknown(&self.filters, &names, &words);
         if may_match_role || others.iter().any(|other| *other != output) {
             let help = format!("filter the output of -o name, or select workers with -l '!{CONTROL_PLANE_LABEL}'");
             return Err(UsageError::new("the list depends on the nodes' roles or ages, which are not simulated", help));
