@@ -57,12 +57,13 @@ fn fail_kubelet_start(_: &SettingValues, victim: ResolvedTarget) -> Option<Fault
     Some(FaultActions { disturbance: Disturbance::FailKubelet(node), repair: Some(Disturbance::MendKubelet(node)) })
 }
 
-pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
+pub(crate) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "kube-proxy-restart",
         about: "A kube-proxy restarts; its existing rules stay in the kernel.",
         details: "After kube-proxy restarts, the node's Service rules do not reflect endpoint changes until it \
-                  completes its first sync. The node recovers on its own.",
+                  completes its first sync. It takes the longest `proxy_start`, or the 99th percentile if there is no \
+                  longest. The node recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/proxy/iptables/proxier.go"],
     },

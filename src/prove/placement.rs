@@ -1,7 +1,7 @@
 //! The combinations of fault kind and target that the fault search injects.
 
 use crate::base::Collect;
-use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger};
+use crate::fault::{FaultEntry, FaultSpec, FaultTarget, KUBE_PROXY_RESTART, Trigger};
 use crate::world::spec::Spec;
 
 /// A fault kind and its target, without an injection time.
@@ -22,11 +22,13 @@ impl TargetedFault {
         kinds.iter().copied().flat_map(at).collect_vec()
     }
 
-    /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
-    /// nothing about the upgrade.
+    /// Every combination of kind and target, except those that would stop the simulated clients, which says nothing
+    /// about the upgrade. Their kube-proxy does restart, as that of any real caller can.
     pub(in crate::prove) fn sparing_clients(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
         let is_instrument = |fault: &TargetedFault| match fault.target {
-            FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => spec.only_hosts_clients(pool),
+            FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => {
+                spec.only_hosts_clients(pool) && !std::ptr::eq(fault.kind, &KUBE_PROXY_RESTART)
+            }
             _ => false,
         };
         TargetedFault::all(kinds, spec).into_iter().filter(|fault| !is_instrument(fault)).collect_vec()

@@ -184,6 +184,27 @@ impl RunSnapshot<'_> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect::<Vec<_>>()
     }
 
+    /// The workloads of those `pods` that are terminating but still serve.
+    pub(crate) fn leaving(&self, pods: &[PodId]) -> Vec<AppId> {
+        let pods = pods.iter().map(|pod| self.run.world.store().pods().now(*pod));
+        pods.filter(|pod| pod.ready && !pod.is_live()).map(|pod| pod.app).collect::<Vec<_>>()
+    }
+
+    /// Whether `target` is a node that sends requests to `app`, or the kube-proxy pod of such a node.
+    pub(crate) fn routes_to(&self, target: FaultTarget, app: AppId) -> bool {
+        let world = &self.run.world;
+        let node = if let FaultTarget::Machine { pool, slot } = target {
+            self.nodes_by_pool_slot[pool].get(slot as usize).copied().flatten()
+        } else if let FaultTarget::Pod { app, ordinal } = target
+            && world.spec().apps[app].is_kube_proxy
+        {
+            world.store().pods_of(app).get(ordinal as usize).and_then(|pod| world.store().pods().now(*pod).node)
+        } else {
+            None
+        };
+        node.is_some_and(|node| world.routes_to(node, app))
+    }
+
     /// For a pod of a replicated application, returns an ID made from its workload and whether it is the leader. The
     /// effect of losing such a pod depends on its role and on its peers' data. `None` for other pods.
     fn role_id(&self, pod: PodId) -> Option<u32> {

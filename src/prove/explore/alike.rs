@@ -31,6 +31,9 @@ const LARGE_SEARCH_INJECTIONS: u64 = 400_000;
 /// A search is also large if a run has this many events, as in a cluster of 10 to 20 workloads. An estimate.
 const LARGE_SEARCH_EVENTS_PER_RUN: u64 = 8_000;
 
+/// How often each kind of fault hits a caller's node as a pod of one class of workloads terminates. An estimate.
+const CALLER_RUNS: u32 = 4;
+
 /// Pools of at least this many nodes are alike: one node can be drained and another fail, and a third still serves.
 const MAX_DISTINCT_POOL_SIZE: u32 = 3;
 
@@ -117,6 +120,9 @@ pub(in crate::prove) struct FaultInjectionDeduplicator {
     /// of moment in the upgrade. The inner index combines the target's state, whether its workload's endpoints are
     /// changing, and the fault kind.
     injections_per_class: Vec<Vec<u32>>,
+    /// How often each kind of fault has hit a node that calls a terminating pod, by the pod's class of workloads and the
+    /// kind. The harm depends on that workload's shutdown, which the node's own class does not describe.
+    injections_per_callee: BTreeMap<(u32, usize), u32>,
     /// The sequence numbers of the remaining fault injections that were picked at random to be simulated to the end of
     /// the upgrade. In descending order, so the next one is last.
     cross_check_indices: Vec<u64>,
@@ -155,6 +161,7 @@ impl FaultInjectionDeduplicator {
             injection_point_classes: BTreeMap::new(),
             kind_count: kinds.len(),
             injections_per_class: Vec::new(),
+            injections_per_callee: BTreeMap::new(),
             cross_check_indices: drawn.into_iter().rev().collect_vec(),
             seen_injections: 0,
         }
@@ -194,16 +201,28 @@ impl FaultInjectionDeduplicator {
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
             let counts = &mut self.injections_per_class[point_class as usize];
             counts.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
+            let just_changed = moment.adjacent_change.iter().filter(|beside| beside.after);
+            let leaving = just_changed.flat_map(|beside| snapshot.leaving(&beside.pods)).collect_vec();
+            let called = |target: &FaultTarget| {
+                let apps = leaving.iter().filter(|app| snapshot.routes_to(*target, **app));
+                apps.map(|app| self.workload_classes[*app]).collect_set()
+            };
+            let callees = self.targets.iter().map(called).collect_vec();
             let mut selections = Vec::with_capacity(self.kind_and_target_indices.len());
             for (kind, target) in &self.kind_and_target_indices {
                 let is_drawn = self.cross_check_indices.pop_if(|next| *next == self.seen_injections).is_some();
                 self.seen_injections += 1;
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
-                let runs_all = self.size == SearchSize::Small;
+                let mut is_due = self.size == SearchSize::Small || should_simulate(*counts);
+                for callee in &callees[*target] {
+                    let count = self.injections_per_callee.entry((*callee, *kind)).or_default();
+                    *count += 1;
+                    is_due |= *count <= CALLER_RUNS || should_simulate(*count);
+                }
                 selections.push(match is_drawn {
                     true => CrossCheck,
-                    false if runs_all || should_simulate(*counts) => Representative,
+                    false if is_due => Representative,
                     false => Skipped,
                 });
             }

@@ -18,7 +18,7 @@ use crate::prove::{ExecOptions, InjectionCoverage, NoJournal, ProveOptions, ask}
 use crate::scenario::{self, Scenario};
 
 /// Two like pools, and one workload for each number of `replicas`. The last workload is called by the first.
-fn cluster(strategy: &str, replicas: &[u32]) -> Scenario {
+fn cluster(strategy: &str, replicas: &[u32], overrides: &[String]) -> Scenario {
     let mut text = format!(
         "schema = 1\n[strategy]\nname = '{strategy}'\n[cluster]\nversion = {{ from = '1.33.4', to = '1.34.2' }}\n\
          [[node_pool]]\nname = 'a'\ncount = 2\n[[node_pool]]\nname = 'b'\ncount = 2\n\
@@ -32,7 +32,7 @@ fn cluster(strategy: &str, replicas: &[u32]) -> Scenario {
              spread = 'hosts'\npdb = {{ max_unavailable = 1 }}\ntraffic.users = {{ from = '{from}', rps = 10 }}\n"
         );
     }
-    let scenario = scenario::parse("plan.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
+    let scenario = scenario::parse("plan.toml", &text, overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
     with_objective_for(&scenario, &ProveOptions::default(), 1, &[])
 }
 
@@ -43,7 +43,7 @@ fn flaws(
     coverage: InjectionCoverage,
     size: fn(u64, u64) -> SearchSize,
 ) -> (BTreeSet<(String, Option<String>)>, u64) {
-    let targeted_faults = &TargetedFault::all(&ask::kinds(&[kind.to_owned()]).unwrap(), &scenario.spec);
+    let targeted_faults = &TargetedFault::sparing_clients(&ask::kinds(&[kind.to_owned()]).unwrap(), &scenario.spec);
     let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
     let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
     let context = SingleFaultSearchContext::sized(inputs, size).unwrap();
@@ -60,6 +60,18 @@ fn flaws(
     )
 }
 
+#[test]
+fn a_large_search_finds_a_sleep_that_is_shorter_than_a_restart_of_a_callers_kube_proxy() {
+    // The simulated clients call w2, and w0 calls w7.
+    for (app, sleep, is_flawed) in [("w2", 5, true), ("w7", 3, true), ("w7", 5, true), ("w7", 10, false)] {
+        let overrides = ["node_pool.a.count=6", "node_pool.b.count=6", &format!("app.{app}.pre_stop='{sleep}s'")];
+        let scenario = cluster("gke-surge", &[3; 8], &overrides.map(str::to_owned));
+        let (found, _) = flaws(&scenario, "kube-proxy-restart", InjectionCoverage::Classes, |_, _| SearchSize::Large);
+        let weak = found.iter().filter_map(|(_, app)| app.as_deref()).collect::<Vec<_>>();
+        assert_eq!(weak, is_flawed.then_some(app).as_slice(), "{app} sleeps for {sleep} s");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(6)))]
 
@@ -69,7 +81,7 @@ proptest! {
         kind in prop::sample::select(&["pod-crash", "pod-delete", "memory-kill", "kubelet-start-failure"][..]),
         others in prop::collection::vec(2_u32..=3, 3),
     ) {
-        let scenario = cluster(strategy, &[&others[..], &[2]].concat());
+        let scenario = cluster(strategy, &[&others[..], &[2]].concat(), &[]);
         let (plain, many) = flaws(&scenario, kind, InjectionCoverage::Every, SearchSize::of);
         prop_assert!(kind != "pod-crash" || plain.iter().any(|(_, app)| app.as_deref() == Some("w3")), "{:?}", plain);
         prop_assert_eq!(&flaws(&scenario, kind, InjectionCoverage::Classes, SearchSize::of).0, &plain);

@@ -123,8 +123,7 @@ impl World {
     fn restart_kube_proxy(&mut self, node: NodeId) {
         let version = self.cloud.instances()[node].version;
         self.replay_proxy(node);
-        self.proxies.stops(node);
-        self.proxies.starts(node, version, &mut ctx!(self));
+        self.proxies.restart(node, version, &mut ctx!(self));
     }
 
     fn delete_pod(&mut self, pod: PodId) {

@@ -2,7 +2,7 @@
 
 use crate::world::cluster::{World, ctx};
 use crate::world::components::proxy::Caller;
-use crate::world::ids::NodeId;
+use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{ModifiedObject, Revision};
 
 /// All kube-proxies replay their syncs after this many endpoint changes, which bounds their buffers. An estimate of the
@@ -45,6 +45,14 @@ impl World {
             self.proxies.awaits_all(node, self.api.buffered(client));
             self.schedule_proxy(node);
         }
+    }
+
+    /// Whether requests to `app` can pass through the kube-proxy rules of `node` now.
+    pub(crate) fn routes_to(&self, node: NodeId, app: AppId) -> bool {
+        let pods = self.store.pods_on(node).iter().map(|pod| self.store.pods().now(*pod));
+        let callers = pods.filter(|pod| pod.is_healthy()).map(|pod| Caller::Pod(pod.app));
+        let clients = self.cloud.instances()[node].pool.map(Caller::Pool);
+        self.proxies.is_running(node) && self.rule_users.reach(callers.chain(clients), app)
     }
 
     /// Makes the users of the endpoints in the last write await it. The write must have been published.

@@ -14,13 +14,17 @@ pub(crate) use sync::Arrivals;
 use sync::{Stage, SyncLoop};
 pub(crate) use users::{Caller, RuleUsers};
 
-use crate::base::{IdVec, Name, Span, Time, Version};
+use crate::base::{IdVec, Name, Ratio, Span, Time, Version};
+use crate::engine::{Dist, Draw};
 use crate::world::behaviour::Behaviour;
 use crate::world::bucket::TokenBucket;
 use crate::world::ids::{ClientId, NodeId};
 use crate::world::messages::{Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
+
+/// The quantile that counts as a slow start, if the start time has no upper limit. An estimate.
+const SLOW_START: Ratio = Ratio::from_ppm(990_000);
 
 /// A step of a kube-proxy's rule sync. A step that is no longer due has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -182,6 +186,16 @@ impl Proxies {
 
     /// Starts kube-proxy on a new node or after a stop. Its first sync programs all rules.
     pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
+        self.start(node, version, Dist::sample, ctx);
+    }
+
+    /// Restarts kube-proxy as an injected fault. It starts slowly, so that the harm does not depend on a lucky draw.
+    pub(crate) fn restart(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
+        self.stops(node);
+        self.start(node, version, |dist, _| dist.max().unwrap_or_else(|| dist.quantile(SLOW_START)), ctx);
+    }
+
+    fn start(&mut self, node: NodeId, version: Version, delay: fn(&Dist, &mut Draw) -> Span, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.generation += 1;
         proxy.sync.count += 1;
@@ -191,7 +205,7 @@ impl Proxies {
         // loaded the Services before any pod on the node gets a network.
         let start_delay = match ctx.store.ext().network.has_ebpf_proxy {
             true => Span::ZERO,
-            false => ctx.spec.timings.proxy_start.sample(&mut draw),
+            false => delay(&ctx.spec.timings.proxy_start, &mut draw),
         };
         (proxy.sync.stage, proxy.sync.heard) = (Stage::Waiting(ctx.now + start_delay), ctx.cursor(proxy.client));
         proxy.awaits(Revision(0));

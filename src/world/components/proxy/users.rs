@@ -21,6 +21,15 @@ struct Callees {
     of_pool: IdVec<PoolId, Vec<AppId>>,
 }
 
+impl Callees {
+    fn of(&self, caller: Caller) -> &[AppId] {
+        match caller {
+            Caller::Pod(app) => &self.of_app[app],
+            Caller::Pool(pool) => &self.of_pool[pool],
+        }
+    }
+}
+
 /// What runs on a node and may call Services.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Caller {
@@ -60,18 +69,19 @@ impl RuleUsers {
 
     /// Records that `caller` runs on `node`. Returns whether the node now uses the rules of more workloads.
     pub(crate) fn add(&mut self, node: NodeId, caller: Caller) -> bool {
-        let callees = match caller {
-            Caller::Pod(app) => &self.callees.of_app[app],
-            Caller::Pool(pool) => &self.callees.of_pool[pool],
-        };
         let mut grew = false;
-        for &app in callees.iter().filter(|app| !self.callees.of_all.contains(**app)) {
+        for &app in self.callees.of(caller).iter().filter(|app| !self.callees.of_all.contains(**app)) {
             if let Err(index) = self.nodes[app].binary_search(&node) {
                 self.nodes[app].insert(index, node);
                 grew = true;
             }
         }
         grew
+    }
+
+    /// Whether a node that runs `callers` uses the rules of `app`.
+    pub(crate) fn reach(&self, mut callers: impl Iterator<Item = Caller>, app: AppId) -> bool {
+        self.callees.of_all.contains(app) || callers.any(|caller| self.callees.of(caller).contains(&app))
     }
 
     /// The nodes that use the rules of `app`. `None` means all nodes.
