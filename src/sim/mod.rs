@@ -13,6 +13,7 @@ mod evidence;
 mod faults;
 mod fork;
 mod impact;
+pub(crate) mod likeness;
 mod node_positions;
 mod pre_upgrade_problems;
 mod preflight;

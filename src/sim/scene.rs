@@ -1,7 +1,7 @@
 //! Describes each node, pod or workload that a fault could hit by its state, such as its upgrade status, instead of its
 //! name. Targets in the same state are equivalent, so `rollproof prove` needs to inject a fault into only one of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::node_positions::{current_replica, nodes_by_position};
 use super::simulation::Simulation;
@@ -9,8 +9,9 @@ use crate::base::{DynSort, Id, IdVec};
 use crate::fault::FaultTarget;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
-use crate::world::spec::{ClientPlacement, Spec};
 use crate::world::store::{Component, NodeReady};
+
+pub use super::likeness::equivalence_classes;
 
 /// To decide whether two fault targets are equivalent, the other Ready pods or nodes around each are counted, up to
 /// this limit. Higher counts make no difference, because a workload with two other Ready pods keeps serving.
@@ -268,30 +269,6 @@ impl RunSnapshot<'_> {
             others: others.filter(|other| world.etcd().serves(*other)).count() as u32,
         }
     }
-}
-
-/// Assigns each workload an equivalence class. Workloads share a class if they differ only in name, request rate,
-/// resource requests, the workloads that call them, or replicas beyond three.
-pub fn equivalence_classes(spec: &Spec) -> IdVec<AppId, u32> {
-    let mut budgets: IdVec<AppId, Vec<_>> = spec.apps.ids().map(|_| Vec::new()).collect();
-    for budget in &spec.budgets {
-        budget.apps.iter().for_each(|app| budgets[*app].push((&budget.rule, budget.unhealthy, budget.apps.len())));
-    }
-    let mut clients: IdVec<AppId, BTreeSet<String>> = spec.apps.ids().map(|_| BTreeSet::new()).collect();
-    for group in spec.groups.iter() {
-        let place = Some(group.place).filter(|place| !matches!(place, ClientPlacement::App(_)));
-        clients[group.app].insert(format!("{:?}", (group.connections, place, group.via.is_some(), group.timeout)));
-    }
-    let mut known = BTreeMap::new();
-    let number = |app: AppId| {
-        let mut own = spec.apps[app].clone();
-        own.name.clear();
-        own.replicas = own.replicas.min(MAX_READY_PEERS_TO_COUNT + 1);
-        (own.cpu, own.memory) = (0, 0);
-        let next = known.len() as u32;
-        *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)
-    };
-    spec.apps.ids().map(number).collect()
 }
 
 // Names from earlier releases.

@@ -13,7 +13,8 @@ use crate::fault::{FaultTarget, UpgradeUnitRef};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::placement::TargetedFault;
 use crate::scenario::Scenario;
-use crate::sim::scene::{FaultTargetState, RunSnapshot, equivalence_classes};
+use crate::sim::likeness::workload_classes;
+use crate::sim::scene::{FaultTargetState, RunSnapshot};
 use crate::sim::{Simulation, StartedPhase};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::messages::StepPhase;
@@ -150,7 +151,7 @@ impl FaultInjectionDeduplicator {
         FaultInjectionDeduplicator {
             injection_coverage,
             size,
-            workload_classes: equivalence_classes(&scenario.spec),
+            workload_classes: workload_classes(&scenario.spec, &scenario.ext),
             pool_classes: match size {
                 SearchSize::Large => pool_classes(scenario),
                 SearchSize::Small | SearchSize::Medium => scenario.spec.pools.ids().collect(),

@@ -19,7 +19,7 @@ use crate::prove::report::Proof;
 use crate::prove::rules::RootCause;
 use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
 use crate::scenario::{self, Scenario};
-use crate::sim::scene::equivalence_classes;
+use crate::sim::likeness::workload_classes;
 use crate::sim::{self, RunOptions};
 use crate::world::ids::AppId;
 
@@ -236,7 +236,7 @@ impl FixTester<'_, '_> {
     fn subjects(&self, group: &[(&Risk, &DiagnosedProblem)]) -> BTreeSet<Option<AppId>> {
         let mut subjects = group.iter().map(|(_, problem)| problem.subject.workload()).collect_set();
         if self.is_reduced {
-            let classes = equivalence_classes(&self.scenario.spec);
+            let classes = workload_classes(&self.scenario.spec, &self.scenario.ext);
             let harmed = subjects.iter().flatten().map(|app| classes[*app]).collect_set();
             subjects.extend(classes.entries().filter(|(_, class)| harmed.contains(*class)).map(|(app, _)| Some(app)));
         }
