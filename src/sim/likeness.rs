@@ -75,7 +75,7 @@ mod tests {
                    traffic.users = { from = 'pool:workers', rps = 10 }";
         let text = format!(
             "schema = 1\n[strategy]\nname = 'kubeadm'\n[cluster]\nversion = {{ from = '1.33.4', to = '1.34.2' }}\n\
-             [[node_pool]]\nname = 'workers'\ncount = 3\n[app.a]\n{app}\n[app.b]\n{app}\n"
+             [[node_pool]]\nname = 'workers'\ncount = 4\n[app.a]\n{app}\n[app.b]\n{app}\n"
         );
         let scenario = scenario::parse("plan.toml", &text, &[format!("app.b.{setting}")], None);
         let scenario = scenario.unwrap_or_else(|refused| panic!("{refused}"));
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn size_and_load_do_not_separate_workloads() {
-        for setting in ["replicas=5", "cpu=300", "traffic.users.rps=50"] {
+        for setting in ["replicas=4", "cpu=300", "traffic.users.rps=50"] {
             assert!(stay_alike(setting), "{setting}");
         }
     }

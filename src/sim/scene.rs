@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::node_positions::{current_replica, nodes_by_position};
 use super::simulation::Simulation;
-use crate::base::{DynSort, Id, IdVec};
+use crate::base::{DynSort, Id, IdVec, Span};
 use crate::fault::FaultTarget;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
@@ -185,14 +185,15 @@ impl RunSnapshot<'_> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect::<Vec<_>>()
     }
 
-    /// The workloads of those `pods` that are terminating but still serve.
-    pub(crate) fn leaving(&self, pods: &[PodId]) -> Vec<AppId> {
-        let pods = pods.iter().map(|pod| self.run.world.store().pods().now(*pod));
-        pods.filter(|pod| pod.ready && !pod.is_live()).map(|pod| pod.app).collect::<Vec<_>>()
+    /// If `pod` is terminating but still serves: its class of workloads, and the time since its deletion.
+    pub(crate) fn leaving(&self, pod: PodId) -> Option<(u32, Span)> {
+        let pod = self.run.world.store().pods().now(pod);
+        let deleted = pod.deleting.filter(|_| pod.ready)?;
+        Some((self.equivalence_class_ids[pod.app], self.run.now().since(deleted)))
     }
 
-    /// Whether `target` is a node that sends requests to `app`, or the kube-proxy pod of such a node.
-    pub(crate) fn routes_to(&self, target: FaultTarget, app: AppId) -> bool {
+    /// Whether `target` is a node that still sends requests to `pod`, or the kube-proxy pod of such a node.
+    pub(crate) fn routes_to(&self, target: FaultTarget, pod: PodId) -> bool {
         let world = &self.run.world;
         let node = if let FaultTarget::Machine { pool, slot } = target {
             self.nodes_by_pool_slot[pool].get(slot as usize).copied().flatten()
@@ -203,7 +204,7 @@ impl RunSnapshot<'_> {
         } else {
             None
         };
-        node.is_some_and(|node| world.routes_to(node, app))
+        node.is_some_and(|node| world.routes_to(node, pod))
     }
 
     /// For a pod of a replicated application, returns an ID made from its workload and whether it is the leader. The

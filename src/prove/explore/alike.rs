@@ -4,9 +4,9 @@
 //! The grouping is a heuristic, because similar nodes still have independent random timings. To check it, a uniform
 //! sample of all injections is simulated to the end of the upgrade, and the report shows the result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::instants::NearbyEvents;
+use super::instants::{NearbyEvents, SYNC_RESOLUTION};
 use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, UpgradeUnitRef};
@@ -16,7 +16,7 @@ use crate::scenario::Scenario;
 use crate::sim::likeness::workload_classes;
 use crate::sim::scene::{FaultTargetState, RunSnapshot};
 use crate::sim::{Simulation, StartedPhase};
-use crate::world::ids::{AppId, PoolId};
+use crate::world::ids::{AppId, PodId, PoolId};
 use crate::world::messages::StepPhase;
 use crate::world::spec::{ClientPlacement, PoolSpec};
 
@@ -32,8 +32,8 @@ const LARGE_SEARCH_INJECTIONS: u64 = 400_000;
 /// A search is also large if a run has this many events, as in a cluster of 10 to 20 workloads. An estimate.
 const LARGE_SEARCH_EVENTS_PER_RUN: u64 = 8_000;
 
-/// How often each kind of fault hits a caller's node as a pod of one class of workloads terminates. An estimate.
-const CALLER_RUNS: u32 = 4;
+/// How many of the first injections of each [`Race`] are simulated, besides the 16th, 64th and so on. An estimate.
+const RUNS_PER_RACE: u32 = 4;
 
 /// Pools of at least this many nodes are alike: one node can be drained and another fail, and a third still serves.
 const MAX_DISTINCT_POOL_SIZE: u32 = 3;
@@ -105,6 +105,34 @@ enum NodeGroupKey {
     Other,
 }
 
+/// A fault that can delay the removal of a terminating pod from its callers' rules. The harm depends on how that pod
+/// shuts down, which the state of the fault's target does not describe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Race {
+    /// The control plane fails just before it updates the endpoints.
+    Update { workload_class: u32, target_state: u32 },
+    /// A caller's node fails before it applies the update. `delay` counts [`SYNC_RESOLUTION`]s since the deletion.
+    Sync { workload_class: u32, delay: u64 },
+}
+
+impl Race {
+    /// The races of a fault on `target` with the pods that terminate at this point.
+    fn all(snapshot: &RunSnapshot<'_>, point: &InjectionPoint<'_>, target: FaultTarget, state: u32) -> BTreeSet<Race> {
+        let Some(change) = point.adjacent_change else { return BTreeSet::new() };
+        let race = |pod: &PodId| {
+            let (workload_class, age) = snapshot.leaving(*pod)?;
+            if change.after {
+                let delay = age.as_nanos() / SYNC_RESOLUTION.as_nanos();
+                snapshot.routes_to(target, *pod).then_some(Race::Sync { workload_class, delay })
+            } else {
+                let updates = matches!(target, FaultTarget::Master(_) | FaultTarget::Api | FaultTarget::Zone(_));
+                updates.then_some(Race::Update { workload_class, target_state: state })
+            }
+        };
+        change.pods.iter().filter_map(race).collect_set()
+    }
+}
+
 /// Groups equivalent fault injections (same kind, similar target and time), and decides which to simulate.
 pub(in crate::prove) struct FaultInjectionDeduplicator {
     injection_coverage: InjectionCoverage,
@@ -121,9 +149,8 @@ pub(in crate::prove) struct FaultInjectionDeduplicator {
     /// of moment in the upgrade. The inner index combines the target's state, whether its workload's endpoints are
     /// changing, and the fault kind.
     injections_per_class: Vec<Vec<u32>>,
-    /// How often each kind of fault has hit a node that calls a terminating pod, by the pod's class of workloads and the
-    /// kind. The harm depends on that workload's shutdown, which the node's own class does not describe.
-    injections_per_callee: BTreeMap<(u32, usize), u32>,
+    /// How many injections of each race and fault kind have been seen so far.
+    injections_per_race: BTreeMap<(Race, usize), u32>,
     /// The sequence numbers of the remaining fault injections that were picked at random to be simulated to the end of
     /// the upgrade. In descending order, so the next one is last.
     cross_check_indices: Vec<u64>,
@@ -162,7 +189,7 @@ impl FaultInjectionDeduplicator {
             injection_point_classes: BTreeMap::new(),
             kind_count: kinds.len(),
             injections_per_class: Vec::new(),
-            injections_per_callee: BTreeMap::new(),
+            injections_per_race: BTreeMap::new(),
             cross_check_indices: drawn.into_iter().rev().collect_vec(),
             seen_injections: 0,
         }
@@ -202,13 +229,8 @@ impl FaultInjectionDeduplicator {
             self.injections_per_class.resize(self.injection_point_classes.len(), Vec::new());
             let counts = &mut self.injections_per_class[point_class as usize];
             counts.resize(self.target_state_ids.len() * 2 * self.kind_count, 0);
-            let just_changed = moment.adjacent_change.iter().filter(|beside| beside.after);
-            let leaving = just_changed.flat_map(|beside| snapshot.leaving(&beside.pods)).collect_vec();
-            let called = |target: &FaultTarget| {
-                let apps = leaving.iter().filter(|app| snapshot.routes_to(*target, **app));
-                apps.map(|app| self.workload_classes[*app]).collect_set()
-            };
-            let callees = self.targets.iter().map(called).collect_vec();
+            let races = |(target, state): (&FaultTarget, &u32)| Race::all(&snapshot, moment, *target, *state);
+            let races = self.targets.iter().zip(&target_states).map(races).collect_vec();
             let mut selections = Vec::with_capacity(self.kind_and_target_indices.len());
             for (kind, target) in &self.kind_and_target_indices {
                 let is_drawn = self.cross_check_indices.pop_if(|next| *next == self.seen_injections).is_some();
@@ -216,10 +238,10 @@ impl FaultInjectionDeduplicator {
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
                 let mut is_due = self.size == SearchSize::Small || should_simulate(*counts);
-                for callee in &callees[*target] {
-                    let count = self.injections_per_callee.entry((*callee, *kind)).or_default();
+                for race in &races[*target] {
+                    let count = self.injections_per_race.entry((*race, *kind)).or_default();
                     *count += 1;
-                    is_due |= *count <= CALLER_RUNS || should_simulate(*count);
+                    is_due |= *count <= RUNS_PER_RACE || should_simulate(*count);
                 }
                 selections.push(match is_drawn {
                     true => CrossCheck,

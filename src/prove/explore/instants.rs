@@ -1,7 +1,7 @@
-//! The injection points for faults: the start, middle and end of each upgrade phase in the fault-free run, and just
-//! before and after each leader or endpoint change.
+//! The injection points for faults: the start, middle and end of each upgrade phase in the fault-free run, just before
+//! and after each leader or endpoint change, and just before a late kube-proxy removes an endpoint.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::{Collect, Span, Time};
 use crate::observe::trace::Trace;
@@ -9,9 +9,13 @@ use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::Fact;
+use crate::world::store::Endpoint;
 
 /// How long before and after a leader or endpoint change a fault is injected.
 pub(in crate::prove) const CHANGE_OFFSET: Span = Span::millis(1);
+/// Faults that follow an endpoint change within this time of each other count as simultaneous. An estimate, above the
+/// usual duration of a kube-proxy sync.
+pub(super) const SYNC_RESOLUTION: Span = Span::millis(250);
 /// An upgrade phase shorter than this gets faults injected only at its start.
 const SHORT_PHASE: Span = Span::millis(100);
 
@@ -94,7 +98,30 @@ fn times_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Nea
             known.pods.extend(pod);
         }
     }
+    for (pod, at) in late_removals(trace).into_iter().filter(|(_, at)| (during.0..=during.1).contains(at)) {
+        let known = all.entry(before_and_after(at)[0]).or_default();
+        known.after = true;
+        known.pods.push(pod);
+    }
     all
+}
+
+/// The pods that a kube-proxy keeps in its rules for longer than usual, each with the time at which the last one removes
+/// it. A restart just before then leaves the rules stale for longest.
+fn late_removals(trace: &Trace) -> BTreeMap<PodId, Time> {
+    let (mut left, mut last_change, mut late) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+    for record in &trace.records {
+        if let Fact::EndpointSet { pod, endpoint } = record.fact {
+            let leaves = endpoint != Endpoint::Ready && left.insert(pod);
+            last_change.insert(trace.names.app_of[pod], leaves.then_some((pod, record.at)));
+        } else if let Fact::RulesProgrammed { app, .. } = record.fact
+            && let Some(&Some((pod, since))) = last_change.get(&app)
+            && record.at.since(since) > SYNC_RESOLUTION
+        {
+            late.insert(pod, record.at);
+        }
+    }
+    late
 }
 
 // Names from earlier releases.

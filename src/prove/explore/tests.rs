@@ -60,15 +60,30 @@ fn flaws(
     )
 }
 
+/// Whether a large search names `app`, and no other workload, if only that one has a short preStop sleep.
+fn finds_short_sleep(strategy: &str, kind: &str, app: &str, sleep: u32, settings: &[&str]) -> bool {
+    let sleep = format!("app.{app}.pre_stop='{sleep}s'");
+    let overrides = ["node_pool.a.count=6", "node_pool.b.count=6", &sleep].into_iter().chain(settings.iter().copied());
+    let scenario = cluster(strategy, &[3; 8], &overrides.map(str::to_owned).collect::<Vec<_>>());
+    let (found, _) = flaws(&scenario, kind, InjectionCoverage::Classes, |_, _| SearchSize::Large);
+    let weak = found.iter().filter_map(|(_, app)| app.as_deref()).collect::<BTreeSet<_>>();
+    assert!(weak.iter().all(|other| *other == app), "{weak:?}");
+    !weak.is_empty()
+}
+
 #[test]
 fn a_large_search_finds_a_sleep_that_is_shorter_than_a_restart_of_a_callers_kube_proxy() {
     // The simulated clients call w2, and w0 calls w7.
-    for (app, sleep, is_flawed) in [("w2", 5, true), ("w7", 3, true), ("w7", 5, true), ("w7", 10, false)] {
-        let overrides = ["node_pool.a.count=6", "node_pool.b.count=6", &format!("app.{app}.pre_stop='{sleep}s'")];
-        let scenario = cluster("gke-surge", &[3; 8], &overrides.map(str::to_owned));
-        let (found, _) = flaws(&scenario, "kube-proxy-restart", InjectionCoverage::Classes, |_, _| SearchSize::Large);
-        let weak = found.iter().filter_map(|(_, app)| app.as_deref()).collect::<Vec<_>>();
-        assert_eq!(weak, is_flawed.then_some(app).as_slice(), "{app} sleeps for {sleep} s");
+    let finds = |app, sleep, settings| finds_short_sleep("gke-surge", "kube-proxy-restart", app, sleep, settings);
+    assert!(finds("w2", 5, &[]) && finds("w7", 5, &[]));
+    assert!(!finds("w7", 10, &[]));
+    assert!(finds("w7", 6, &["cluster.busy_proxy=true"]), "the restart comes at the end of a slow sync");
+}
+
+#[test]
+fn a_large_search_finds_a_sleep_that_is_shorter_than_a_failover_of_the_controller_manager() {
+    for app in ["w1", "w4", "w7"] {
+        assert!(finds_short_sleep("kubeadm", "controller-manager-crash", app, 12, &[]), "{app}");
     }
 }
 

@@ -2,8 +2,8 @@
 
 use crate::world::cluster::{World, ctx};
 use crate::world::components::proxy::Caller;
-use crate::world::ids::{AppId, NodeId};
-use crate::world::store::{ModifiedObject, Revision};
+use crate::world::ids::{NodeId, PodId};
+use crate::world::store::{Endpoint, ModifiedObject, Revision};
 
 /// All kube-proxies replay their syncs after this many endpoint changes, which bounds their buffers. An estimate of the
 /// best balance between that work and the cost of copying a run.
@@ -47,12 +47,15 @@ impl World {
         }
     }
 
-    /// Whether requests to `app` can pass through the kube-proxy rules of `node` now.
-    pub(crate) fn routes_to(&self, node: NodeId, app: AppId) -> bool {
-        let pods = self.store.pods_on(node).iter().map(|pod| self.store.pods().now(*pod));
-        let callers = pods.filter(|pod| pod.is_healthy()).map(|pod| Caller::Pod(pod.app));
+    /// Whether `node` sends requests to the workload of `pod`, and its kube-proxy rules still list that pod as ready.
+    pub(crate) fn routes_to(&self, node: NodeId, pod: PodId) -> bool {
+        let (pods, revision) = (self.store.pods(), self.proxy_rules.revision(node));
+        let here = self.store.pods_on(node).iter().map(|pod| pods.now(*pod));
+        let callers = here.filter(|pod| pod.is_healthy()).map(|pod| Caller::Pod(pod.app));
         let clients = self.cloud.instances()[node].pool.map(Caller::Pool);
-        self.proxies.is_running(node) && self.rule_users.reach(callers.chain(clients), app)
+        self.proxies.is_running(node)
+            && self.rule_users.reach(callers.chain(clients), pods.app(pod))
+            && (!self.store.reaches_back(revision) || pods.endpoint_at(pod, revision) == Endpoint::Ready)
     }
 
     /// Makes the users of the endpoints in the last write await it. The write must have been published.
