@@ -533,9 +533,8 @@ fn run_stops_early_if_the_fault_cannot_affect_the_upgrade() {
 
 #[test]
 fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
-    let events = |clients: &str, kind: &str| {
-        let from = format!("app.web.traffic.new.from=\"{clients}\"");
-        let scenario = common::load("book-ch18", &[&from]);
+    let events = |traffic: &str, kind: &str| {
+        let scenario = common::load("book-ch18", &[traffic]);
         run_proof(&scenario, &ProveOptions { seeds: 1, ..prove_options(1, &[kind], &["completion"]) }).stages[1]
             .tally
             .events
@@ -543,8 +542,9 @@ fn a_run_continues_after_a_kube_proxy_restart_only_if_clients_use_its_node() {
     // kOps never reboots a node, so a run with the fault `reboot-never-returns` stops as soon as it is injected. A
     // `kube-proxy-restart` run stopped early too if it took about as few events.
     let stops_early =
-        |clients| events(clients, "kube-proxy-restart") * 99 < events(clients, "reboot-never-returns") * 100;
-    assert!(stops_early("pool:clients") && !stops_early("pool:workers"));
+        |traffic| events(traffic, "kube-proxy-restart") * 99 < events(traffic, "reboot-never-returns") * 100;
+    assert!(stops_early("app.web.traffic={}"));
+    assert!(!stops_early("app.web.traffic.new.from=\"pool:workers\""));
 }
 
 #[test]

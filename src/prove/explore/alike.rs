@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::instants::{NearbyEvents, SYNC_RESOLUTION};
+use super::instants::{CHANGE_OFFSET, NearbyEvents, SYNC_RESOLUTION};
 use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, UpgradeUnitRef};
@@ -109,7 +109,7 @@ enum NodeGroupKey {
 /// shuts down, which the state of the fault's target does not describe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Race {
-    /// The control plane fails just before it updates the endpoints.
+    /// The control plane fails just after the deletion, before it updates the endpoints.
     Update { workload_class: u32, target_state: u32 },
     /// A caller's node fails before it applies the update. `delay` counts [`SYNC_RESOLUTION`]s since the deletion.
     Sync { workload_class: u32, delay: u64 },
@@ -121,13 +121,12 @@ impl Race {
         let Some(change) = point.adjacent_change else { return BTreeSet::new() };
         let race = |pod: &PodId| {
             let (workload_class, age) = snapshot.leaving(*pod)?;
-            if change.after {
-                let delay = age.as_nanos() / SYNC_RESOLUTION.as_nanos();
-                snapshot.routes_to(target, *pod).then_some(Race::Sync { workload_class, delay })
-            } else {
+            if age <= CHANGE_OFFSET {
                 let updates = matches!(target, FaultTarget::Master(_) | FaultTarget::Api | FaultTarget::Zone(_));
-                updates.then_some(Race::Update { workload_class, target_state: state })
+                return updates.then_some(Race::Update { workload_class, target_state: state });
             }
+            let delay = age.as_nanos() / SYNC_RESOLUTION.as_nanos();
+            (change.after && snapshot.routes_to(target, *pod)).then_some(Race::Sync { workload_class, delay })
         };
         change.pods.iter().filter_map(race).collect_set()
     }

@@ -1,5 +1,5 @@
 //! The injection points for faults: the start, middle and end of each upgrade phase in the fault-free run, just before
-//! and after each leader or endpoint change, and just before a late kube-proxy removes an endpoint.
+//! and after each leader or endpoint change, just after a pod's deletion, and just before a late kube-proxy removes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,6 +88,11 @@ fn times_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Nea
             Fact::MemberLeads { .. } => (true, false, None),
             Fact::LeaseTaken { .. } => (false, true, None),
             Fact::EndpointSet { pod, .. } => (false, false, Some(pod)),
+            // Just before the endpoint changes, the controller has already sent its write, so a fault comes too late.
+            Fact::PodDeleting { pod } => {
+                all.entry(before_and_after(record.at)[1]).or_default().pods.push(pod);
+                continue;
+            }
             _ => continue,
         };
         for (after, at) in [false, true].into_iter().zip(before_and_after(record.at)) {
@@ -129,11 +134,29 @@ pub use self::{InjectionTimes as Instants, NearbyEvents as Beside};
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::AtomicBool;
+
     use super::*;
+    use crate::prove::runs::batch::run_seed;
+    use crate::scenario;
 
     #[test]
     fn a_long_upgrade_phase_has_three_fault_times_and_a_short_one_has_one() {
         assert_eq!(start_middle_end_offsets(Span::secs(10)), [Span::ZERO, Span::secs(5), Span::millis(9_999)]);
         assert_eq!(start_middle_end_offsets(Span::millis(20)), [Span::ZERO]);
+    }
+
+    #[test]
+    fn a_fault_follows_each_eviction_within_a_millisecond() {
+        let text = scenario::shipped::find("book-ch18").unwrap().text;
+        let scenario = scenario::parse("book.toml", text, &[], None).unwrap();
+        let run = run_seed(&scenario, 1, true, &AtomicBool::new(false)).unwrap();
+        let trace = run.trace.unwrap();
+        let times = InjectionTimes::of(&run.outcome, &trace).changes;
+        let evictions = trace.records.iter().filter(|it| matches!(it.fact, Fact::PodDeleting { .. })).collect_vec();
+        assert!(!evictions.is_empty());
+        for eviction in evictions {
+            assert!(times.iter().any(|at| *at > eviction.at && *at <= eviction.at + CHANGE_OFFSET), "{eviction:?}");
+        }
     }
 }
