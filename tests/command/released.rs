@@ -38,6 +38,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("containers.json", 15, "no-pre-stop-repaired holds"),
         ("every-sync.json", 16, "no-pre-stop-repaired holds"),
         ("spared-clients.json", 17, "no-pre-stop-repaired holds"),
+        ("calm-faults.json", 18, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
