@@ -44,8 +44,8 @@ fn slow_start_schema() -> Json {
 fn busy_proxy_schema() -> Json {
     let about = format!(
         "Whether changes to other Services delay kube-proxy, so that each sync takes {BUSY_PROXY_SYNC}. If this is not \
-         set, one seed uses false, and a search tries both for a workload whose `object` has a namespace and whose \
-         preStop hook is short."
+         set, one seed uses false, and a search tries both if a workload's `object` has a namespace: with faults, or \
+         if its preStop hook is short."
     );
     json!({ "type": "boolean", "description": about })
 }
@@ -152,6 +152,14 @@ impl Scenario {
             slow_start: self.stress.slow_start.is_none() && !self.slow_starters().is_empty(),
             busy_proxy: self.stress.busy_proxy.is_none() && self.spec.groups.iter().any(|it| self.stops_soon(it.app)),
         }
+    }
+
+    /// Whether a busy kube-proxy can add to a fault's delay. Unlike without faults, no sleep is long enough to rule it out.
+    pub(crate) fn may_have_busy_proxy(&self) -> bool {
+        let is_imported = |app| self.workload_object_name(app).namespace.is_some();
+        self.stress.busy_proxy.is_none()
+            && !self.ext.network.has_ebpf_proxy
+            && self.spec.groups.iter().any(|group| is_imported(group.app))
     }
 
     /// A copy that runs as with [`Stress::overrides`], but keeps the hash.

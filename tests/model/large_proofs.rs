@@ -120,6 +120,23 @@ fn a_flaw_that_depends_on_the_placement_is_found_although_the_enumerated_seed_la
 }
 
 #[test]
+fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_tested_fix() {
+    let keys = ["app.w4.replicas=3", "app.w4.pdb.max_unavailable=2", "app.w4.spread='none'"];
+    let found = proof(&sound_cluster(&keys), "pod-crash", 2);
+    let [flaw] = &found.risks.flaws[..] else { panic!("{:#?}", found.risks.flaws) };
+    assert_eq!(flaw.title, "workload w4 has a total outage after one fault, if replicas share a node");
+    assert_eq!(flaw.worst.overrides, ["cluster.placement=packed"]);
+    assert!(flaw.window_s.is_some_and(|window| window > 1.0), "{flaw:#?}");
+    let fix = flaw.fix.as_ref().unwrap();
+    assert!(fix.tested && fix.description.starts_with("maxUnavailable: 1"), "{fix:?}");
+    let example = found.counterexample.unwrap();
+    assert_eq!(run(&parse("example.toml", &example.scenario, &[]), example.seed).verdict, Verdict::Refuted);
+
+    let stated = sound_cluster(&[&keys[..], &["cluster.placement='scheduler'"]].concat());
+    assert_eq!(proof(&stated, "pod-crash", 2).verdict, Verdict::Holds);
+}
+
+#[test]
 fn a_proof_says_so_if_a_limit_on_lost_requests_leaves_those_under_faults_unjudged() {
     let text = |overrides: &[&str]| {
         let found = proof(&sound_cluster(overrides), "orchestrator-crash", 2);

@@ -19,6 +19,7 @@ use super::violations::{HarmAvoidability, HarmMetric, ViolatingRun, Violation};
 use crate::base::{Collect, DynSort, Span};
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
+use crate::scenario::stress::Stress;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{Outcome, RunError};
@@ -47,6 +48,8 @@ pub(crate) struct HarmClassifier {
     /// Whether harm from faults that no upgrade plan can avoid also makes the plan fail.
     fails_on_residual_risk: bool,
     provider: Option<ProviderPlane>,
+    /// The conditions that the search added to the scenario.
+    stress: Stress,
 }
 
 #[derive(Debug, Default)]
@@ -105,7 +108,13 @@ impl HarmClassifier {
             at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             fails_on_residual_risk: scenario.strict,
             provider: ProviderPlane::of(scenario),
+            stress: Stress::NONE,
         }
+    }
+
+    /// Marks the violations as found under `stress`, which the scenario must already have.
+    pub(crate) fn under(self, stress: Stress) -> HarmClassifier {
+        HarmClassifier { stress, ..self }
     }
 
     /// Creates a classifier with the same pass criteria for `scenario`, a smaller version of the failing scenario.
@@ -335,6 +344,7 @@ impl HarmClassifier {
             let worst_ns = |controls: &WorstHarmWithoutUpgrade| excess.worst_in(controls).as_nanos();
             let example = ViolatingRun {
                 seed: run.outcome.seed,
+                stress: self.stress,
                 faults: run.faults.iter().map(|(fault, _)| fault.keys(spec)).collect_vec(),
                 at_ns: run.faults.first().map_or(0, |(_, at)| at.nanos()),
                 invariant: excess.invariant.clone(),

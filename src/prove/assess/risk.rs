@@ -132,6 +132,9 @@ pub struct WorstRun {
     pub seed: u64,
     /// The injected faults, each as the keys of a `[[fault]]` table.
     pub faults: Vec<String>,
+    /// The scenario keys that the search set for the run, each as `PATH=VALUE`. Omitted if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<String>,
     /// The violated invariant.
     pub invariant: String,
     /// The metric on which the run is worse than the same faults without an upgrade.
@@ -293,7 +296,8 @@ impl Risks {
             };
             let is_flaw = groups[0].key.class == HarmAvoidability::Flaw;
             let list = if is_flaw { &mut risks.flaws } else { &mut risks.residual_risks };
-            let needs_sampling = enumerated.violation_group_for_key(&groups[0].key).is_none();
+            let needs_sampling =
+                groups[0].worst.stress.is_none() && enumerated.violation_group_for_key(&groups[0].key).is_none();
             list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect_vec()) });
         }
         let Some(windows) = windows else { return risks };
@@ -429,6 +433,7 @@ impl WorstRun {
         WorstRun {
             seed: example.seed,
             faults: example.faults.iter().map(format_fault_as_toml).collect_vec(),
+            overrides: example.stress.overrides(),
             invariant: example.invariant.clone(),
             measure: example.measure,
             workload: example.workload.clone(),
@@ -436,7 +441,7 @@ impl WorstRun {
             control_s: example.control_ns.map(seconds),
             unavoidable_s: example.replayed_ns.map(seconds),
             lost: example.lost,
-            message: example.describe_fault_harm(),
+            message: example.stress.qualify(&example.describe_fault_harm()),
         }
     }
 }
@@ -488,9 +493,10 @@ pub(super) fn flaw_title(workloads: &[String], faults: u32, control_plane: bool,
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => "etcd loses quorum".to_owned(),
         HarmMetric::Invariant => format!("invariant {} is violated", example.invariant),
     };
+    let condition = example.stress.phrase().map(|phrase| format!(", {phrase}")).unwrap_or_default();
     match (faults, control_plane) {
-        (1, true) => format!("{harm} after a control-plane fault"),
-        (1, false) => format!("{harm} after one fault"),
+        (1, true) => format!("{harm} after a control-plane fault{condition}"),
+        (1, false) => format!("{harm} after one fault{condition}"),
         (faults, _) => format!("{harm} after {faults} faults"),
     }
 }

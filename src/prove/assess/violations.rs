@@ -1,12 +1,15 @@
 //! The flaws and residual risks that a batch of runs found. All values are integers, so they round-trip exactly through
 //! a file.
 
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 
 use super::control::InjectedFault;
 use crate::base::{Collect, DynSort};
 use crate::fault::FaultTarget;
 use crate::observe::laws;
+use crate::scenario::stress::Stress;
 
 /// The keys of a `[[fault]]`, each with its value as TOML.
 pub type FaultKeys = Vec<(String, String)>;
@@ -39,6 +42,9 @@ pub enum HarmMetric {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViolatingRun {
     pub(crate) seed: u64,
+    /// The conditions that the search added to the scenario.
+    #[serde(default, skip_serializing_if = "Stress::is_none")]
+    pub(crate) stress: Stress,
     pub(crate) faults: Vec<FaultKeys>,
     /// When the first fault was injected.
     pub(crate) at_ns: u64,
@@ -65,8 +71,9 @@ impl ViolatingRun {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
-    pub(crate) fn severity_sort_key(&self) -> (HarmMetric, u64) {
-        (self.measure, self.harm_added_by_upgrade_ns())
+    /// A run that needs fewer conditions ranks higher, so that harm is shown with no more of them than it needs.
+    pub(crate) fn severity_sort_key(&self) -> (Reverse<Stress>, HarmMetric, u64) {
+        (Reverse(self.stress), self.measure, self.harm_added_by_upgrade_ns())
     }
 
     /// Describes the harm with and without the upgrade, as a clause.

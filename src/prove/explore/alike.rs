@@ -136,6 +136,8 @@ impl Race {
 pub(in crate::prove) struct FaultInjectionDeduplicator {
     injection_coverage: InjectionCoverage,
     size: SearchSize,
+    /// Whether an injection that is part of no [`Race`] is skipped.
+    only_races: bool,
     workload_classes: IdVec<AppId, u32>,
     /// For each node pool, the first pool that is like it.
     pool_classes: IdVec<PoolId, PoolId>,
@@ -177,6 +179,7 @@ impl FaultInjectionDeduplicator {
         FaultInjectionDeduplicator {
             injection_coverage,
             size,
+            only_races: false,
             workload_classes: workload_classes(&scenario.spec, &scenario.ext),
             pool_classes: match size {
                 SearchSize::Large => pool_classes(scenario),
@@ -192,6 +195,11 @@ impl FaultInjectionDeduplicator {
             cross_check_indices: drawn.into_iter().rev().collect_vec(),
             seen_injections: 0,
         }
+    }
+
+    pub(super) fn keep_only_races(&mut self) {
+        self.only_races = true;
+        self.cross_check_indices.clear();
     }
 
     /// Decides, for each fault at each of the `injection_points`, whether to simulate it or to skip it because a
@@ -236,7 +244,7 @@ impl FaultInjectionDeduplicator {
                 self.seen_injections += 1;
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
-                let mut is_due = self.size == SearchSize::Small || should_simulate(*counts);
+                let mut is_due = !self.only_races && (self.size == SearchSize::Small || should_simulate(*counts));
                 for race in &races[*target] {
                     let count = self.injections_per_race.entry((*race, *kind)).or_default();
                     *count += 1;

@@ -263,6 +263,12 @@ impl<'a> PausedRunCopyGenerator<'a> {
         PausedRunCopyGenerator { sampling_stride: stride, ..self }
     }
 
+    /// Makes the generator return only the faults that race with the removal of a terminating pod.
+    pub(super) fn only_races(mut self) -> PausedRunCopyGenerator<'a> {
+        self.classes.keep_only_races();
+        self
+    }
+
     /// Advances the fault-free run, and returns paused copies of it that together have about `size` faults to inject.
     /// Returns fewer if the search is cancelled, and `None` once the upgrade has ended.
     pub(crate) fn next_batch(

@@ -1,49 +1,75 @@
-//! Injects faults where another seed leaves a workload with a single Ready pod, and the enumerated seed does not.
+//! Injects faults where another run leaves a workload with a single Ready pod, and the enumerated run does not.
 //!
-//! Whether a drain takes several pods of a workload at once depends on their placement, and so on the seed. A random
-//! fault would rarely hit the last pod at that moment.
+//! Whether drains take several pods of a workload at once depends on their placement and start-up time. A random fault
+//! would rarely hit the last pod at that moment.
+
+use std::collections::BTreeSet;
 
 use super::forks::SingleFaultSearchContext;
-use super::simulator::FaultedRunSimulator;
+use super::simulator::{FaultedRunSimulator, Prefix};
+use super::stressed::Stressed;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultTarget, Trigger};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::placement::TargetedFault;
 use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs};
-use crate::prove::runs::tally::RunTotals;
+use crate::prove::runs::cases::none_if_unhealthy;
+use crate::prove::runs::tally::{RunAggregator, RunTotals};
+use crate::scenario::stress::Stress;
 use crate::world::ids::AppId;
 
 /// The number of seeds that are searched for low points. They show a placement that one seed in five has with a
 /// probability of 97%. An estimate of what is worth the runs.
 const SEEDS: u64 = 16;
+/// The number of seeds for each set of unfavorable conditions, which leave less to chance. An estimate.
+const STRESSED_SEEDS: u64 = 3;
+/// The sets of conditions that are searched, as far as the scenario leaves them open.
+const CONDITIONS: [Stress; 4] = [
+    Stress::NONE,
+    Stress { packed: true, ..Stress::NONE },
+    Stress { slow_start: true, ..Stress::NONE },
+    Stress { packed: true, slow_start: true, ..Stress::NONE },
+];
 /// The most pods of one workload that are targeted. An estimate.
 const MAX_PODS: u32 = 8;
 
-/// Runs the faults at the low points as one batch.
+/// Runs the faults at the low points, in one batch for each set of conditions.
 pub(super) fn search(
     context: &SingleFaultSearchContext<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<RunTotals, SearchFailure> {
-    let simulator = context.inputs.simulator(context.reference_for_any_seed());
-    let apps = || simulator.scenario.spec.apps.ids();
-    let batch = runner.run_batch_if_time_left("low-points", |runner| {
-        let seeds = (ENUMERATED_SEED..=ENUMERATED_SEED + SEEDS).collect_vec();
-        let fewest = |seed: &u64| {
-            let run = simulator.prefix(*seed, Time::NEVER)?.run;
-            Ok(apps().map(|app| run.fewest_ready(app)).collect_vec())
-        };
-        let fewest = runner.map_parallel(&seeds, fewest).into_iter().collect::<Result<Vec<_>, SearchFailure>>()?;
-        let first_low = |(index, app): (usize, AppId)| {
-            let (seed, _) = seeds.iter().zip(&fewest).find(|(_, fewest)| fewest[index] <= 1)?;
-            (*seed != ENUMERATED_SEED).then_some((*seed, app))
-        };
-        let points = apps().enumerate().filter_map(first_low).collect_vec();
-        let runs = runner.map_parallel(&points, |&(seed, app)| {
-            inject(simulator, context.inputs.targeted_faults, seed, app).unwrap_or_else(|failure| vec![Err(failure)])
+    let (plain, mut totals) = (context.inputs.simulator(context.reference_for_any_seed()), RunAggregator::default());
+    let open = plain.scenario.open_stress();
+    for stress in CONDITIONS.iter().map(|stress| open.and(*stress)).collect_set() {
+        let name = ["low-points".to_owned()].into_iter().chain(stress.overrides()).collect_vec().join("/");
+        let batch = runner.run_batch_if_time_left(&name, |runner| {
+            let stressed = Stressed::new(plain.scenario, stress);
+            let (simulator, seeds) = match &stressed {
+                Some(stressed) => (stressed.simulator(plain.stop), ENUMERATED_SEED..ENUMERATED_SEED + STRESSED_SEEDS),
+                None => (plain, ENUMERATED_SEED + 1..ENUMERATED_SEED + 1 + SEEDS),
+            };
+            let (seeds, mut seen) = (seeds.collect_vec(), low_workloads(plain, ENUMERATED_SEED)?);
+            let mut points = Vec::new();
+            for (seed, low) in seeds.iter().zip(runner.map_parallel(&seeds, |seed| low_workloads(simulator, *seed))) {
+                points.extend(low?.into_iter().filter(|app| seen.insert(*app)).map(|app| (*seed, app)));
+            }
+            let runs = runner.map_parallel(&points, |&(seed, app)| {
+                inject(simulator, context.inputs.targeted_faults, seed, app)
+                    .unwrap_or_else(|failure| vec![Err(failure)])
+            });
+            aggregate_runs(runs.into_iter().flatten())
         });
-        aggregate_runs(runs.into_iter().flatten())
-    });
-    Ok(batch?.tally)
+        totals.add_tally(&batch?.tally);
+    }
+    Ok(totals.finish())
+}
+
+/// The workloads that have at most one Ready pod at some time. Empty if the pods do not fit with this seed.
+fn low_workloads(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<BTreeSet<AppId>, SearchFailure> {
+    let Some(Prefix { run, .. }) = none_if_unhealthy(simulator.prefix(seed, Time::NEVER))? else {
+        return Ok(BTreeSet::new());
+    };
+    Ok(simulator.scenario.spec.apps.ids().filter(|app| run.fewest_ready(*app) <= 1).collect_set())
 }
 
 /// Injects each kind of pod or node fault into each pod of `app` or its node, just after only one pod is left Ready.

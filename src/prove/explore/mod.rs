@@ -12,6 +12,7 @@ mod shared;
 pub mod shortcuts;
 pub(super) mod simulator;
 pub mod singles;
+pub(super) mod stressed;
 #[cfg(test)]
 mod tests;
 pub(super) mod windows;

@@ -11,7 +11,7 @@ use super::forks::{
     PausedRunAndFaultToInject, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext,
 };
 use super::shortcuts::{DEDUPLICATED_PREFIX, TRUNCATED_PREFIX, UNTRUNCATED_PREFIX};
-use super::{low_points, shared};
+use super::{low_points, shared, stressed};
 use crate::base::Collect;
 use crate::prove::options::InjectionCoverage;
 use crate::prove::progress::SINGLE_FAULT_PROGRESS_LABEL;
@@ -129,6 +129,7 @@ fn run_single_fault_batches(
         injections_done += forks.enumerated_injections;
     }
     totals.add_tally(&low_points::search(context, runner)?);
+    totals.add_tally(&stressed::search_busy_proxy(context.inputs, runner)?);
     Ok(true)
 }
 

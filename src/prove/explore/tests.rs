@@ -81,6 +81,14 @@ fn a_large_search_finds_a_sleep_that_is_shorter_than_a_restart_of_a_callers_kube
 }
 
 #[test]
+fn a_restart_meets_a_busy_kube_proxy_in_a_cluster_from_manifests_unless_that_is_ruled_out() {
+    let finds = |sleep, settings| finds_short_sleep("gke-surge", "kube-proxy-restart", "w7", sleep, settings);
+    let imported = "app.w7.object='Deployment shop/w7'";
+    assert!(finds(7, &[imported]) && !finds(10, &[imported]));
+    assert!(!finds(7, &[imported, "cluster.busy_proxy=false"]));
+}
+
+#[test]
 fn a_large_search_finds_a_sleep_that_is_shorter_than_a_failover_of_the_controller_manager() {
     for app in ["w1", "w4", "w7"] {
         assert!(finds_short_sleep("kubeadm", "controller-manager-crash", app, 12, &[]), "{app}");

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::simulator::FaultedRunSimulator;
+use super::stressed::Stressed;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, Trigger};
@@ -181,11 +182,13 @@ fn find_edges(options: &VulnerableWindowOptions<'_>, group: &ViolationGroup) -> 
     let Some(targeted) = candidates.into_iter().find(is_target) else {
         return Ok(sum.into_batch_result());
     };
+    let stressed = Stressed::new(options.simulator.scenario, example.stress);
+    let simulator = stressed.as_ref().map_or(options.simulator, |it| it.simulator(options.simulator.stop));
     for direction in [-1, 1] {
         let mut violates = |distance_ms: u64| {
             let at =
                 time_from_millis((example.at_ns / 1_000_000).saturating_add_signed(direction * distance_ms as i64));
-            let seen = options.simulator.run(example.seed, &[(targeted.when(Trigger::At(at)), at)])?;
+            let seen = simulator.run(example.seed, &[(targeted.when(Trigger::At(at)), at)])?;
             let violates = seen.has_violation(&group.key);
             sum.add(seen);
             Ok::<bool, SearchFailure>(violates)

@@ -47,9 +47,9 @@ pub(crate) fn diagnose_each(
     let mut replayed = BTreeMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
-        let run = (flaw.example.seed, &flaw.example.faults);
+        let run = (flaw.example.seed, &flaw.example.faults, flaw.example.stress);
         if replayed.len() < MAX_RUNS_TO_DIAGNOSE_FAULTS && !replayed.contains_key(&run) {
-            let table = with_faults(&with_objective_for(scenario, options, flaw.faults, &[]), run.1);
+            let table = with_faults(&with_objective_for(scenario, options, flaw.faults, &[]).stressed(run.2), run.1);
             let problems = match scenario::from_table(&scenario.name, table, &scenario.own) {
                 Ok(faulty) => diagnose_problems(&index, &sim::run(&faulty, run.0, run_options)?.outcome),
                 Err(_) => Vec::new(),

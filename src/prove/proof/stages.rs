@@ -20,6 +20,7 @@ use crate::prove::explore::sampled::{Branches, RandomFaultSamplingOptions, SeedS
 use crate::prove::explore::screening::{self, SCREENING_PREFIX, SampleFaultsBeforeFullSearch};
 use crate::prove::explore::shortcuts::{DEDUPLICATED_PREFIX, TRUNCATED_PREFIX, UNTRUNCATED_PREFIX};
 use crate::prove::explore::simulator::FaultedRunSimulator;
+use crate::prove::explore::stressed::Stressed;
 use crate::prove::explore::{pairs, singles, windows};
 use crate::prove::minimize::counterexample::{self, Counterexample};
 use crate::prove::options::SearchOptions;
@@ -404,13 +405,19 @@ impl<'a> ProofSearch<'a, '_> {
     fn first_counterexample(&self) -> Result<Option<Counterexample>, SearchFailure> {
         let first_failure = self.stages.iter().find_map(|stage| Some((stage, stage.tally.first.as_ref()?)));
         let Some((stage, run)) = first_failure else { return Ok(None) };
-        let (faults, stress) = (stage.faults, stage.stress(self.scenario));
+        // All runs of a batch with faults have the same conditions.
+        let batch = self.runner.batches.iter().find(|(_, batch)| batch.tally.first.as_ref() == Some(run));
+        let violation = batch.and_then(|(_, batch)| batch.violations.groups.first());
+        let (faults, stress) =
+            (stage.faults, violation.map_or_else(|| stage.stress(self.scenario), |it| it.worst.stress));
         let minimize = !self.runner.has_timed_out() && !self.mode.options.fail_fast;
         if minimize {
             self.runner.report_progress("minimizing the counterexample", 0, 0);
         }
         let adjusted = with_objective_for(self.scenario, self.options, faults, &[]).stressed(stress);
-        let classifier = self.setup_for(faults).map(|setup| &setup.classifier);
+        let setup = self.setup_for(faults);
+        let stressed = setup.and_then(|setup| Stressed::new(&setup.scenario, stress));
+        let classifier = stressed.as_ref().map(|it| &it.classifier).or(setup.map(|it| &it.classifier));
         let mut found =
             counterexample::build_counterexample(self.scenario, adjusted, classifier, run, minimize, &self.runner)?;
         found.plans_own.message = stress.qualify(&found.plans_own.message);

@@ -30,6 +30,7 @@ impl ScenarioIndex<'_> {
         Remedy::default()
             .with_best_practice_changes(self.one_more_replica_changes(app).into_iter().filter(|_| is_short))
             .with_best_practice_changes(self.missing_best_practices(app))
+            .with_alternative(self.tighter_pdb_changes(app))
             .with_alternative(self.node_spread_change(app))
             .with_alternative(self.zone_spread_change(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
@@ -71,6 +72,19 @@ impl ScenarioIndex<'_> {
         Remedy::default()
             .with_best_practice_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
             .with_best_practice_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
+    }
+
+    /// Allows one eviction at a time, if the workload's PDB allows so many that only one pod is left.
+    fn tighter_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
+        let &[pdb] = self.pdbs(app) else { return Vec::new() };
+        let allowed = self.scenario.spec.evictions_allowed(pdb);
+        if allowed <= 1 || allowed.saturating_add(1) < self.app(app).replicas {
+            Vec::new()
+        } else if self.is_inline_pdb(app, pdb) {
+            vec![self.inline_pdb_change(app, Some(pdb))]
+        } else {
+            self.standalone_pdb_changes(app)
+        }
     }
 
     fn zone_spread_change(&self, app: AppId) -> Option<SettingChange> {

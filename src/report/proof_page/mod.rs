@@ -122,8 +122,9 @@ fn risk_card(risk: &Risk, scenario: Option<&Scenario>) -> String {
     let window = risk_text::describe_window(risk).map(|text| prose(&format!("window of {text}")));
     let replay = scenario.and_then(|scenario| {
         let faults = with_faults(scenario, &risk.example.faults).get("fault").map(printed_value)?;
-        let command = run_command(SCENARIO_FILE, risk.example.seed, &["--set", &format!("fault={faults}")]);
-        Some(html::command(&command))
+        let settings = [&risk.worst.overrides[..], &[format!("fault={faults}")]].concat();
+        let arguments = settings.iter().flat_map(|setting| ["--set", setting]).collect_vec();
+        Some(html::command(&run_command(SCENARIO_FILE, risk.example.seed, &arguments)))
     });
     let rows = [
         ("File", escape_html(risk.location.as_deref().unwrap_or_default())),
@@ -176,7 +177,8 @@ fn replay(proof: &Proof, scenario: Option<&Scenario>) -> Option<(String, Player)
             (about, html::stored_scenario(&found.scenario)?, found.seed)
         }
         None => {
-            let (flaw, base) = (proof.risks.flaws.first()?, scenario?);
+            let flaw = proof.risks.flaws.first()?;
+            let base = &scenario?.stressed(flaw.example.stress);
             let faulted = scenario::from_table(&base.name, with_faults(base, &flaw.example.faults), &base.own).ok()?;
             (paragraph(&format!("The worst run of this flaw: {}.", flaw.title)), faulted, flaw.example.seed)
         }

@@ -1,0 +1,55 @@
+//! Injects faults under the unfavorable conditions that a scenario leaves open.
+
+use std::sync::atomic::AtomicBool;
+
+use super::fault_order::FaultKindSeverityFilter;
+use super::forks::{FaultSearchInputs, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext};
+use super::simulator::FaultedRunSimulator;
+use super::singles::{FAULT_INJECTIONS_PER_BATCH, run_injection_batch};
+use crate::base::Collect;
+use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::options::InjectionCoverage;
+use crate::prove::runs::batch::{BatchRunner, SearchFailure};
+use crate::prove::runs::tally::{RunAggregator, RunTotals};
+use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
+
+/// A scenario under unfavorable conditions, with a classifier whose control runs have them too.
+pub(in crate::prove) struct Stressed {
+    pub(in crate::prove) scenario: Scenario,
+    pub(in crate::prove) classifier: HarmClassifier,
+}
+
+impl Stressed {
+    /// `plain` must have the objective for one fault. `None` if there are no conditions.
+    pub(in crate::prove) fn new(plain: &Scenario, stress: Stress) -> Option<Stressed> {
+        let scenario = (!stress.is_none()).then(|| plain.stressed(stress))?;
+        Some(Stressed { classifier: HarmClassifier::new(&scenario, 1).under(stress), scenario })
+    }
+
+    /// Its runs go to the end of the upgrade.
+    pub(super) const fn simulator<'s>(&'s self, stop: &'s AtomicBool) -> FaultedRunSimulator<'s> {
+        FaultedRunSimulator { scenario: &self.scenario, classifier: Some(&self.classifier), reference: None, stop }
+    }
+}
+
+/// Repeats the faults that delay the removal of a terminating pod, with a busy kube-proxy, which adds to that delay.
+pub(super) fn search_busy_proxy(
+    inputs: FaultSearchInputs<'_>,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<RunTotals, SearchFailure> {
+    let stress = Stress { busy_proxy: inputs.scenario.may_have_busy_proxy(), ..Stress::NONE };
+    let Some(Stressed { scenario, classifier }) = &Stressed::new(inputs.scenario, stress) else {
+        return Ok(RunTotals::default());
+    };
+    let inputs = FaultSearchInputs { scenario, classifier, coverage: InjectionCoverage::Classes, ..inputs };
+    let context = runner.fail_if_cancelled(SingleFaultSearchContext::from_fault_free_run(inputs))?;
+    let mut forks = PausedRunCopyGenerator::new(&context, FaultKindSeverityFilter::All)?.only_races();
+    let (mut totals, reference) = (RunAggregator::default(), context.fault_free_health.as_ref());
+    for number in 0_u32.. {
+        let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH)? else { break };
+        let races = batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
+        totals.add_tally(&run_injection_batch(&format!("busy-proxy/{number}"), &context, reference, &races, runner)?);
+    }
+    Ok(totals.finish())
+}
