@@ -82,7 +82,7 @@ fn a_large_search_finds_a_sleep_that_is_shorter_than_a_restart_of_a_callers_kube
 
 #[test]
 fn a_restart_meets_a_busy_kube_proxy_in_a_cluster_from_manifests_unless_that_is_ruled_out() {
-    let finds = |sleep, settings| finds_short_sleep("gke-surge", "kube-proxy-restart", "w7", sleep, settings);
+    let finds = |sleep, settings: &[&str]| finds_short_sleep("gke-surge", "kube-proxy-restart", "w7", sleep, settings);
     let imported = "app.w7.object='Deployment shop/w7'";
     assert!(finds(7, &[imported]) && !finds(10, &[imported]));
     assert!(!finds(7, &[imported, "cluster.busy_proxy=false"]));
@@ -93,6 +93,14 @@ fn a_large_search_finds_a_sleep_that_is_shorter_than_a_failover_of_the_controlle
     for app in ["w1", "w4", "w7"] {
         assert!(finds_short_sleep("kubeadm", "controller-manager-crash", app, 12, &[]), "{app}");
     }
+}
+
+#[test]
+fn a_restart_before_the_kube_proxy_pod_of_a_new_node_has_started_does_no_harm() {
+    let daemon_set = "app.kube-proxy={kind='DaemonSet',addon='kube-proxy',host_network=true,tolerate_all=true}";
+    let scenario = cluster("eks-managed", &[3, 3], &[daemon_set.to_owned()]);
+    let (found, runs) = flaws(&scenario, "kube-proxy-restart", InjectionCoverage::Every, SearchSize::of);
+    assert!(found.is_empty() && runs > 0, "{found:?}");
 }
 
 proptest! {

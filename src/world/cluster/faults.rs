@@ -121,6 +121,10 @@ impl World {
     }
 
     fn restart_kube_proxy(&mut self, node: NodeId) {
+        // A kube-proxy that has yet to start has no watch, and would never get one if it counted as running.
+        if !self.proxies.is_running(node) {
+            return;
+        }
         let version = self.cloud.instances()[node].version;
         self.replay_proxy(node);
         self.proxies.restart(node, version, &mut ctx!(self));
