@@ -145,3 +145,13 @@ fn a_proof_says_so_if_a_limit_on_lost_requests_leaves_those_under_faults_unjudge
     assert!(text(&["objective.max_lost=10"]).contains("requests are not judged under faults"));
     assert!(!text(&[]).contains("requests are not judged under faults"));
 }
+
+#[test]
+fn a_fix_names_the_ingress_controller_if_that_is_what_must_change() {
+    let ingress = "app.edge={replicas=2,router='nginx',pdb={max_unavailable=1},readiness={period='5s'},\
+                   pre_stop='60s',grace='90s',spread='hosts'}";
+    let found = proof(&sound_cluster(&[ingress, "app.w4.traffic.users.via='edge'"]), "pod-crash", 2);
+    let flaw = found.risks.flaws.iter().find(|flaw| flaw.id == "total-outage/w4");
+    let fix = flaw.and_then(|flaw| flaw.fix.as_ref());
+    assert!(fix.is_some_and(|fix| fix.description.ends_with(" for workload edge")), "{:#?}", found.risks.flaws);
+}

@@ -12,6 +12,7 @@ use super::trials::MultiSeedResults;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::findings::DiagnosedProblem;
+use crate::prove::options::InjectionCoverage::Classes;
 use crate::prove::proof::flaws;
 use crate::prove::report::Proof;
 use crate::prove::runs::batch::SearchFailure;
@@ -91,7 +92,7 @@ impl FixSearch<'_, '_> {
         options: &ProveOptions,
     ) -> Result<(Proof, Vec<DiagnosedProblem>), SearchFailure> {
         self.runner.report_progress("proving with one fault", 0, 0);
-        let proof = flaws::search_flaws(&state.scenario, options, self.runner.exec_options())?;
+        let proof = flaws::search_flaws(&state.scenario, options, Classes, self.runner.exec_options())?;
         let problems = flaws::diagnose_flaws(&state.scenario, options, &proof, self.runner.stop_flag())?;
         Ok((proof, problems))
     }
@@ -103,7 +104,7 @@ impl FixSearch<'_, '_> {
             return Ok(Vec::new());
         }
         let options = flaws::quick_proof_options(self.fault_kinds.clone());
-        let proof = flaws::search_flaws(scenario, &options, self.runner.exec_options())?;
+        let proof = flaws::search_flaws(scenario, &options, Classes, self.runner.exec_options())?;
         flaws::diagnose_flaws(scenario, &options, &proof, self.runner.stop_flag())
     }
 

@@ -13,6 +13,7 @@ use crate::prove::assess::objective::with_objective_for;
 use crate::prove::assess::risk::{FlawFix, HarmMetric, Risk};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::minimize::counterexample::with_faults;
+use crate::prove::options::InjectionCoverage;
 use crate::prove::progress;
 use crate::prove::remedies::{self, Remedy, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
@@ -115,12 +116,13 @@ fn problem_explaining_flaw(
 }
 
 /// Adds the cause to each flaw, and groups the flaws that have one mechanism and one fix. If `exec` is given, tests
-/// each group's fix. `is_reduced` says that the search skipped equivalent injection points.
+/// each group's fix, with the `coverage` of the search. `is_reduced` says that it skipped equivalent injection points.
 pub(crate) fn add_causes_and_fixes(
     scenario: &Scenario,
     options: &ProveOptions,
     flaws: &mut [Risk],
     problems: &[Option<DiagnosedProblem>],
+    coverage: InjectionCoverage,
     is_reduced: bool,
     exec: Option<&ExecOptions<'_>>,
 ) -> Result<(), SearchFailure> {
@@ -131,7 +133,10 @@ pub(crate) fn add_causes_and_fixes(
         let Some(rule) = problem.causes.first().map(|cause| cause.rule()) else { continue };
         (flaw.cause, flaw.explanation) = (Some(rule.id()), rule.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
-        let remedy = || index.remedy_for_causes(problem.subject.workload(), &problem.causes).summary();
+        let remedy = || {
+            let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
+            name_other_workload(remedy.summary(), remedy.first_changes(), flaw)
+        };
         let description = problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or_else(remedy);
         let harm = (flaw.example.invariant.clone(), flaw.example.measure, flaw.faults, flaw.control_plane);
         let key = (harm, &problem.causes, description.clone(), flaw.runbook.clone());
@@ -145,6 +150,7 @@ pub(crate) fn add_causes_and_fixes(
         scenario,
         proof_options: options,
         execution_options: exec,
+        coverage,
         is_reduced,
         remaining_risks_by_fix: BTreeMap::new(),
         quorum_fix: None,
@@ -176,6 +182,7 @@ struct FixTester<'a, 'w> {
     scenario: &'a Scenario,
     proof_options: &'a ProveOptions,
     execution_options: &'a ExecOptions<'w>,
+    coverage: InjectionCoverage,
     /// Whether the search skipped equivalent injection points, so that it tested few of a set of like workloads.
     is_reduced: bool,
     /// The flaws that remain with each tested fix. `None` if the changed scenario could not be tested with faults.
@@ -221,7 +228,7 @@ impl FixTester<'_, '_> {
             let key = FixTestCacheKey { set_arguments: set.clone(), fault_kind: kind.entry.name, needs_sampling };
             let Some(remaining) = self.remaining_flaws(key, &changed, kind)? else { break };
             if !remaining.iter().any(remains) {
-                let description = describe(&changes, group.len());
+                let description = describe(&changes, flaw, group.len());
                 if flaw.example.invariant == laws::ETCD_QUORUM {
                     self.quorum_fix = Some((changes, changed));
                 }
@@ -259,7 +266,7 @@ impl FixTester<'_, '_> {
                 true => ProveOptions { kinds, bound, ..asked.for_helper_search() },
                 false => ProveOptions { laws: asked.laws.clone(), ..quick_proof_options(kinds) },
             };
-            let found = match search_flaws(changed, &options, self.execution_options) {
+            let found = match search_flaws(changed, &options, self.coverage, self.execution_options) {
                 Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                 proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
             };
@@ -270,11 +277,20 @@ impl FixTester<'_, '_> {
 }
 
 /// Names each kind of change once, and says so if the changes reach more workloads than the `flaws` that they fix.
-fn describe(changes: &[SettingChange], flaws: usize) -> String {
+fn describe(changes: &[SettingChange], worst: &Risk, flaws: usize) -> String {
     let mut seen = BTreeSet::new();
     let summary = remedies::summarize_changes(changes.iter().filter(|change| seen.insert(&change.summary)));
     match changes.iter().filter_map(SettingChange::workload).collect_set().len() {
         workloads if workloads > flaws => format!("{summary}, for all {workloads} workloads with these settings"),
+        _ => name_other_workload(summary, changes, worst),
+    }
+}
+
+/// Says which workload to change if that is not the harmed one, but a proxy in front of it, for example.
+fn name_other_workload(summary: String, changes: &[SettingChange], flaw: &Risk) -> String {
+    let changed = changes.iter().filter_map(SettingChange::workload).collect_set().into_iter().collect_vec();
+    match (&changed[..], &flaw.example.workload) {
+        ([changed], Some(harmed)) if changed != harmed => format!("{summary} for workload {changed}"),
         _ => summary,
     }
 }
@@ -299,11 +315,13 @@ fn tested_all_single_faults(proof: &Proof) -> bool {
 pub(crate) fn search_flaws(
     scenario: &Scenario,
     options: &ProveOptions,
+    coverage: InjectionCoverage,
     outer: &ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let ExecOptions { jobs, stop, over, .. } = *outer;
     let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
-    let mode = FaultSearchConfig::full(FaultAnalysisDepth::ClassifyHarm);
+    let mut mode = FaultSearchConfig::full(FaultAnalysisDepth::ClassifyHarm);
+    mode.options.reach = coverage;
     search_for_violation(scenario, options, mode, &mut exec)
 }
 

@@ -134,11 +134,10 @@ pub(in crate::prove) fn prove_in_mode(
     let problems = run_past_deadline(stop, over, |stop| flaws::diagnose_each(&effective, options, found, stop))?;
     let is_cut_short = mode.options.fail_fast || proof.stopped_after_screening || proof.over_after.is_some();
     let tests_fixes = mode.depth == FaultAnalysisDepth::Fixes && !is_cut_short;
-    match flaws::add_causes_and_fixes(&effective, options, found, &problems, is_reduced, tests_fixes.then_some(&*exec))
-    {
-        Err(SearchFailure::Stopped) if over() => {
-            flaws::add_causes_and_fixes(&effective, options, found, &problems, is_reduced, None)?
-        }
+    let mut explain =
+        |exec| flaws::add_causes_and_fixes(&effective, options, found, &problems, mode.options.reach, is_reduced, exec);
+    match explain(tests_fixes.then_some(&*exec)) {
+        Err(SearchFailure::Stopped) if over() => explain(None)?,
         explained => explained?,
     }
     // The summaries count the groups of flaws, which are known only now.
