@@ -121,7 +121,7 @@ fn a_flaw_that_depends_on_the_placement_is_found_although_the_enumerated_seed_la
 
 #[test]
 fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_tested_fix() {
-    let keys = ["app.w4.replicas=3", "app.w4.pdb.max_unavailable=2", "app.w4.spread='none'"];
+    let keys = ["app.w4.pdb.max_unavailable=3", "app.w4.spread='none'"];
     let found = proof(&sound_cluster(&keys), "pod-crash", 2);
     let [flaw] = &found.risks.flaws[..] else { panic!("{:#?}", found.risks.flaws) };
     assert_eq!(flaw.title, "workload w4 has a total outage after one fault, if replicas share a node");
