@@ -5,12 +5,12 @@ Exits 0 if rollproof passes, 1 if it does not or a measurement was discarded, an
 """
 
 import argparse
-import signal
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from .. import lines, sandbox
 from ..__main__ import build_binary, seed_list
 from ..control_plane import ClusterError, Json
 from . import images, recording, upgrade
@@ -91,11 +91,11 @@ def record(arguments: argparse.Namespace, folder: Path, built: Path, patched: li
         if not records:
             continue
         if batch:
-            others = [old for old in recording.read(folder / recording.WORKLOADS) if old["seed"] != batch[0]["seed"]]
-            recording.write(folder / recording.WORKLOADS, others + [new for new in records if "patch" not in new])
+            others = [old for old in lines.read(folder / recording.WORKLOADS) if old["seed"] != batch[0]["seed"]]
+            lines.write(folder / recording.WORKLOADS, others + [new for new in records if "patch" not in new])
         if patched:
             patched_records += [new for new in records if "patch" in new]
-            recording.write(folder / recording.PATCHED, patched_records)
+            lines.write(folder / recording.PATCHED, patched_records)
     return complete
 
 
@@ -110,8 +110,8 @@ def run(arguments: argparse.Namespace, scratch: Path) -> bool:
         passed = record(arguments, folder, scratch, cases)
     if arguments.record_only:
         return passed
-    records = [r for r in recording.read(folder / recording.WORKLOADS) if r["seed"] in (arguments.seeds or [r["seed"]])]
-    patched = recording.read(folder / recording.PATCHED)
+    records = [r for r in lines.read(folder / recording.WORKLOADS) if r["seed"] in (arguments.seeds or [r["seed"]])]
+    patched = lines.read(folder / recording.PATCHED)
     if not records and not patched:
         raise ClusterError(f"{folder} has no records to score; check --recording and --seeds")
     passed &= score(binary, records)
@@ -123,9 +123,7 @@ def run(arguments: argparse.Namespace, scratch: Path) -> bool:
 def main() -> int:
     arguments = parse_arguments()
     arguments.tools = arguments.tools.resolve()
-    # Unwind on a signal, so that the cgroups and files are removed.
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda received, _: sys.exit(128 + received))
+    sandbox.exit_on_signals()
     try:
         with tempfile.TemporaryDirectory(prefix="rollproof-traffic-") as scratch:
             return 0 if run(arguments, Path(scratch)) else 1

@@ -12,9 +12,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from .. import sandbox
 from ..control_plane import GO_ENVIRONMENT, TIMEOUT_SECONDS, ClusterError, Json
 from ..objects import ZONE, manifest
-from . import images, sandbox
+from . import images
 
 WORKERS = ("workers-1", "workers-2", "workers-3")
 
@@ -28,11 +29,7 @@ _CONTROLLERS = "deployment,replicaset,statefulset,disruption,endpointslice"
 _POLL_SECONDS = 0.5
 #: The workers and kubectl take much CPU time, which must not delay the control plane or kube-proxy. Estimate.
 _NICE = ("nice", "-n5")
-_ENVIRONMENT = GO_ENVIRONMENT | {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
-#: A kubelet sets these for the whole machine, so each worker gets plain files in their place.
-#: Source: kubernetes pkg/kubelet/cm/container_manager_linux.go, setupKernelTunables.
-_KERNEL_TUNABLES = """vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys
-    kernel/keys/root_maxbytes"""
+_ENVIRONMENT = GO_ENVIRONMENT | {"PATH": sandbox.PATH}
 
 
 class Cluster:
@@ -43,7 +40,7 @@ class Cluster:
         self.folder.mkdir(exist_ok=True)
         self.kubeconfig = self.folder / "kubeconfig"
         self._children: dict[str, subprocess.Popen[bytes]] = {}
-        _shell(f"""mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs '{self.folder}'
+        sandbox.shell(f"""mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs '{self.folder}'
             ip link set lo up; ip link add nodes type bridge; ip address add {_ADDRESS}/24 dev nodes
             ip link set nodes up; ip route add default dev nodes""")
         self._start_api_server()
@@ -112,7 +109,7 @@ class Cluster:
     def _start_api_server(self) -> None:
         token = secrets.token_hex(16)
         (self.folder / "tokens.csv").write_text(f"{token},admin,admin,system:masters\n")
-        _shell(f"""cd '{self.folder}'; openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
+        sandbox.shell(f"""cd '{self.folder}'; openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
             -subj /CN=traffic -addext subjectAltName=IP:{_ADDRESS}""")
         server = {"server": f"https://{_ADDRESS}:{_API_PORT}", "certificate-authority": "cert.pem"}
         kubeconfig = {
@@ -148,27 +145,25 @@ class Worker:
         number = WORKERS.index(name) + 1
         self._address, pods = f"10.99.0.{10 + number}", f"10.244.{number}.0/24"
         self._cgroup = f"{cgroup}/{name}"
-        sandbox.create_cgroup(self._cgroup)
+        sandbox.create_cgroup(self._cgroup, sandbox.root_cgroups())
 
         holder = cluster.spawn(name, ["unshare", "--net", "--mount", "--uts", "sleep", "infinity"])
         cluster.wait(lambda: Path(f"/proc/{holder}/comm").read_text() == "sleep\n", f"the namespaces of {name}")
         self._enter = ("nsenter", f"--target={holder}", "--net", "--mount", "--uts", *_NICE)
-        _shell(f"""ip link add {name} type veth peer name eth0 netns {holder}; ip link set {name} master nodes up
+        sandbox.shell(f"""ip link add {name} type veth peer name eth0 netns {holder}; ip link set {name} master nodes up
             ip route add {pods} via {self._address}""")
         setup = f"""hostname {name}; mount --make-rshared /
             if mountpoint -q {_HYBRID_CGROUP}; then umount {_HYBRID_CGROUP}; fi
             for folder in /run /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
-            for key in {" ".join(_KERNEL_TUNABLES.split())}; do
-                copy=$(mktemp -p /run); cat /proc/sys/$key > $copy; mount --bind $copy /proc/sys/$key
-            done
+            {sandbox.MASK_KERNEL_TUNABLES}
             ip link set lo up; ip address add {self._address}/24 dev eth0; ip link set eth0 up
             ip route add default via {_ADDRESS}"""
-        _shell(setup, *self._enter)
+        sandbox.shell(setup, *self._enter)
         self._start_containerd(pods)
 
     def import_images(self, archive: Path) -> None:
         ctr = f"ctr --address={_CRI_SOCKET} --timeout={TIMEOUT_SECONDS}s --namespace=k8s.io"
-        _shell(f"{ctr} images import '{archive}'", *self._enter)
+        sandbox.shell(f"{ctr} images import '{archive}'", *self._enter)
 
     def start_kubelet(self) -> None:
         """Start or restart the kubelet, and wait until it listens."""
@@ -203,26 +198,9 @@ class Worker:
         bridge = {"type": "bridge", "isGateway": True, "ipam": addresses}
         network = {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
         folder = self._cluster.write(f"{self.name}/pods.conflist", network).parent
-        (folder / "containerd.toml").write_text(f"""version = 2
-            disabled_plugins = ["io.containerd.internal.v1.opt"]
-            grpc.address = "{_CRI_SOCKET}"
-            [plugins."io.containerd.grpc.v1.cri"]
-            sandbox_image = "{images.PAUSE}"
-            disable_apparmor = true
-            restrict_oom_score_adj = true
-            cni = {{ bin_dir = "/usr/lib/cni", conf_dir = "{folder}" }}
-            [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
-            runtime_type = "io.containerd.runc.v2"
-            options.BinaryName = "crun"  # takes less CPU time than runc
-            """)
+        (folder / "containerd.toml").write_text(sandbox.containerd_config(_CRI_SOCKET, images.PAUSE, folder))
         command: list[str | Path] = [*self._enter, "containerd", f"--config={folder}/containerd.toml"]
         self._cluster.spawn(f"{self.name}-containerd", command)
-
-
-def _shell(script: str, *prefix: str) -> None:
-    result = subprocess.run([*prefix, "sh", "-ec", script], env=_ENVIRONMENT, capture_output=True, check=False)
-    if result.returncode:
-        raise ClusterError(f"{result.stderr.decode().strip()}\nin: {script}")
 
 
 def _listens(address: str, port: int) -> bool:

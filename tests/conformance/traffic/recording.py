@@ -1,8 +1,6 @@
 """Stores one JSON line per measured workload. CONTRIBUTING.md describes the fields."""
 
-import json
 import statistics
-from pathlib import Path
 
 from ..control_plane import Json
 from .cluster import WORKERS
@@ -12,17 +10,6 @@ PATCHED = "patched.jsonl"
 #: The time that the simulated kubeadm strategy waits for a restarted kubelet. Source: `SCRIPT_POLL` in
 #: src/strategy/machinery/parts.rs.
 _SIMULATED_RESTART_SECONDS = 10
-
-
-def read(path: Path) -> list[Json]:
-    return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
-
-
-def write(path: Path, records: list[Json]) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    partial = path.with_suffix(".partial")
-    partial.write_text("".join(json.dumps(record, separators=(",", ":")) + "\n" for record in records))
-    partial.replace(path)
 
 
 def overrides(name: str, pace: Json) -> list[str]:

@@ -12,9 +12,9 @@ from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
+from .. import sandbox
 from ..control_plane import GO_ENVIRONMENT, TIMEOUT_SECONDS, ClusterError, Json
 from ..objects import is_ready, labels_of, name_of, node_of
-from . import sandbox
 from .cluster import WORKERS, Cluster, Worker
 from .workload import LABEL, SERVICE_PORT, seconds
 
@@ -45,7 +45,7 @@ class _Step(NamedTuple):
 def measure(tools: Path, built: Path, cases: list[Json]) -> list[Json]:
     """Upgrade a new cluster that runs these workloads, and return what was measured for each."""
     command = [sys.executable, "-m", __name__, str(tools), str(built)]
-    return list(json.loads(sandbox.run(command, json.dumps(cases))))
+    return list(json.loads(sandbox.run(command, json.dumps(cases), sandbox.root_cgroups())))
 
 
 def _upgrade(cluster: Cluster, load: Path, cases: list[Json]) -> list[Json]:

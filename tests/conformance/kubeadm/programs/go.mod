@@ -1,0 +1,3 @@
+module kubeadm
+
+go 1.25
