@@ -28,14 +28,26 @@ for node in $WORKERS; do
   ssh $node sudo kubeadm upgrade node
 done
 
-# Upgrade the kubelets, one node at a time.
-for node in $FIRST_CONTROL_PLANE $OTHER_CONTROL_PLANES $WORKERS; do
-  kubectl drain $node --ignore-daemonsets
-  ssh $node "sudo apt-mark unhold kubelet kubectl && \
+upgrade_kubelet() {
+  kubectl drain $1 --ignore-daemonsets
+  ssh $1 "sudo apt-mark unhold kubelet kubectl && \
     sudo apt-get update && sudo apt-get install -y kubelet='$VERSION-*' kubectl='$VERSION-*' && \
     sudo apt-mark hold kubelet kubectl"
-  ssh $node sudo systemctl daemon-reload
-  ssh $node sudo systemctl restart kubelet
+  ssh $1 sudo systemctl daemon-reload
+  ssh $1 sudo systemctl restart kubelet
+}
+
+# A kubelet of a new minor version restarts etcd and the API server a few seconds after it starts. The documentation
+# does not wait for them, but without the pause two etcd members can be down at once.
+for node in $FIRST_CONTROL_PLANE $OTHER_CONTROL_PLANES; do
+  upgrade_kubelet $node
+  sleep 60
+  ssh $node sudo etcdctl endpoint health --cluster
+  kubectl uncordon $node
+done
+
+for node in $WORKERS; do
+  upgrade_kubelet $node
   kubectl uncordon $node
 done
 

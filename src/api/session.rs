@@ -67,6 +67,9 @@ pub enum SessionError {
     /// The input is an incomplete shell command: it has an unclosed quote or loop, or ends with a line continuation.
     #[error("the command is incomplete")]
     Incomplete,
+    /// The input starts a background job, which would not have ended when the next command is entered.
+    #[error("background jobs (`&`) work only in a runbook, with --runbook FILE")]
+    Background,
     /// A command would wait forever, or a command in a loaded runbook fails and stops the runbook.
     #[error("{}: `{}` {}", .0.location, .0.command, if .0.exit_code.is_some() { "fails" } else { "never returns" })]
     Stuck(Box<CommandResult>),
@@ -217,6 +220,9 @@ impl Session {
         stop: &AtomicBool,
     ) -> Result<SimulatedRunbook, SessionError> {
         let scenario = self.cluster.with_verbatim_runbook(file, text)?;
+        if scenario.runbook().is_some_and(|runbook| runbook.steps.iter().any(|step| step.job_end.is_some())) {
+            return Err(SessionError::Background);
+        }
         let (upgrade, status) =
             simulate_runbook_commands(&scenario, self.seed, &mut self.checkpoint, RunOptions::cancellable(stop))?;
         Ok(SimulatedRunbook { scenario, upgrade, status })

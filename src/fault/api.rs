@@ -28,6 +28,33 @@ fn api_server_crash_fault(values: &SettingValues, victim: ResolvedTarget) -> Opt
     stop_process_fault(values, victim, ControlPlaneProcess::ApiServer)
 }
 
+pub(super) static BAD_CONTROL_PLANE_IMAGE: FaultEntry = FaultEntry {
+    entry: &CatalogEntry {
+        name: "bad-control-plane-image",
+        about: "Every kube-apiserver crashes when it starts at the new version: a broken image or a removed flag.",
+        details: "API servers at the old version keep working, so the outcome depends on whether the procedure notices \
+                  the first crash. kubeadm waits only until the pod is Running, which a crashing pod is. It stops only \
+                  if the node's kubelet cannot report that, because it uses the crashing API server \
+                  (`cluster.control_plane.kubelet_to`). When the fault ends, the crashing API servers start.",
+        settings: &[],
+        sources: &["kubernetes cmd/kubeadm/app/util/apiclient/wait.go, WaitForPodsWithLabel"],
+    },
+    set: FaultSet::Correlated,
+    aim: FaultTargetKind::Cluster,
+    lasting: Some(FaultDuration {
+        default: Span::mins(60),
+        source: "rollproof's estimate of how long a control-plane image stays broken: the time for an operator to find \
+                 the cause and fix it",
+    }),
+    strike: bad_image_fault,
+};
+
+fn bad_image_fault(_: &SettingValues, victim: ResolvedTarget) -> Option<FaultActions> {
+    let ResolvedTarget::Cluster = victim else { return None };
+    let change = |is_bad| Disturbance::BadControlPlaneImage { is_bad };
+    Some(FaultActions { disturbance: change(true), repair: Some(change(false)) })
+}
+
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     entry: &CatalogEntry {
         name: "api-overload",

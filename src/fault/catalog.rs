@@ -1,8 +1,10 @@
 //! The catalog of built-in fault kinds.
 
 pub use super::entry::{FaultDuration, FaultEntry, FaultSet};
+use super::target::FaultTarget;
 use super::{api, cloud, etcd, kubelet, leader_elected, node, pods, services, upgrade_tool};
 use crate::config::nearest;
+use crate::world::spec::{ClusterLayout, Spec};
 
 /// The seven fault kinds most likely to make an upgrade fail. Measured by injecting every default fault kind into 17
 /// scenarios that pass without faults, mostly from `scenarios/strategies`. With each of these kinds, 5 to 20% of the
@@ -16,6 +18,29 @@ pub(crate) static MOST_DAMAGING_FAULT_KINDS: [&FaultEntry; 7] = [
     &pods::SANDBOX_CRASH,
     &pods::CONTAINER_OOM_KILL,
 ];
+
+/// The kinds whose target is an etcd member, and so not a control-plane node if etcd is external.
+static MEMBER_FAULT_KINDS: [&FaultEntry; 5] = [
+    &etcd::ETCD_MEMBER_STOP,
+    &etcd::ETCD_PEER_PARTITION,
+    &etcd::ETCD_LEADER_PARTITION,
+    &etcd::SLOW_DISK,
+    &etcd::ETCD_DATA_CORRUPTION,
+];
+
+impl FaultEntry {
+    pub(crate) fn hits_etcd_member(&self) -> bool {
+        MEMBER_FAULT_KINDS.iter().any(|kind| std::ptr::eq(*kind, self))
+    }
+
+    /// Every target of this kind in the initial cluster, without roles such as `etcd-leader`.
+    pub(crate) fn targets(&self, spec: &Spec, layout: &ClusterLayout) -> Vec<FaultTarget> {
+        match layout.etcd_pool.filter(|_| self.hits_etcd_member()) {
+            Some(pool) => (0..spec.pools[pool].count).map(|slot| FaultTarget::Machine { pool, slot }).collect(),
+            None => FaultTarget::all(self.aim, spec),
+        }
+    }
+}
 
 /// All built-in fault kinds, in the order of the manual.
 pub static CATALOG: &[&FaultEntry] = &[
@@ -53,6 +78,7 @@ pub static CATALOG: &[&FaultEntry] = &[
     &cloud::ZONE_CAPACITY_SHORTAGE,
     &cloud::INSTANCE_PROVISIONING_FAILURE,
     &cloud::BAD_NODE_IMAGE,
+    &api::BAD_CONTROL_PLANE_IMAGE,
     &node::REBOOT_NEVER_RETURNS,
     &kubelet::KUBELET_START_FAILURE,
     &node::NODE_FLAPPING,

@@ -304,6 +304,7 @@ impl RunStatistics {
                 self.record_upgrade_progress(heard.at);
             }
             Fact::FaultStruck { fault } => self.pod_removals.injections.push((fault, first)),
+            Fact::MemberStopped { .. } | Fact::MemberStarted { .. } if store.layout().etcd_pool.is_some() => {}
             fact => self.failovers.observe(fact, heard.at),
         }
     }

@@ -120,9 +120,12 @@ fn describe_node_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     })
 }
 
-/// Describes an event of a control-plane process; `None` for other events.
-fn describe_control_plane_event(fact: &Fact) -> Option<String> {
-    let at = |master: MasterId| format!("on master-{}", master.index() + 1);
+/// Describes an event of etcd; `None` for other events.
+fn describe_etcd_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
+    let at = |member: MasterId| match names.external_members() {
+        0 => format!("on master-{}", member.index() + 1),
+        1.. => format!("on etcd-{}", member.index() + 1),
+    };
     Some(match *fact {
         Fact::MemberStarted { member } => format!("etcd {} started", at(member)),
         Fact::MemberStopped { member } => format!("etcd {} stopped", at(member)),
@@ -138,6 +141,14 @@ fn describe_control_plane_event(fact: &Fact) -> Option<String> {
             "etcd {} failed to start: version {version} is incompatible with cluster version {cluster}",
             at(member)
         ),
+        _ => return None,
+    })
+}
+
+/// Describes an event of another control-plane process; `None` for other events.
+fn describe_control_plane_event(fact: &Fact) -> Option<String> {
+    let at = |master: MasterId| format!("on master-{}", master.index() + 1);
+    Some(match *fact {
         Fact::ServerReady { master } => format!("the API server {} became ready", at(master)),
         Fact::ServerStopping { master } => format!("the API server {} began shutting down", at(master)),
         Fact::ServerStopped { master } => format!("the API server {} stopped", at(master)),
@@ -241,6 +252,7 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
 fn describe_component_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     describe_pod_event(fact, names)
         .or_else(|| describe_node_event(fact, names))
+        .or_else(|| describe_etcd_event(fact, names))
         .or_else(|| describe_control_plane_event(fact))
         .or_else(|| describe_request_event(fact, names))
         .or_else(|| describe_cloud_event(fact))

@@ -27,6 +27,20 @@ pub struct DisplayNames {
 }
 
 impl DisplayNames {
+    /// The name of the machine of an external etcd member. No Node can have it, so it also shows the topology.
+    pub(crate) fn external_host(member: MasterId) -> String {
+        format!("etcd-{} (external)", member.0 + 1)
+    }
+
+    /// The number of members of external etcd, or 0 if etcd is stacked.
+    pub(crate) fn external_members(&self) -> u32 {
+        let has_host = |member: &u32| {
+            let host = Self::external_host(MasterId(*member));
+            self.nodes.iter().any(|name| *name == host)
+        };
+        (0..u32::MAX).take_while(has_host).count() as u32
+    }
+
     /// The name of a client group. The public functions that take only a [`Trace`] have no other way to learn a group's
     /// workloads, so [`Self::serving_workloads`] must be able to reverse this. All parts are DNS labels.
     pub(crate) fn group_name(backend: &str, group: &str, proxy: Option<&str>) -> String {

@@ -2,6 +2,7 @@
 
 use crate::base::Collect;
 use crate::fault::{FaultEntry, FaultSpec, FaultTarget, KUBE_PROXY_RESTART, Trigger};
+use crate::scenario::Scenario;
 use crate::world::spec::Spec;
 
 /// A fault kind and its target, without an injection time.
@@ -14,7 +15,7 @@ pub struct TargetedFault {
 }
 
 impl TargetedFault {
-    /// Every combination of these kinds with their possible targets, in the order of `kinds`.
+    /// Every combination of these kinds with their possible targets, in the order of `kinds`. Assumes stacked etcd.
     pub fn all(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
         let at = |kind: &'static FaultEntry| {
             FaultTarget::all(kind.aim, spec).into_iter().map(move |target| Self { kind, target })
@@ -24,30 +25,37 @@ impl TargetedFault {
 
     /// Every combination of kind and target, except those that would stop the simulated clients, which says nothing
     /// about the upgrade. Their kube-proxy does restart, as that of any real caller can.
-    pub(in crate::prove) fn sparing_clients(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<TargetedFault> {
+    pub(in crate::prove) fn sparing_clients(kinds: &[&'static FaultEntry], scenario: &Scenario) -> Vec<TargetedFault> {
+        let spec = &scenario.spec;
         let is_instrument = |fault: &TargetedFault| match fault.target {
             FaultTarget::Machine { pool, .. } | FaultTarget::Group(Some(pool)) => {
                 spec.only_hosts_clients(pool) && !std::ptr::eq(fault.kind, &KUBE_PROXY_RESTART)
             }
             _ => false,
         };
-        TargetedFault::all(kinds, spec).into_iter().filter(|fault| !is_instrument(fault)).collect_vec()
+        let at = |kind: &'static FaultEntry| {
+            kind.targets(spec, &scenario.ext.layout).into_iter().map(move |target| Self { kind, target })
+        };
+        kinds.iter().copied().flat_map(at).filter(|fault| !is_instrument(fault)).collect_vec()
     }
 
-    /// The fault targets that are interchangeable with `target`: all workers, all control-plane nodes, or the
-    /// workload's pods.
+    /// The fault targets that are interchangeable with `target`: all workers, all control-plane nodes, all machines of
+    /// external etcd, or the workload's pods.
     pub(in crate::prove) fn interchangeable_targets(
         kind: &'static FaultEntry,
         target: FaultTarget,
-        spec: &Spec,
+        scenario: &Scenario,
     ) -> Vec<FaultTarget> {
+        let is_etcd = |pool| scenario.ext.layout.etcd_pool == Some(pool);
         let same = |other: FaultTarget| match (target, other) {
-            (FaultTarget::Machine { .. }, FaultTarget::Machine { .. })
-            | (FaultTarget::Master(_), FaultTarget::Master(_)) => true,
+            (FaultTarget::Machine { pool, .. }, FaultTarget::Machine { pool: other, .. }) => {
+                is_etcd(pool) == is_etcd(other)
+            }
+            (FaultTarget::Master(_), FaultTarget::Master(_)) => true,
             (FaultTarget::Pod { app, .. }, FaultTarget::Pod { app: other, .. }) => app == other,
             _ => target == other,
         };
-        let all = TargetedFault::sparing_clients(&[kind], spec);
+        let all = TargetedFault::sparing_clients(&[kind], scenario);
         let alike = all.iter().map(|fault| fault.target).filter(|other| same(*other)).collect_vec();
         if alike.is_empty() { vec![target] } else { alike }
     }

@@ -2,6 +2,7 @@
 
 use super::figures::{counted, format_count, format_duration, rough_duration};
 use crate::base::{Collect, Version};
+use crate::observe::laws::API_PATH;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{DURATION, PREFLIGHT, Reason, UpgradeResult, Verdict};
@@ -33,6 +34,9 @@ pub fn finding(outcome: &Outcome) -> String {
     parts.extend(outcome.reasons.iter().filter(|reason| reason.law == DURATION).map(|reason| reason.message.clone()));
     if let Some(etcd) = outcome.etcd.as_ref().filter(|etcd| etcd.quorum_breaks > 0) {
         parts.push(format!("etcd lost quorum for {}", format_duration(etcd.quorum_lost_s)));
+    }
+    if parts.is_empty() && outcome.reasons.iter().any(|reason| reason.law == API_PATH) {
+        parts.push(format!("the API was unavailable for {}", format_duration(outcome.api.longest_gap_s)));
     }
     if let Some((name, figures)) = outcome.applications.iter().find(|(_, figures)| figures.quorum_breaks > 0) {
         parts.push(format!("{name} lost quorum for {}", format_duration(figures.quorum_lost_s)));

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value as Json, json};
 
+use super::BackgroundActor;
 use super::context::ReadContext;
 use crate::base::Collect;
 use crate::config::printed::printed_value;
@@ -24,9 +25,10 @@ const STRATEGY_TABLE_KEY: &str = "strategy";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AssumedValueKind {
     Strategy,
-    /// The next two are not written in `[assumed]`, because they depend on the strategy that is finally chosen.
+    /// The next three are not written in `[assumed]`, because they depend on the strategy that is finally chosen.
     PoolOrder,
     ExclusionLabel,
+    ScaleUp,
     NodeCount,
     NodeSize,
     LoadBalancer,
@@ -114,6 +116,7 @@ impl AssumedValueKind {
             AssumedValueKind::Strategy => "strategy",
             AssumedValueKind::PoolOrder => "pool-order",
             AssumedValueKind::ExclusionLabel => "exclusion-label",
+            AssumedValueKind::ScaleUp => "scale-up",
             AssumedValueKind::NodeCount => "node-count",
             AssumedValueKind::NodeSize => "node-size",
             AssumedValueKind::LoadBalancer => "load-balancer",
@@ -144,6 +147,7 @@ impl AssumedValueKind {
             AssumedValueKind::Strategy => &["name"],
             AssumedValueKind::PoolOrder => &["parallel_pools"],
             AssumedValueKind::ExclusionLabel => &["exclude_from_load_balancers"],
+            AssumedValueKind::ScaleUp => &["scale_up_in_upgrade"],
             AssumedValueKind::NodeCount => &["count"],
             AssumedValueKind::NodeSize => &["cpu", "memory"],
             AssumedValueKind::LoadBalancer => &["preset"],
@@ -170,10 +174,8 @@ impl AssumedValueKind {
                 let strategy = root.child_table_mut(STRATEGY_TABLE_KEY);
                 Vec::from_iter(strategy.map(|table| (STRATEGY_TABLE_KEY.to_owned(), table)))
             }
-            Self::NodeCount | Self::NodeSize => {
-                let pools = root.tables_in_array_mut("node_pool");
-                pools.filter_map(|pool| Some((pool.get("name")?.as_str()?.to_owned(), pool))).collect_vec()
-            }
+            Self::ScaleUp => named_rows_mut(root, "actor"),
+            Self::NodeCount | Self::NodeSize => named_rows_mut(root, "node_pool"),
             Self::PreStop | Self::Lameduck | Self::Sigterm | Self::StartUp | Self::Probed | Self::ServingPort => {
                 named_child_tables_mut(root, "app").collect_vec()
             }
@@ -206,6 +208,12 @@ fn named_child_tables_mut<'t>(
 ) -> impl Iterator<Item = (String, &'t mut Table)> {
     let entries = parent.child_table_mut(key).into_iter().flat_map(|table| &mut table.entries);
     entries.filter_map(|(key, value)| Some((key.name.clone(), value.as_table_mut()?)))
+}
+
+/// The tables in the array `key` of `root`, each with its `name`.
+fn named_rows_mut<'t>(root: &'t mut Table, key: &'static str) -> Vec<(String, &'t mut Table)> {
+    let rows = root.tables_in_array_mut(key);
+    rows.filter_map(|row| Some((row.get("name")?.as_str()?.to_owned(), row))).collect_vec()
 }
 
 /// The client groups or containers of all workloads, each named `WORKLOAD/NAME`.
@@ -329,6 +337,23 @@ pub(super) fn open_strategy_settings(values: &SettingValues, spec: &Spec) -> Vec
     topics.into_iter().filter_map(open).collect_vec()
 }
 
+/// That the autoscaler adds no node while a self-hosted control plane is upgraded, if it could and this is not stated.
+pub(super) fn open_scale_up(actors: &[BackgroundActor], spec: &Spec) -> Option<GuessedSettingValues> {
+    let plane = &spec.control_plane;
+    let can_grow = spec.pools.iter().any(|pool| pool.size.is_some_and(|(_, most)| pool.count < most));
+    if plane.managed || plane.from.minor == plane.to.minor || !can_grow {
+        return None;
+    }
+    let topic = AssumedValueKind::ScaleUp;
+    let key = topic.scenario_keys()[0];
+    actors.iter().find_map(|actor| {
+        let entry = actor.entry.entry;
+        let setting = entry.settings.iter().find(|it| it.key == key && actor.values.given(key).is_none())?;
+        let values = vec![(key, setting.default.to_owned())];
+        Some(GuessedSettingValues { topic, values, applies_to: vec![entry.name.to_owned()] })
+    })
+}
+
 fn read_assumed_values_entry(topic: AssumedValueKind, mut reader: Reader<'_>) -> GuessedSettingValues {
     let read_value = |&key| Some((key, printed_value(reader.required(key).value()?)));
     let values = topic.scenario_keys().iter().filter_map(read_value).collect_vec();
@@ -345,6 +370,7 @@ const fn describe_kind(topic: AssumedValueKind) -> &'static str {
         AssumedValueKind::Strategy => "which tool upgrades the cluster",
         AssumedValueKind::PoolOrder => "whether node pools are upgraded at the same time",
         AssumedValueKind::ExclusionLabel => "when EKS excludes a node from load balancers",
+        AssumedValueKind::ScaleUp => "whether a node pool grows while the control plane is upgraded",
         AssumedValueKind::NodeCount => "the number of nodes in a node pool",
         AssumedValueKind::NodeSize => "the allocatable CPU and memory of a pool's nodes",
         AssumedValueKind::LoadBalancer => "the type of a workload's load balancer",

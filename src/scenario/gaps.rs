@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::Severity;
 use super::context::ReadContext;
 use super::preflight::{self, PreflightProblem};
+use super::upgrade::etcd_versions;
 use crate::base::Collect;
 use crate::config::{Diagnostic, Item, Reader, code, matches_wildcard, nearest};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
@@ -127,7 +128,8 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
 fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &BTreeSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
     let is_finding = Severity::split_finding_id(id).is_some() || Severity::is_finding_pattern(id);
-    if is_finding || known_ids.iter().any(|known| matches_wildcard(id, known)) {
+    // The versions of etcd are read later.
+    if is_finding || known_ids.iter().chain(&etcd_versions::IDS).any(|known| matches_wildcard(id, known)) {
         return Some(id);
     }
     // An older scenario may accept `operator:NAME` as unsupported input although rollproof now simulates that operator.

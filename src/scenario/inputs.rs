@@ -23,6 +23,8 @@ pub(crate) struct Inputs {
     pub(crate) provider: Option<ManagedProvider>,
     pub(crate) control_plane_nodes: u32,
     pub(crate) control_plane_zones: u32,
+    /// The machines of external etcd.
+    pub(crate) external_etcd: Option<PoolSpec>,
     /// Omits the pools that only host simulated clients.
     pub(crate) pools: Vec<PoolInputs>,
     pub(crate) client_pools: Vec<String>,
@@ -104,7 +106,12 @@ impl Scenario {
             control_plane_nodes: plane.replicas,
             control_plane_zones: plane.zones.min(plane.replicas),
             pools: pools.into_iter().map(pool).collect_vec(),
-            client_pools: client_pools.into_iter().map(|(_, pool)| pool.name.clone()).collect_vec(),
+            external_etcd: self.ext.layout.etcd_pool.map(|pool| spec.pools[pool].clone()),
+            client_pools: client_pools
+                .into_iter()
+                .filter(|(id, _)| self.ext.layout.etcd_pool != Some(*id))
+                .map(|(_, pool)| pool.name.clone())
+                .collect_vec(),
             workloads: spec.apps.len(),
             replicas: spec.apps.iter().map(|app| u64::from(app.replicas)).sum(),
             strategy: StrategyInputs::new(self.strategy.descriptor(), &self.strategy.values),

@@ -40,8 +40,8 @@ pub(crate) struct PreflightProblem {
     /// Whether the failure is certain, and so refutes the plan. Otherwise it is a warning.
     pub(crate) certain: bool,
     pub(crate) accepted: bool,
-    since: Option<Version>,
-    before: Option<Version>,
+    pub(super) since: Option<Version>,
+    pub(super) before: Option<Version>,
 }
 
 pub(super) fn read_preflight_tables(ctx: &mut ReadContext<'_>, tables: &Item<'_>) -> Vec<PreflightProblem> {

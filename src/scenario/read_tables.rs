@@ -20,14 +20,14 @@ use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::fault::Targets;
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
-use super::upgrade::{fault, intermediate_versions, objective, probe, strategy};
+use super::upgrade::{etcd_versions, fault, intermediate_versions, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::collect_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
-use crate::base::{Collect, IdVec, Span};
+use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::quantity::{is_label, label_of};
-use crate::config::{Diagnostics, Reader, Table};
+use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
 use crate::strategy::hops::hop_targets;
@@ -35,7 +35,11 @@ use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, GroupId, PoolId};
-use crate::world::spec::{ClusterLayout, Spec, SpecExtension};
+use crate::world::spec::{ClusterLayout, PlaneExtension, Spec, SpecExtension};
+
+/// The minor version from which kubeadm points a control-plane node's kubelet at the local API server. Source:
+/// kubeadm's feature gate ControlPlaneKubeletLocalMode.
+const LOCAL_KUBELET_MINOR: u16 = 33;
 
 /// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
 pub(super) struct ParsedScenarioTables {
@@ -80,7 +84,7 @@ impl InputGapsAndAssumptions {
     fn accept(
         &self,
         ctx: &ReadContext<'_>,
-        accept: &crate::config::Item<'_>,
+        accept: &Item<'_>,
         strategy: &SelectedStrategy,
         objects: &IdVec<AppId, ObjectName>,
         spec: &mut Spec,
@@ -95,9 +99,37 @@ impl InputGapsAndAssumptions {
     }
 
     /// A scenario without assumptions was written by hand, and means the defaults that it leaves.
-    fn add_open_settings(&mut self, strategy: &SelectedStrategy, spec: &Spec) {
+    fn add_open_settings(&mut self, strategy: &SelectedStrategy, actors: &[BackgroundActor], spec: &Spec) {
         if !self.assumed.is_empty() {
             self.assumed.extend(assumed::open_strategy_settings(&strategy.values, spec));
+            self.assumed.extend(assumed::open_scale_up(actors, spec));
+        }
+    }
+
+    /// Checks the versions of etcd if the scenario states one, or if kubeadm chooses them. A provider upgrades the etcd
+    /// of a managed control plane.
+    fn add_etcd_problems(
+        &mut self,
+        problems: &Diagnostics,
+        cluster: &cluster::ParsedCluster,
+        strategy: &SelectedStrategy,
+        accept: &Item<'_>,
+    ) {
+        let is_known = cluster.etcd.states_to || strategy.upgrades_etcd_with_kubeadm();
+        let is_guessed = cluster.etcd.states_from && !strategy.descriptor().uses_kubeadm;
+        if cluster.control_plane.managed || !is_known && !is_guessed {
+            return;
+        }
+        let patterns = accept.value().and_then(Value::as_array).into_iter().flatten();
+        let patterns = patterns.filter_map(Value::as_str).collect_vec();
+        for mut problem in etcd_versions::problems(&cluster.control_plane, is_known) {
+            problem.accepted = patterns.iter().any(|pattern| matches_wildcard(pattern, &problem.id));
+            if !problem.accepted && (cluster.etcd.states_from || cluster.etcd.states_to) {
+                let warning =
+                    Diagnostic::warning(code::VALUE, &problem.problem, cluster.source_locations.target_version);
+                problems.report(warning.help(&problem.fix));
+            }
+            self.preflight.push(problem);
         }
     }
 
@@ -141,6 +173,9 @@ fn check_across_tables(
     (strategy, control_plane_hosting): (&SelectedStrategy, ControlPlaneHosting),
     problems: &Diagnostics,
 ) {
+    if let Some(place) = cluster.etcd.external {
+        checks::check_external_etcd(spec, layout, place, problems);
+    }
     let cluster = &cluster.source_locations;
     let input = checks::CrossTableCheckInput { spec, layout, cluster, pools, apps, strategy, control_plane_hosting };
     checks::run_cross_table_checks(&input, problems);
@@ -160,7 +195,7 @@ pub(super) fn read_scenario_tables(
     let (name, description) = ctx.read_header(&mut reader, name);
     let mut verdict_settings = ctx.read_caveats(&mut reader);
     let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.get(keys::CLUSTER));
-    let pools = pool::read_node_pools(&mut ctx, &reader.get(keys::NODE_POOL));
+    let mut pools = pool::read_node_pools(&mut ctx, &reader.get(keys::NODE_POOL));
     let mut apps = app::read_workloads(&mut ctx, &reader.get(keys::APP), &pools, &cluster.control_plane);
     let budgets = pdb::read_all_pdbs(&mut ctx, &reader.get(keys::BUDGET), &apps);
     let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.get(keys::STRATEGY), &pools);
@@ -169,7 +204,9 @@ pub(super) fn read_scenario_tables(
     let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
-    let plane = ctx.resolve_hosting(&mut cluster, &mut strategy);
+    let hosting = ctx.resolve_hosting(&mut cluster, &mut strategy);
+    cluster.etcd.add_pool(&ctx, &cluster.control_plane, &mut pools);
+    let plane = ctx.extend_plane(&mut cluster, &strategy);
     let mut spec = Spec { budgets, groups, webhooks, ..base_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     let controller_limits = cluster.control_plane_options.controller_limits;
@@ -177,15 +214,16 @@ pub(super) fn read_scenario_tables(
     let operators = operators::resolve_operators(&apps, eviction_hooks, &mut spec, &layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
-    verdict_settings.add_open_settings(&strategy, &spec);
     let extensions = apps.iter().map(|app| app.ext.clone()).collect();
-    let mut ext = SpecExtension { layout, controller_limits, operators, network, apps: extensions };
-    check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, plane), problems);
+    let mut ext = SpecExtension { layout, plane, controller_limits, operators, network, apps: extensions };
+    check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
+    verdict_settings.add_open_settings(&strategy, &concurrent_actors, &spec);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     preflight::link_workloads(&mut verdict_settings.preflight, &objects);
     let accept = reader.get(gaps::ACCEPT);
+    verdict_settings.add_etcd_problems(problems, &cluster, &strategy, &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
     reader.finish();
     ParsedScenarioTables {
@@ -194,7 +232,7 @@ pub(super) fn read_scenario_tables(
         name,
         description,
         spec: Arc::new(spec),
-        control_plane_hosting: plane,
+        control_plane_hosting: hosting,
         rebalancing: pool::build_zone_rebalancer(&pools),
         ext: Arc::new(ext),
         stress: cluster.stress,
@@ -246,7 +284,21 @@ impl<'a> ReadContext<'a> {
             quotas: layout::read_quotas(self, &reader.get(keys::RESOURCE_QUOTA), spec),
             allows_pending_pods: cluster.allows_pending_pods,
         };
-        layout::compile_cluster_layout(parsed, spec, self.problems)
+        let mut layout = layout::compile_cluster_layout(parsed, spec, self.problems);
+        layout.etcd_pool = cluster.etcd.external.map(|_| PoolId::from_index(pools.len() - 1));
+        layout
+    }
+
+    /// Applies the defaults of the control plane that depend on the tool that set it up.
+    fn extend_plane(&self, cluster: &mut cluster::ParsedCluster, strategy: &SelectedStrategy) -> PlaneExtension {
+        let tool = strategy.descriptor();
+        let plane = &mut cluster.control_plane;
+        let is_kubeadm = tool.uses_kubeadm && !self.is_kops && !plane.managed;
+        let is_open = !cluster.control_plane_options.states_kubelet_to;
+        let kubelets_turn_local = is_kubeadm && is_open && !plane.from.at_least(1, LOCAL_KUBELET_MINOR);
+        plane.kubelets_balanced |= kubelets_turn_local;
+        let packaging = (tool.packaging)(&strategy.values);
+        PlaneExtension { packaging, kubelets_turn_local, zone_network: cluster.zone_network }
     }
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
@@ -279,10 +331,6 @@ impl<'a> ReadContext<'a> {
         }
         let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
         plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
-        // A provider upgrades the etcd of a managed control plane, and an assumed version deserves no warning.
-        if !plane.managed && cluster.source_locations.has_etcd_version {
-            intermediate_versions::check_etcd_upgrade(self, plane, target);
-        }
         if versions.len() > 1 && !strategy.is_runbook_strategy() {
             strategy.goals = hop_targets(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }

@@ -11,6 +11,7 @@ use crate::strategy::machinery::Window;
 use crate::world::cluster::World;
 use crate::world::ids::PoolId;
 use crate::world::messages::{StepPhase, UpgradeUnit};
+use crate::world::spec::NodeState;
 use crate::world::store::NodeReady;
 
 const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;
@@ -46,11 +47,13 @@ fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, TotalAndOutda
         if !instance.pool.map_or(covers_plane, |pool| spec.pools[pool].upgrade) {
             continue;
         }
-        let is_outdated = instance.version < plane.to || world.cloud().old_images().contains(node);
+        // A broken kubelet never runs the version that was installed for it.
+        let version = if world.initial_state(node) == NodeState::Ready { instance.version } else { plane.from };
+        let is_outdated = version < plane.to || world.cloud().old_images().contains(node);
         let tally = groups.entry(instance.pool).or_default();
         tally.nodes += 1;
         tally.outdated += u64::from(is_outdated);
-        tally.untouched += u64::from(is_outdated && instance.version <= plane.from);
+        tally.untouched += u64::from(is_outdated && version <= plane.from);
     }
     groups.retain(|_, tally| tally.outdated > 0);
     groups

@@ -391,11 +391,14 @@ fn resolve_fault_target(target: FaultTarget, target_kind: FaultTargetKind, world
     let holder = |component| world.store().lease(component).0.holder.map(|(holder, _)| master(holder));
     match target {
         FaultTarget::Master(of) => Some(master(current_replica(world, of))),
+        // Only a member of external etcd is a process on a pool's machine.
+        FaultTarget::Machine { slot, .. } if target_kind == Master => Some(ResolvedTarget::Master(MasterId(slot))),
         FaultTarget::Machine { pool, slot } => {
             nodes_by_position(world, Some(pool)).get(slot as usize)?.map(ResolvedTarget::Node)
         }
         FaultTarget::Pod { app, ordinal } => pod_at(app, ordinal).map(ResolvedTarget::Pod),
-        FaultTarget::EtcdLeader => world.etcd().leader().map(|(leader, _)| master(leader)),
+        FaultTarget::EtcdLeader if target_kind == Master => Some(ResolvedTarget::Master(world.etcd().leader()?.0)),
+        FaultTarget::EtcdLeader => world.etcd_host(world.etcd().leader()?.0).map(ResolvedTarget::Node),
         FaultTarget::ControllerManagerLeader => holder(Component::ControllerManager),
         FaultTarget::SchedulerLeader => holder(Component::Scheduler),
         FaultTarget::Api => Some(ResolvedTarget::Api),

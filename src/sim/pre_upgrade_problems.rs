@@ -1,7 +1,11 @@
 //! Describes the problems that a cluster has before the upgrade starts.
 
+use crate::base::Collect;
+use crate::base::words::listed;
 use crate::world::cluster::World;
 use crate::world::ids::{AppId, PodId};
+use crate::world::messages::ControlPlaneProcess;
+use crate::world::spec::{InitialNode, NodeState};
 use crate::world::store::Store;
 
 pub(super) fn ready_pod_count(store: &Store, app: AppId) -> u32 {
@@ -12,6 +16,7 @@ pub(super) fn describe_problems(world: &World) -> Vec<String> {
     let (store, spec) = (world.store(), world.spec());
     let mut problems = Vec::new();
     for (node, instance) in world.cloud().instances().entries() {
+        problems.extend(world.damage(node).map(|listed| describe_damage(&instance.label, listed)));
         if store.nodes().now(node).unschedulable {
             problems.push(format!("node {} is cordoned", instance.label));
         }
@@ -35,6 +40,18 @@ pub(super) fn describe_problems(world: &World) -> Vec<String> {
         problems.extend(describe_exceeded_quota(world, app));
     }
     problems
+}
+
+fn describe_damage(label: &str, node: &InitialNode) -> String {
+    let name = if node.name == label { label.to_owned() } else { format!("{} ({label})", node.name) };
+    let down = ControlPlaneProcess::ALL.into_iter().filter(|process| node.down[*process as usize]);
+    let down = down.map(|process| process.name().to_owned()).collect_vec();
+    match node.state {
+        NodeState::Unreachable => format!("node {name} is unreachable"),
+        NodeState::NotReady => format!("node {name} is not Ready"),
+        NodeState::Ready if down.len() == 1 => format!("{} is down on node {name}", listed(&down)),
+        NodeState::Ready => format!("{} are down on node {name}", listed(&down)),
+    }
 }
 
 /// Names the ResourceQuota or LimitRange that prevents a workload from creating its missing pods, if there is one.

@@ -108,7 +108,12 @@ fn rate_timeline(world: &World) -> Vec<(Time, Rate)> {
 
 fn trace_display_names(world: &World) -> DisplayNames {
     let (spec, store, instances) = (world.spec(), world.store(), world.cloud().instances());
-    let nodes: IdVec<NodeId, String> = instances.iter().map(|instance| instance.label.clone()).collect();
+    let mut nodes: IdVec<NodeId, String> = instances.iter().map(|instance| instance.label.clone()).collect();
+    for member in world.etcd_members().filter(|_| world.has_external_etcd()) {
+        if let Some(host) = world.etcd_host(member) {
+            nodes[host] = DisplayNames::external_host(member);
+        }
+    }
     let pods: IdVec<PodId, String> = store.pods().ids().map(|pod| store.pod_label(pod, spec)).collect();
     let group = |group: &crate::world::spec::ClientGroupSpec| {
         let proxy = group.via.map(|via| spec.apps[via].name.as_str());

@@ -22,8 +22,11 @@ impl Upgrade {
 
     /// The command that kept the runbook from completing the upgrade, if there is one.
     pub(crate) fn blocking_runbook_line(&self) -> Option<RunbookLine> {
-        let command =
-            self.runbook_stop.as_ref().map_or(self.commands.last(), |stop| self.commands.get(stop.command_index));
+        let running = self.commands.iter().find(|command| command.exit_code.is_none() && command.name != "wait");
+        let command = match &self.runbook_stop {
+            Some(stop) => self.commands.get(stop.command_index),
+            None => running.or(self.commands.last()),
+        };
         command.filter(|_| self.result != UpgradeResult::Completed).map(CommandResult::runbook_line)
     }
 

@@ -156,6 +156,9 @@ impl RunSnapshot<'_> {
     /// Returns the current state of the node, pod or other object that a fault aimed at `target` would hit.
     pub fn of(&self, target: FaultTarget) -> FaultTargetState {
         match target {
+            FaultTarget::Machine { pool, slot } if self.run.world.store().layout().etcd_pool == Some(pool) => {
+                self.member_state(pool, MasterId(slot))
+            }
             FaultTarget::Machine { pool, slot } => self.worker_state(pool, slot),
             FaultTarget::Pod { app, ordinal } => {
                 let pod = self.run.world.store().pods_of(app).get(ordinal as usize);
@@ -259,11 +262,24 @@ impl RunSnapshot<'_> {
         ready.map_or(0, |ready| ready.saturating_sub(1)).min(MAX_READY_PEERS_TO_COUNT)
     }
 
+    /// The state of a member of external etcd, whose machines are `pool`.
+    fn member_state(&self, pool: PoolId, member: MasterId) -> FaultTargetState {
+        let world = &self.run.world;
+        let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == member);
+        let others = world.etcd_members().filter(|other| *other != member && world.etcd().serves(*other));
+        FaultTargetState::Master {
+            progress: self.progress.node_status(Some(pool), member.0),
+            leads: [leads, false, false],
+            others: others.count() as u32,
+        }
+    }
+
     fn control_plane_state(&self, master: MasterId) -> FaultTargetState {
         let world = &self.run.world;
         let holds = |component| world.store().lease(component).0.holder.is_some_and(|(holder, _)| holder == master);
-        let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);
-        let others = world.control_plane_replicas().filter(|other| *other != master);
+        let own = Some(master).filter(|_| !world.has_external_etcd());
+        let leads = world.etcd().leader().is_some_and(|(leader, _)| Some(leader) == own);
+        let others = world.etcd_members().filter(|other| Some(*other) != own);
         FaultTargetState::Master {
             progress: self.progress.node_status(None, master.0),
             leads: [leads, holds(Component::ControllerManager), holds(Component::Scheduler)],

@@ -180,7 +180,7 @@ impl Simulation {
         let actors = ToolAndControllerRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = RunStatistics::new(
-            spec.control_plane.replicas,
+            scenario.ext.layout.etcd_size(&spec),
             world.etcd().leader().map_or(0, |(_, term)| term),
             spec.apps.ids().map(|app| pre_upgrade_problems::ready_pod_count(world.store(), app)),
         );

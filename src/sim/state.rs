@@ -119,7 +119,7 @@ impl InfrastructureHealth {
             ready_and_schedulable_nodes: (ready().count(), ready().filter(|node| !node.unschedulable).count()),
             ready_api_servers_and_etcd_members: (
                 masters().filter(|master| world.api().is_ready(*master)).count(),
-                masters().filter(|master| serves(*master)).count(),
+                world.etcd_members().filter(|member| serves(*member)).count(),
             ),
             is_lease_held: [held(Component::ControllerManager), held(Component::Scheduler)],
             clients_unable_to_write: world.api().unserved(),

@@ -9,6 +9,7 @@ use super::rollback::RollbackNote;
 use crate::base::Span;
 use crate::config::SettingValues;
 use crate::world::ids::PoolId;
+use crate::world::spec::Packaging;
 
 /// Describes a strategy. Each built-in strategy declares one beside its [`StrategyEntry`].
 #[derive(Clone, Copy, Debug)]
@@ -23,6 +24,9 @@ pub(crate) struct Descriptor {
     pub(crate) renames_pools: bool,
     /// Whether Karpenter drains the nodes.
     pub(crate) is_karpenter: bool,
+    /// Whether kubeadm sets up the control plane, and so chooses etcd's version and the kubelets' API server.
+    pub(crate) uses_kubeadm: bool,
+    pub(crate) packaging: fn(&SettingValues) -> Packaging,
     /// The policy for a self-hosted control plane.
     pub(crate) skew: SkewPolicy,
     /// The strategy to test as well if this one was only a guess. `None` means kubeadm.
@@ -52,6 +56,8 @@ impl Descriptor {
             keeps_control_plane_nodes: false,
             renames_pools: false,
             is_karpenter: false,
+            uses_kubeadm: false,
+            packaging: |_| Packaging::StaticPods,
             skew: SkewPolicy::Kubernetes,
             related: None,
             roles: &[],

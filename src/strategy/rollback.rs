@@ -52,8 +52,9 @@ pub(super) static KARPENTER: RollbackNote = RollbackNote {
 };
 
 pub(super) static KUBEADM: RollbackNote = RollbackNote {
-    text: "`kubeadm upgrade apply` restores the control-plane components if one fails to start. For anything else, it \
-           leaves backups of etcd and of the static pod manifests in `/etc/kubernetes/tmp`, to restore by hand.",
+    text: "`kubeadm upgrade apply` restores the control-plane components if one is not Running in time, but not if it \
+           crashes. It leaves backups of etcd and of the static pod manifests in `/etc/kubernetes/tmp`, to restore by \
+           hand.",
     source: "Kubernetes documentation, \"Upgrading kubeadm clusters\"",
 };
 

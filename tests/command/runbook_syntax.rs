@@ -43,6 +43,21 @@ fn assert_refused(cases: &[(&str, &str)]) {
 }
 
 #[test]
+fn background_jobs_run_beside_the_shell_until_it_waits() {
+    assert_eq!(
+        echoed("{ sleep 20; echo c; } & { sleep 10; echo b; } & echo a; wait; echo d"),
+        ("a b c d".into(), true)
+    );
+    assert_eq!(echoed("{ sleep 10; echo b; } & echo a"), ("a b".into(), true));
+}
+
+#[test]
+fn a_failed_job_stops_the_runbook_at_the_next_wait() {
+    assert_eq!(echoed("FAIL & { sleep 10; echo b; } & echo a; wait; echo c"), ("a b".into(), false));
+    assert_eq!(echoed("{ FAIL || true; } & wait; echo a"), ("a".into(), true));
+}
+
+#[test]
 fn words_expand_as_in_bash() {
     for (runbook, output) in [
         ("echo n{1..3} {03..1} {a,b}{,c} '{1..2}' {x}", "n1 n2 n3 03 02 01 a ac b bc {1..2} {x}"),
@@ -91,7 +106,10 @@ fn harmless_commands_and_redirections_are_accepted() {
 #[test]
 fn what_cannot_be_modelled_exactly_is_refused_at_its_line() {
     assert_refused(&[
-        ("kubectl drain web-1 &", "background job"),
+        ("{ kubectl drain web-1 & } &", "in another job"),
+        ("ssh web-1 'reboot &'", "not supported on a node"),
+        ("ssh web-1 mv /var/lib/etcd /tmp/", "this form of `mv`"),
+        ("ssh web-1 killall -9 etcd", "this form of `killall`"),
         ("#!/bin/sh\nkubectl drain web-1 &>/dev/null", "background job"),
         ("ssh web-1 'echo b > /proc/sysrq-trigger'", "could affect the cluster"),
         ("ssh web-1 date -s tomorrow", "set the clock"),

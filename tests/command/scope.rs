@@ -157,7 +157,8 @@ fn no_report_format_shows_a_pass_while_unsimulated_input_is_not_accepted() {
         assert!(read("summary.md").contains("undecided") && read("summary.md").contains("--accept unrendered"));
         assert!(!read("junit.xml").contains("failures=\"0\" errors=\"0\""), "{}", read("junit.xml"));
         let sarif: Json = serde_json::from_str(&read("result.sarif")).expect("valid JSON");
-        assert_eq!(sarif["runs"][0]["results"][0]["ruleId"], "gap");
+        let results = sarif["runs"][0]["results"].as_array().expect("results");
+        assert!(results.iter().any(|result| result["ruleId"] == "gap"));
     }
 }
 

@@ -72,7 +72,7 @@ fn command_image_and_stop_signal_decide_the_assumed_sigterm_behaviour() {
 /// A kubeadm upgrade scenario whose workload has three replicas, a PodDisruptionBudget and the given extra TOML.
 fn upgrade_scenario(workload_toml: &str) -> Scenario {
     let text = format!(
-        "schema = 1\ncluster.version = {{ from = \"1.33\", to = \"1.34\" }}\ncluster.control_plane.replicas = 1\n\
+        "schema = 1\ncluster.version = {{ from = \"1.33\", to = \"1.34\" }}\ncluster.control_plane.replicas = 3\n\
          strategy.name = \"kubeadm\"\nnode_pool = [{{ name = \"workers\", count = 3 }}, \
          {{ name = \"clients\", count = 1, upgrade = false, runs_apps = false }}]\n\
          [app.web]\nreplicas = 3\npdb.max_unavailable = 1\nreadiness.period = \"2s\"\n\

@@ -34,6 +34,8 @@ mod import;
 mod imported_tools;
 mod ingress;
 mod instances;
+mod kubeadm;
+mod kubeadm_recording;
 mod large_proofs;
 mod library;
 mod live_dumps;

@@ -123,7 +123,12 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
 
 #[test]
 fn kubelets_stuck_on_a_failed_api_server_are_blamed_on_the_load_balancer() {
-    let sets = ["cluster.control_plane.load_balancer='elb-classic'", "cluster.version={from='1.34.3',to='1.35.1'}"];
+    let sets = [
+        "cluster.control_plane.load_balancer='elb-classic'",
+        "cluster.version={from='1.34.3',to='1.35.1'}",
+        // With the default, the ordinary replacement of an etcd member can already outlast it.
+        "cluster.control_plane.controllers.node_monitor_grace=62s",
+    ];
     let scenario = fault_tolerant_scenario("kubeadm", &sets);
     let proof =
         run_proof(&scenario, &ProveOptions { bound: 0.01, ..proof_request_for_fault_kind("etcd-corrupt-data") });

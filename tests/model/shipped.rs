@@ -44,6 +44,7 @@ fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
         ("quota-surge", "instance quota"),
         ("flaws/surge-without-quota", "instance quota"),
         ("flaws/no-backup", "API server"),
+        ("strategies/cluster-api-worst", "etcd on control-plane node 3"),
         ("strategies/talos-k8s-worst", "kube-apiserver on control-plane node 2"),
     ];
     let mut names = scenario_names_on_disk();

@@ -108,6 +108,8 @@ fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> 
         max_pods: None,
         version: None,
         cordoned: false,
+        state: None,
+        down: Vec::new(),
         do_not_disrupt: false,
         location: host.location,
     };

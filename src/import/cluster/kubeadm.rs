@@ -3,7 +3,7 @@
 use super::{Cluster, UpgradeTool, flags, read_version};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
-use crate::import::output::{UnsupportedField, ValueWithOrigin};
+use crate::import::output::ValueWithOrigin;
 
 pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -17,10 +17,6 @@ pub(super) fn read_kubeadm_cluster(objects: &[Object<'_>]) -> Cluster {
         }
         for component in ["controllerManager", "apiServer", "etcd.local"] {
             flags::read_extra_args(&mut cluster, at, component);
-        }
-        if let Some(external) = at.get("etcd.external") {
-            let reason = "external etcd is not supported; the simulated etcd runs on the control-plane nodes";
-            cluster.unsupported_fields.push(UnsupportedField::new("etcd.external", reason, external.location()));
         }
         if at.get("kubernetesVersion").or(at.get("networking")).is_some() {
             cluster.strategy =

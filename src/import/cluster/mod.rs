@@ -5,6 +5,7 @@ mod autoscaler;
 mod capacity;
 mod cluster_api;
 mod eksctl;
+mod etcd;
 mod flags;
 mod inferred_nodes;
 pub(super) mod instance_types;
@@ -237,6 +238,8 @@ pub(super) fn read_cluster(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = sources.into_iter().fold(Cluster::default(), Cluster::fill_missing_from);
     karpenter::add_karpenter_node_pools(&mut cluster, objects);
     inferred_nodes::infer_nodes_from_pods(&mut cluster, objects);
+    etcd::read_topology(&mut cluster, objects);
+    static_pods::mark_down_components(&mut cluster.control_plane_nodes, objects);
     cluster.strategy = cluster.strategy.or_else(|| upgrade_tools::strategy_of_largest_pool(&cluster.pools));
     if !cluster.control_plane_nodes.is_empty() || static_pods::has_api_server(objects) {
         upgrade_tools::discard_managed_tools(&mut cluster);

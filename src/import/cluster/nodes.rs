@@ -37,6 +37,10 @@ pub(crate) struct LiveNode {
     pub(crate) max_pods: Option<u32>,
     pub(crate) version: Option<Version>,
     pub(crate) cordoned: bool,
+    /// The scenario's `state` of a node that is not Ready.
+    pub(crate) state: Option<&'static str>,
+    /// The control-plane components whose static pods on this node are not Ready.
+    pub(crate) down: Vec<&'static str>,
     /// Whether the Node has the annotation `karpenter.sh/do-not-disrupt`.
     pub(crate) do_not_disrupt: bool,
     pub(crate) location: Location,
@@ -101,6 +105,8 @@ impl<'a> NodeObject<'a> {
             max_pods: self.max_pods(),
             version: kubelet_version(self).map(|known| known.value),
             cordoned: self.object.yaml.is_true_at("spec.unschedulable"),
+            state: node_state(&self.object),
+            down: Vec::new(),
             do_not_disrupt: self.object.annotation("karpenter.sh/do-not-disrupt") == Some("true"),
             location: self.location(),
         }
@@ -134,12 +140,20 @@ pub(super) fn read_cluster_from_nodes(objects: &[Object<'_>]) -> Cluster {
 /// A Node's taints, including the one that the node lifecycle controller gives to a node that is not Ready.
 fn node_taints(node: &Object<'_>) -> Vec<Taint> {
     let mut taints = Taint::read_list(node.yaml, "spec.taints");
-    let is_not_ready = |at: YamlRef<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
     let has_taint = taints.iter().any(|it| NOT_READY_TAINTS.contains(&&*it.key));
-    if !has_taint && node.yaml.items_at("status.conditions").any(is_not_ready) {
+    if !has_taint && node_state(node).is_some() {
         taints.push(Taint::new(NOT_READY_TAINTS[0], "NoSchedule"));
     }
     taints
+}
+
+fn node_state(node: &Object<'_>) -> Option<&'static str> {
+    let ready = node.yaml.items_at("status.conditions").find(|it| it.text_at("type") == Some("Ready"))?;
+    match ready.text_at("status") {
+        Some("True") => None,
+        Some("False") => Some("not-ready"),
+        Some(_) | None => Some("unreachable"),
+    }
 }
 
 fn kubelet_version(node: &NodeObject<'_>) -> Option<ValueWithOrigin<Version>> {

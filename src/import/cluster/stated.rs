@@ -71,6 +71,9 @@ impl Cluster {
         self.state_versions(facts, request, gaps);
         let provider = self.state_provider(facts, gaps);
         self.state_control_plane(facts, gaps);
+        for line in &facts.lines {
+            gaps.add_line("cluster", &mut self.settings, line.clone());
+        }
         let nodes = match provider {
             Some(Provider::Eks) => NodeProvider::eks(objects),
             Some(Provider::Gke) => NodeProvider::Gke,

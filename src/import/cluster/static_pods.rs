@@ -1,8 +1,8 @@
 //! Recognizes static pods, and reads the control plane's versions and flags from them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Cluster, flags};
+use super::{Cluster, LiveNode, flags};
 use crate::base::{Collect, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -38,6 +38,34 @@ pub(super) fn read_static_pods(objects: &[Object<'_>]) -> Cluster {
     cluster
 }
 
+/// Records which control-plane components are down on each node. One is down if its pod is not Ready, or if the node
+/// lacks the pod although a node with a component in common has it. So nodes may have different roles.
+pub(super) fn mark_down_components(nodes: &mut [LiveNode], objects: &[Object<'_>]) {
+    let mut by_node: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
+    for pod in objects.iter().filter(|object| is_control_plane_pod(object)) {
+        let component = CONTROL_PLANE_COMPONENTS.into_iter().find(|it| is_named_after_component(pod, it));
+        if let Some((node, component)) = pod.yaml.text_at("spec.nodeName").zip(component) {
+            *by_node.entry(node).or_default().entry(component).or_default() |= is_unready(pod);
+        }
+    }
+    for node in nodes.iter_mut().filter(|node| node.state.is_none()) {
+        let Some(own) = by_node.get(node.name.as_str()) else { continue };
+        let peers = by_node.values().filter(|other| own.keys().any(|it| other.contains_key(it))).collect_vec();
+        for component in CONTROL_PLANE_COMPONENTS {
+            let is_expected = peers.iter().any(|peer| peer.contains_key(component));
+            if own.get(component).copied().unwrap_or(is_expected) {
+                node.down.push(component);
+            }
+        }
+    }
+}
+
+fn is_unready(pod: &Object<'_>) -> bool {
+    let is_false = |it: YamlRef<'_>| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True");
+    let has_stopped = pod.yaml.text_at("status.phase").is_some_and(|phase| phase != "Running");
+    has_stopped || pod.yaml.items_at("status.conditions").any(is_false)
+}
+
 /// The lowest major version in an etcd image tag that is taken as etcd's own. A 1.x tag is a Kubernetes version.
 const MIN_PLAUSIBLE_ETCD_MAJOR: u16 = 2;
 /// The names of the control-plane components, which are used to recognize their static pods by name.
@@ -59,7 +87,11 @@ fn is_control_plane_pod(object: &Object<'_>) -> bool {
     is_pod_of_components(object, &CONTROL_PLANE_COMPONENTS) && is_static_pod(object)
 }
 
-fn is_api_server(object: &Object<'_>) -> bool {
+pub(super) fn etcd_pods<'o, 'a>(objects: &'o [Object<'a>]) -> Vec<&'o Object<'a>> {
+    objects.iter().filter(|object| is_pod_of_components(object, &["etcd"]) && is_static_pod(object)).collect_vec()
+}
+
+pub(super) fn is_api_server(object: &Object<'_>) -> bool {
     is_pod_of_components(object, &["kube-apiserver"]) && is_static_pod(object)
 }
 

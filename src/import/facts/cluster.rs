@@ -76,6 +76,8 @@ pub(in crate::import) struct ClusterFacts {
     pub(in crate::import) strategy: StrategyFacts,
     pub(in crate::import) replicas: Option<Stated<u32>>,
     pub(in crate::import) zones: Option<Stated<u32>>,
+    /// The keys of `[cluster.etcd]` and `[cluster.timings]`, as lines of a scenario's `[cluster]`.
+    pub(in crate::import) lines: Vec<TomlLine>,
     pub(in crate::import) pools: Vec<PoolFacts>,
 }
 
@@ -142,8 +144,34 @@ impl FactsParser<'_> {
             reader.finish();
             (replicas, zones)
         });
+        let mut lines = self.parse_etcd(&reader.optional("etcd"));
+        lines.extend(self.parse_timings(&reader.optional("timings")));
         reader.finish();
-        ClusterFacts { name, from, to, provider, strategy, replicas, zones, ..ClusterFacts::default() }
+        ClusterFacts { name, from, to, provider, strategy, replicas, zones, lines, ..ClusterFacts::default() }
+    }
+
+    fn parse_etcd(&self, table: &Item<'_>) -> Vec<TomlLine> {
+        let Some(mut reader) = table.table() else { return Vec::new() };
+        let topology = reader.optional("topology");
+        let is_external = topology.choice(&[("stacked", false), ("external", true)]);
+        let mut lines = Vec::from_iter(is_external.and_then(|_| self.to_line("etcd.topology", &topology)));
+        for (key, path) in [("replicas", "etcd.replicas"), ("zones", "etcd.zones")] {
+            let item = reader.optional(key);
+            lines.extend(item.u32(1..=MAX_CONTROL_PLANE_NODES).and_then(|_| self.to_line(path, &item)));
+        }
+        reader.finish();
+        lines
+    }
+
+    fn parse_timings(&self, table: &Item<'_>) -> Option<TomlLine> {
+        let mut reader = table.table()?;
+        let item = reader.optional("zone_network");
+        reader.finish();
+        item.span().and_then(|_| self.to_line("timings.zone_network", &item))
+    }
+
+    fn to_line(&self, path: &str, item: &Item<'_>) -> Option<TomlLine> {
+        Some(TomlLine::new(path, item.value()?.clone(), Origin::Taken(self.location(item.place()))))
     }
 
     /// Reads the present version, or a table with `from` and `to`.
@@ -191,8 +219,7 @@ impl FactsParser<'_> {
     }
 
     fn line(&self, reader: &mut Reader<'_>, key: &'static str) -> Option<TomlLine> {
-        let item = reader.optional(key);
-        Some(TomlLine::new(key, item.value()?.clone(), Origin::Taken(self.location(item.place()))))
+        self.to_line(key, &reader.optional(key))
     }
 
     fn parse_pool(&self, key: &Key, item: &Item<'_>, strategy: Option<&'static str>) -> Option<PoolFacts> {

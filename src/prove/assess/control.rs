@@ -149,8 +149,9 @@ impl NoUpgradeBaselineSimulator {
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<Arc<NoUpgradeRunSample>, RunError> {
+        let scenario = &self.clusters[0].scenario;
         let interchangeable =
-            |fault: &FaultSpec| TargetedFault::interchangeable_targets(fault.kind, fault.target, self.cluster_spec());
+            |fault: &FaultSpec| TargetedFault::interchangeable_targets(fault.kind, fault.target, scenario);
         let alike = faults.iter().map(|(fault, _)| interchangeable(fault)).collect_vec();
         let key = match faults {
             [(fault, _)] => Some(format!("{} {:?}", fault.kind.entry.name, alike[0][0])),
@@ -187,7 +188,8 @@ impl NoUpgradeBaselineSimulator {
     /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app` or
     /// its callers. Empty if no fault targets a node, or if there is one fault and the standard runs try every node.
     pub(crate) fn runs_targeting(&self, app: AppId, faults: &[InjectedFault<'_>]) -> Vec<NoUpgradeRunSpec> {
-        let is_node = |target: FaultTarget| matches!(target, FaultTarget::Machine { .. });
+        let etcd_pool = self.clusters[0].scenario.ext.layout.etcd_pool;
+        let is_node = |target| matches!(target, FaultTarget::Machine { pool, .. } if Some(pool) != etcd_pool);
         let nodes: u32 = self.cluster_spec().pools.iter().map(|pool| pool.count).sum();
         if !faults.iter().any(|(fault, _)| is_node(fault.target))
             || faults.len() == 1 && nodes as usize <= MAX_NO_UPGRADE_RUNS
@@ -221,11 +223,12 @@ impl NoUpgradeBaselineSimulator {
     /// The control runs with fresh seeds that confirm harm to `app`, or to the whole cluster.
     pub(crate) fn fresh_runs(&self, app: Option<AppId>, faults: &[InjectedFault<'_>]) -> Vec<NoUpgradeRunSpec> {
         let hosts = app.map(|app| self.pods_around(app)).unwrap_or_default();
+        let scenario = &self.clusters[0].scenario;
         let candidates = |(fault, _): &InjectedFault<'_>| match fault.target {
-            FaultTarget::Machine { .. } if !hosts.is_empty() => {
+            FaultTarget::Machine { pool, .. } if !hosts.is_empty() && scenario.ext.layout.etcd_pool != Some(pool) => {
                 hosts.iter().map(|&(app, ordinal)| FaultTarget::HostOf { app, ordinal }).collect_vec()
             }
-            target => TargetedFault::interchangeable_targets(fault.kind, target, self.cluster_spec()),
+            target => TargetedFault::interchangeable_targets(fault.kind, target, scenario),
         };
         let candidates = faults.iter().map(candidates).collect_vec();
         let trial = |run: usize| NoUpgradeRunSpec {
@@ -282,7 +285,7 @@ impl NoUpgradeBaselineSimulator {
         if let Some(replay) = failover_replay {
             let master = |it: &FaultTarget| if let FaultTarget::Master(master) = it { Some(*master) } else { None };
             let failing = run_spec.targets.iter().find_map(master);
-            for (at, change) in replay.cluster_changes_to_replay(&scenario.spec, failing) {
+            for (at, change) in replay.cluster_changes_to_replay(&scenario, failing) {
                 run.schedule_change(moved(at), change);
             }
         }

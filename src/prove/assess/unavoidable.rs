@@ -8,6 +8,7 @@
 use crate::base::{Collect, Span, Time};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::failovers::ControlPlaneFailoverKind::{ApiReconnection, LeaderFailover};
+use crate::scenario::Scenario;
 use crate::sim::ReplayedFailoverChange;
 use crate::sim::result::workloads::RunClientImpact;
 use crate::world::components::api::{ApiDisturbance, HTTP2_PING_TIMEOUT};
@@ -57,9 +58,10 @@ impl<'h> FailoverReplay<'h> {
     /// the upgrade. `failing_control_plane_node` is the control-plane node that a fault hits, if any.
     pub(crate) fn cluster_changes_to_replay(
         self,
-        spec: &Spec,
+        scenario: &Scenario,
         failing_control_plane_node: Option<MasterId>,
     ) -> Vec<(Time, ReplayedFailoverChange)> {
+        let spec = &scenario.spec;
         let apply = ReplayedFailoverChange::ApplyDisturbance;
         let mut all = self.failover_disturbances(spec).into_iter().map(|(at, it)| (at, apply(it))).collect_vec();
         let Some(master) = failing_control_plane_node else { return all };
@@ -69,7 +71,8 @@ impl<'h> FailoverReplay<'h> {
             let (from, to) = api_stall_period(failover, spec);
             let (from, to) = (self.apply_time_shift(from), self.apply_time_shift(to));
             all.push((from, ReplayedFailoverChange::MoveClientsToApiServer(master)));
-            for (process, signal) in [(Etcd, Signal::Kill), (ApiServer, Signal::Term)] {
+            let member = scenario.ext.layout.etcd_pool.is_none().then_some((Etcd, Signal::Kill));
+            for (process, signal) in member.into_iter().chain([(ApiServer, Signal::Term)]) {
                 all.push((from, apply(Disturbance::StopProcess { master, process, signal })));
                 all.push((to, apply(Disturbance::StartProcess { master, process })));
             }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::control::InjectedFault;
 use crate::base::{Collect, DynSort};
-use crate::fault::FaultTarget;
+use crate::fault::{FaultSpec, FaultTarget};
 use crate::observe::laws;
 use crate::scenario::stress::Stress;
 
@@ -137,11 +137,16 @@ impl Violation {
             faults: faults.len() as u32,
             harm: flaw.map(|flaw| (flaw.invariant.clone(), flaw.measure)),
             workload: flaw.and_then(|flaw| flaw.workload.clone()),
-            control_plane: faults.iter().any(|(fault, _)| matches!(fault.target, FaultTarget::Master(_))),
+            control_plane: faults.iter().any(|(fault, _)| is_on_control_plane(fault)),
             kinds: kinds.join(" + "),
         };
         Violation { key, example }
     }
+}
+
+fn is_on_control_plane(fault: &FaultSpec) -> bool {
+    matches!(fault.target, FaultTarget::Master(_))
+        || matches!(fault.target, FaultTarget::Machine { .. }) && fault.kind.hits_etcd_member()
 }
 
 /// The violations that share a [`ViolationGroupingKey`]. Their runs differ only in seed, fault target and injection

@@ -43,7 +43,7 @@ fn flaws(
     coverage: InjectionCoverage,
     size: fn(u64, u64) -> SearchSize,
 ) -> (BTreeSet<(String, Option<String>)>, u64) {
-    let targeted_faults = &TargetedFault::sparing_clients(&ask::kinds(&[kind.to_owned()]).unwrap(), &scenario.spec);
+    let targeted_faults = &TargetedFault::sparing_clients(&ask::kinds(&[kind.to_owned()]).unwrap(), scenario);
     let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
     let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
     let context = SingleFaultSearchContext::sized(inputs, size).unwrap();

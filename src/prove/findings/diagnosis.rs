@@ -3,7 +3,7 @@
 use super::runbook::ResponsibleRunbookLine;
 use super::{operators, preflight};
 use crate::base::{DynSort, Span};
-use crate::observe::harm::RequestFailureSymptom;
+use crate::observe::harm::{RequestFailureSymptom, WorkloadDowntime};
 use crate::observe::{ObservedEvent, laws};
 use crate::prove::remedies::ScenarioIndex;
 use crate::prove::rules::{self, RootCause};
@@ -14,7 +14,7 @@ use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::messages::Fact;
-use crate::world::spec::{OnSigterm, PodController, RolloutKind, Spread};
+use crate::world::spec::{OnDown, OnSigterm, PodController, RolloutKind, Spread};
 
 /// The longest time from a fault to its first harm. An estimate: twice the time for which the node lifecycle controller
 /// waits for a silent node.
@@ -330,11 +330,22 @@ fn cause_of_symptom(
     }
 }
 
+/// Whether a workload's pods ran throughout its outage, and were unready only because their kubelets had no API.
+fn lost_only_its_kubelets(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> bool {
+    let scenario = index.scenario;
+    evidence.downtime.as_ref().is_some_and(WorkloadDowntime::was_readiness_failure_only)
+        && scenario.faults.is_empty()
+        && scenario.strategy.descriptor().uses_kubeadm
+        && scenario.spec.control_plane.load_balancer.on_down == OnDown::Keep
+        && !scenario.ext.layout.node_group_allows_workload(&scenario.spec, app, None)
+}
+
 fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
     let spec = index.app(app);
     let was_deleted =
         evidence.downtime.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
     match () {
+        () if lost_only_its_kubelets(index, app, evidence) => RootCause::KubeletsOnFailedApiServer,
         () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
         () if spec.replicas <= 1 => RootCause::SingleReplica,
         () if spec.is_daemon() => RootCause::DaemonSetPod,

@@ -139,7 +139,7 @@ pub(in crate::prove) fn search_for_violation(
         ScenarioAndClassifierForFaultCount { classifier: HarmClassifier::new(&scenario, faults), scenario }
     };
     let setups = (1..=options.faults).map(setup).collect_vec();
-    let targeted_faults = TargetedFault::sparing_clients(&options.kinds, &scenario.spec);
+    let targeted_faults = TargetedFault::sparing_clients(&options.kinds, scenario);
     let (stop, is_out_of_time) = (exec.stop, exec.over);
     let mut search = ProofSearch {
         scenario,
@@ -318,7 +318,7 @@ impl<'a> ProofSearch<'a, '_> {
     }
 
     fn targets_of(&self, kind: &'static FaultEntry) -> Vec<TargetedFault> {
-        TargetedFault::sparing_clients(&[kind], &self.scenario.spec)
+        TargetedFault::sparing_clients(&[kind], self.scenario)
     }
 
     fn fault_targets_by_kind(&self) -> Vec<Vec<TargetedFault>> {

@@ -19,6 +19,9 @@ impl ScenarioIndex<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
     pub(crate) fn etcd_quorum_loss_remedy(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
+        if self.scenario.ext.layout.etcd_pool.is_some() {
+            return Remedy::with_only_manual_steps("restart one etcd member at a time, and run five of them");
+        }
         Remedy::with_only_manual_steps(manual)
             .with_best_practice_changes(self.control_plane_size_change(FAULT_TOLERANT_ETCD_SIZE))
             .with_best_practice_changes(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))

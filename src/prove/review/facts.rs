@@ -31,6 +31,7 @@ pub(super) fn example_toml(scenario: &Scenario, assumption: &Assumption) -> Opti
         }
         AssumedValueKind::PoolOrder
         | AssumedValueKind::ExclusionLabel
+        | AssumedValueKind::ScaleUp
         | AssumedValueKind::LoadBalancer
         | AssumedValueKind::Lameduck
         | AssumedValueKind::CpuTime

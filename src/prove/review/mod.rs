@@ -361,7 +361,7 @@ impl RunWithAlteredAssumptions {
         assumed: &GuessedSettingValues,
         is_favorable: bool,
     ) -> Assumption {
-        use AssumedValueKind::{ExclusionLabel, NodeCount, NodeSize, PoolOrder, Strategy};
+        use AssumedValueKind::{ExclusionLabel, NodeCount, NodeSize, PoolOrder, ScaleUp, Strategy};
         let harmless = || Assumption { flips_verdict: Some(false), ..untested_assumption(assumed) };
         let mut subjects = assumed.applies_to.iter().filter(|name| self.changed_objects.contains(*name)).collect_vec();
         if subjects.is_empty() {
@@ -376,7 +376,8 @@ impl RunWithAlteredAssumptions {
             return harmless();
         }
         let mut affected = self.affected.iter().map(String::as_str).collect_set();
-        let is_per_workload = !matches!(assumed.topic, Strategy | PoolOrder | ExclusionLabel | NodeCount | NodeSize);
+        let is_per_workload =
+            !matches!(assumed.topic, Strategy | PoolOrder | ExclusionLabel | ScaleUp | NodeCount | NodeSize);
         let suffers = |subject: &String| affected.contains(wording::workload_name_prefix(subject));
         if is_per_workload && self.changed_objects.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));

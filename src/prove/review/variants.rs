@@ -71,6 +71,7 @@ pub(super) fn with_worse_assumed_values(
         }
         AssumedValueKind::PoolOrder => set_flag(table, "parallel_pools", true),
         AssumedValueKind::ExclusionLabel => update_string(table, "exclude_from_load_balancers", "with-cordon"),
+        AssumedValueKind::ScaleUp => set_flag(table, "scale_up_in_upgrade", true),
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => map_assumed_integer_values(table, topic, tighten),
         AssumedValueKind::LoadBalancer
             if apps.get(name).is_some_and(|app| can_stop_before_lb_notices(&scenario.spec.apps[*app])) =>
@@ -154,8 +155,8 @@ pub(super) fn with_favorable_values(
 ) -> Option<ScenarioWithAlteredAssumptions> {
     use AssumedValueKind::{
         ContainerHook, ContainerSigterm, ContainerStart, CpuTime, ExclusionLabel, KeepAlive, Lameduck, LoadBalancer,
-        NativeSidecar, Needed, NodeCount, NodeSize, PoolOrder, PreStop, Probed, Replication, RequestRate, ServingPort,
-        Sigterm, StartUp, Strategy,
+        NativeSidecar, Needed, NodeCount, NodeSize, PoolOrder, PreStop, Probed, Replication, RequestRate, ScaleUp,
+        ServingPort, Sigterm, StartUp, Strategy,
     };
     let is_stated = |topic: AssumedValueKind, pool: &str, table: &Table| {
         topic.scenario_keys().iter().any(|key| table.get(key).is_some())
@@ -177,7 +178,7 @@ pub(super) fn with_favorable_values(
         }
         Strategy | PreStop | Lameduck | Sigterm | StartUp | KeepAlive | RequestRate | Replication(_) => false,
         ContainerStart | ContainerHook | ContainerSigterm | Probed | Needed | NativeSidecar | CpuTime => false,
-        PoolOrder | ExclusionLabel | ServingPort => false,
+        PoolOrder | ExclusionLabel | ScaleUp | ServingPort => false,
     })
 }
 

@@ -42,8 +42,8 @@ fn unquoted_assumed_value_at(assumed: &GuessedSettingValues, index: usize) -> &s
 pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&String], is_favorable: bool) -> String {
     use AssumedValueKind::{
         ContainerHook, ContainerSigterm, ContainerStart, CpuTime, ExclusionLabel, KeepAlive, Lameduck, LoadBalancer,
-        NativeSidecar, Needed, NodeCount, NodeSize, PoolOrder, PreStop, Probed, Replication, RequestRate, ServingPort,
-        Sigterm, StartUp, Strategy,
+        NativeSidecar, Needed, NodeCount, NodeSize, PoolOrder, PreStop, Probed, Replication, RequestRate, ScaleUp,
+        ServingPort, Sigterm, StartUp, Strategy,
     };
     let is_about_nodes = matches!(assumed.topic, NodeCount | NodeSize);
     let kind = if is_about_nodes { "node pool" } else { "workload" };
@@ -57,6 +57,7 @@ pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&S
         Strategy => format!("The upgrade strategy is `{first}`"),
         PoolOrder => "Node pools are upgraded one after another".to_owned(),
         ExclusionLabel => "EKS excludes each node from load balancers only after its drain".to_owned(),
+        ScaleUp => "The autoscaler adds no node while the control plane is upgraded".to_owned(),
         NodeCount if is_favorable => format!("The node count of {names} is twice the estimate of {first}"),
         NodeCount => format!("The node count of {names} is {first}"),
         NodeSize => {
@@ -100,6 +101,7 @@ pub(super) fn describe_condition(scenario: &Scenario, assumed: &GuessedSettingVa
         }
         AssumedValueKind::PoolOrder => "If their upgrades start together",
         AssumedValueKind::ExclusionLabel => "If it excludes all old nodes at the cordon, as its user guide says",
+        AssumedValueKind::ScaleUp => "If it adds one while the API servers run different versions",
         AssumedValueKind::NodeCount => "With a third fewer nodes",
         AssumedValueKind::NodeSize => "With nodes that are a third smaller",
         AssumedValueKind::LoadBalancer if is_favorable => "Without connection draining",
@@ -158,6 +160,7 @@ pub(super) fn override_option(topic: AssumedValueKind, subject: &str) -> String 
         AssumedValueKind::ExclusionLabel => {
             "--set strategy.exclude_from_load_balancers=after-drain|with-cordon".to_owned()
         }
+        AssumedValueKind::ScaleUp => format!("--set actor.{subject}.scale_up_in_upgrade=true|false"),
         AssumedValueKind::NodeCount => format!("--set node_pool.{subject}.count=N"),
         AssumedValueKind::NodeSize => {
             format!("--set node_pool.{subject}.cpu=CPU --set node_pool.{subject}.memory=MEMORY")

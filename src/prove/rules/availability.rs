@@ -213,7 +213,7 @@ pub(super) fn full_pool(index: &ScenarioIndex<'_>, id: PoolId, with_pdb: bool) -
     let pool = Some(&spec.pools[id]).filter(|pool| pool.runs_apps && pool.upgrade && pool.count > 1)?;
     let only_here = |app: &AppSpec| match app.pool {
         Some(own) => own == id && app.more_pools.is_empty(),
-        None => spec.pools.len() == 1,
+        None => spec.pools.len() == 1 + usize::from(index.scenario.ext.layout.etcd_pool.is_some()),
     };
     let here = || spec.apps.entries().filter(|(_, app)| only_here(app));
     let left = u64::from(pool.count - 1);

@@ -16,8 +16,8 @@ const ETCD_FAQ: &str = "etcd documentation, FAQ: \"What is failure tolerance?\""
 rules! {
     QuorumLost "quorum-lost" Outage {
         explanation: "Without quorum, etcd commits no writes: no pod is scheduled and no endpoint changes.",
-        fix: "upgrade one control-plane node at a time, and wait until its etcd member has rejoined. Five members also \
-              tolerate a failure meanwhile. Take an etcd snapshot first",
+        fix: "take down one etcd member at a time, only while the others are healthy, and wait until it has rejoined. \
+              Five members also tolerate a failure meanwhile. Take an etcd snapshot first",
         source: ETCD_FAQ,
         signal: Violation(|_, reason| reason.law == laws::ETCD_QUORUM),
         remedy: Fix::Cluster(|index| index.control_plane_remedy()),
@@ -31,7 +31,8 @@ rules! {
     }
     ApiDown "api-down" Outage {
         explanation: "Controllers and kubelets cannot act while the Kubernetes API is unavailable.",
-        fix: "upgrade one control-plane node at a time, and make the API load balancer check /readyz",
+        fix: "upgrade one control-plane node at a time, wait until its API server is ready, and make the API load \
+              balancer check /readyz",
         source: "kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go",
         checks: &[("tcp-check-and-shutdown-delay", Scenario(tcp_check))],
         signal: Violation(|_, reason| reason.law == laws::API_PATH),
@@ -94,7 +95,7 @@ rules! {
 fn no_spare_member(index: &ScenarioIndex<'_>) -> Vec<Hit> {
     let plane = &index.scenario.spec.control_plane;
     let message = match plane.replicas {
-        _ if plane.managed => return Vec::new(),
+        _ if plane.managed || index.scenario.ext.layout.etcd_pool.is_some() => return Vec::new(),
         1 => "etcd has only 1 voting member, so it loses quorum whenever one member is down".to_owned(),
         2 => "etcd has only 2 voting members, so it loses quorum whenever one member is down".to_owned(),
         voters @ (3 | 4) => format!(

@@ -1,10 +1,10 @@
-//! Pre-flight rules. The import evaluates them, because they read parts of the manifests that are not simulated.
+//! Pre-flight rules. They are evaluated before a run, because they concern what is not simulated.
 
 use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
-    AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, KubeProxySkew, PendingRevision, PinnedNodeImage,
-    PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry,
+    AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
+    PinnedNodeImage, PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry,
 };
 
 rules! {
@@ -67,6 +67,12 @@ rules! {
         fix: "upgrade kube-proxy after each upgrade of the control plane",
         source: "Kubernetes documentation, \"Version Skew Policy\"",
         checks: &[("kube-proxy-skew", Preflight(KubeProxySkew))],
+    }
+    EtcdVersion "etcd-version" Blocks {
+        explanation: "etcd is upgraded one minor version at a time, from a recent patch release.",
+        fix: "upgrade etcd to a supported starting version first",
+        source: "etcd documentation, \"Upgrade etcd\"",
+        checks: &[("etcd-version", Preflight(EtcdVersion))],
     }
     RemovedApi "removed-api" Warning {
         explanation: "The stored object keeps working, but its manifest can no longer be applied.",

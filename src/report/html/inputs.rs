@@ -61,7 +61,9 @@ fn control_plane(inputs: &Inputs) -> String {
         Some(ManagedProvider::Other) => "managed by a provider".to_owned(),
         None => {
             let (nodes, zones) = (inputs.control_plane_nodes.into(), inputs.control_plane_zones.into());
-            format!("self-hosted, {} in {}", counted(nodes, "node"), counted(zones, "zone"))
+            let etcd = inputs.external_etcd.as_ref().map(|pool| counted(pool.count.into(), "external etcd member"));
+            let etcd = etcd.map_or(String::new(), |members| format!(", with {members}"));
+            format!("self-hosted, {} in {}{etcd}", counted(nodes, "node"), counted(zones, "zone"))
         }
     }
 }

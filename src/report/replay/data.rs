@@ -48,6 +48,8 @@ pub(super) struct HtmlReplayPageData {
     end: f64,
     masters: u32,
     etcd: bool,
+    /// The number of members of external etcd, or 0 if etcd is stacked.
+    external: u32,
     detail: bool,
     nodes: Vec<HtmlReplayClusterNode>,
     pods: Vec<HtmlReplayPod>,
@@ -145,6 +147,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace) -> HtmlReplayPageDat
         end: round_to_microseconds(trace.end.secs_f64()),
         masters: trace.masters,
         etcd,
+        external: trace.names.external_members(),
         detail,
         nodes: nodes_for_html_replay(outcome, trace),
         pods: if detail { pods_for_html_replay(trace) } else { Vec::new() },

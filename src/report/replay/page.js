@@ -45,7 +45,7 @@ const first = () => ({
   // The number of EndpointSlice changes of each workload so far, and how many of them each kube-proxy has applied.
   slices: data.apps.map(() => 0),
   rules: data.apps.map((a) => new Uint32Array(a.proxies.length)),
-  member: masters((there) => ({ up: there, term: 0, leads: 0, entry: 0 })),
+  member: (data.external ? Array(data.external).fill(1) : masters((there) => there)).map((up) => ({ up, term: 0, leads: 0, entry: 0 })),
   server: masters((there) => ({ is: there, used: there })),
   quorum: null, api: null, faults: new Set(),
   lost: data.groups.map(() => 0), lastLoss: data.groups.map(() => -9),
@@ -231,6 +231,10 @@ const drawPods = (element, s, n) => {
 const CUT = ["", "kubelet cannot reach the API", "kube-proxy cannot reach the API", "kubelet and kube-proxy cannot reach the API"];
 const stateChips = (s, n) => [[nodeWord(s, n)], ...(data.nodes[n].zone ? [[data.nodes[n].zone, "zone"]] : [])];
 const cutChips = (s, n) => (s.power[n] === 3 && s.cut.get(n) ? [[CUT[s.cut.get(n)], "bad"]] : []);
+const memberChip = (member) => {
+  const where = " · term " + member.term + " · log index " + count(member.entry);
+  return member.leads ? ["etcd leader" + where, "lead"] : member.up ? ["etcd follower" + where, "on"] : ["etcd down", "bad"];
+};
 const drawMasters = (s) => {
   const parent = $("masters");
   if (!parent.firstChild) {
@@ -247,11 +251,10 @@ const drawMasters = (s) => {
     set(element, "className", "card " + nodeClass(s, n));
     set(element.label, "textContent", data.nodes[n].name);
     set(element.version, "textContent", s.version[n]);
-    const member = s.member[m], server = s.server[m], wanted = stateChips(s, n);
+    const server = s.server[m], wanted = stateChips(s, n);
     if (s.phase[n] >= 0) wanted.push([PHASES[s.phase[n]], "phase"]);
     wanted.push(...cutChips(s, n));
-    const where = " · term " + member.term + " · log index " + count(member.entry);
-    if (data.etcd) wanted.push(member.leads ? ["etcd leader" + where, "lead"] : member.up ? ["etcd follower" + where, "on"] : ["etcd down", "bad"]);
+    if (data.etcd && !data.external) wanted.push(memberChip(s.member[m]));
     wanted.push(server.is === 1 ? [server.used ? "API server up" : "API server not in rotation", "on"] : server.is === 2 ? ["API server stopping", "phase"] : ["API server down", "bad"]);
     chips(element.chips, wanted);
     drawPods(element.pods, s, n);
@@ -260,7 +263,7 @@ const drawMasters = (s) => {
   if (data.etcd) {
     const up = s.quorum ? s.quorum[0] : data.masters, voters = s.quorum ? s.quorum[1] : data.masters;
     const spare = up - (Math.floor(voters / 2) + 1);
-    words.push("etcd: " + up + " of " + voters + " voting members up, " + (spare < 0 ? "NO QUORUM" : "failure tolerance " + spare));
+    words.push((data.external ? "external etcd: " : "etcd: ") + up + " of " + voters + " voting members up, " + (spare < 0 ? "NO QUORUM" : "failure tolerance " + spare));
   } else words.push("managed by the provider");
   if (s.api && data.etcd) words.push("API: " + s.api[0] + " of " + s.api[1] + " servers in rotation are responding");
   else if (s.api) words.push(s.api[0] === 0 ? "API unavailable" : s.api[0] < s.api[1] ? "some API requests fail" : "API available");

@@ -10,7 +10,7 @@ use crate::sim::caveats::Assumption;
 const LABEL: &str = "ASSUMED ";
 
 pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption]) {
-    for kind in Kind::ALL.into_iter().chain([Kind::PoolOrder, Kind::ExclusionLabel]) {
+    for kind in Kind::ALL.into_iter().chain([Kind::PoolOrder, Kind::ExclusionLabel, Kind::ScaleUp]) {
         let decisive = assumptions.iter().filter(|it| it.id == kind.id() && it.consequence.is_some()).collect_vec();
         if decisive.is_empty() {
             continue;
@@ -34,6 +34,7 @@ const fn claim(kind: Kind) -> &'static str {
         Kind::Strategy => "This strategy upgrades the cluster",
         Kind::PoolOrder => "Node pools are upgraded in turn",
         Kind::ExclusionLabel => "Nodes leave load balancers once empty",
+        Kind::ScaleUp => "The autoscaler adds no node meanwhile",
         Kind::NodeCount => "There are enough nodes",
         Kind::NodeSize => "The nodes are large enough",
         Kind::LoadBalancer => "Load balancers remove nodes safely",

@@ -15,7 +15,8 @@ use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
 use crate::strategy::catalog::check_settings;
 use crate::strategy::checks::setting_checks::is_zero;
 use crate::strategy::{TargetVersionUse, cluster_api_refuses};
-use crate::world::spec::{ClusterLayout, PdbRule, PodController, Spec, Spread, WorkloadKind};
+use crate::world::messages::ControlPlaneProcess;
+use crate::world::spec::{ClusterLayout, PdbRule, PodController, ProbeKind, Spec, Spread, WorkloadKind};
 
 /// The most nodes that a scenario may have, including the control plane: twenty times what Kubernetes supports.
 pub const MAX_NODES: u64 = 100_000;
@@ -52,7 +53,8 @@ pub(super) fn run_cross_table_checks(input: &CrossTableCheckInput<'_, '_>, probl
         }
         check_reachable(input, app, problems);
     }
-    if input.pools.is_empty() && !plane.schedulable && !input.apps.is_empty() {
+    let has_workers = input.pools.len() > usize::from(input.layout.etcd_pool.is_some());
+    if !has_workers && !plane.schedulable && !input.apps.is_empty() {
         let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
         let help = "add a `[[node_pool]]`, or set `cluster.control_plane.schedulable = true`";
         let place = input.apps.first().map_or(InputLocation::Nowhere, |app| app.place);
@@ -98,7 +100,7 @@ fn check_size_limits(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostic
 /// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
 fn check_etcd_member_count(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnostics) {
     let replicas = input.spec.control_plane.replicas;
-    if replicas.is_multiple_of(2) {
+    if replicas.is_multiple_of(2) && input.layout.etcd_pool.is_none() {
         let message = format!(
             "with {replicas} control-plane nodes, etcd tolerates the loss of {}, the same as with {}; the extra \
              member adds no fault tolerance",
@@ -107,6 +109,31 @@ fn check_etcd_member_count(input: &CrossTableCheckInput<'_, '_>, problems: &Diag
         );
         let help = "use an odd number of control-plane nodes";
         problems.report(Diagnostic::warning(code::VALUE, message, input.cluster.replicas).help(help));
+    }
+}
+
+/// Reports what does not go together with the external etcd that the scenario asks for at `place`.
+pub(super) fn check_external_etcd(spec: &Spec, layout: &ClusterLayout, place: InputLocation, problems: &Diagnostics) {
+    let help = "remove `cluster.etcd.topology`";
+    if spec.control_plane.managed {
+        let message = "a provider runs the etcd of a managed control plane, so it cannot be external";
+        let help = format!("{help}, or choose a strategy for a self-hosted cluster, such as `kubeadm`");
+        problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
+    }
+    let mut masters = (0..spec.control_plane.replicas).filter_map(|slot| layout.initial_node_at(None, slot));
+    if let Some(node) = masters.find(|node| node.down[ControlPlaneProcess::Etcd as usize]) {
+        let message = format!("etcd is external, so it cannot be down on node {}", node.name);
+        let help = format!("{help}, or stop the member with the fault `etcd-member-stop`");
+        problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
+    }
+    if spec.probes.iter().any(|probe| probe.kind == ProbeKind::EtcdPut) {
+        let message = "a synthetic probe cannot write to external etcd";
+        problems.report(Diagnostic::error(code::VALUE, message, place).help(format!("{help}, or probe the API")));
+    }
+    if spec.control_plane.etcd.from != spec.control_plane.etcd.to {
+        let message = "no strategy upgrades external etcd, so `cluster.etcd.version.to` is checked but not simulated";
+        let help = "to simulate the restarts, use a runbook with `ssh etcd-1 systemctl restart etcd`";
+        problems.report(Diagnostic::warning(code::VALUE, message, place).help(help));
     }
 }
 

@@ -1,18 +1,21 @@
 //! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
 use super::balancer_records::{self as balancer};
-use super::control_plane_records::{self as keys, CONTROL_PLANE_TABLE, ETCD_TABLE, ETCD_VERSION_CITATION};
+use super::control_plane_records::{self as keys, CONTROL_PLANE_TABLE};
+use super::etcd::{self, EtcdOptions};
 use super::layout::ParsedNodeGroup;
 use super::pool::{build_machine_spec, build_node_group_spec};
 use super::pool_records::{self};
 use super::{cluster_keys, managed};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Diagnostic, InputLocation, Item, Reader, Table, code};
+use crate::engine::Dist;
+use crate::scenario::cloud::PresetNameAndCitation;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::stress::StatedStress;
+use crate::strategy::descriptor::Descriptor;
 use crate::world::behaviour::NEWEST_MINOR;
-use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::spec::{
     ApiBalancerSpec, ApiServerSpec, BalancingPolicy, ControlPlaneSpec, ControllerLimits, ControllersSpec, EtcdSpec,
     Eviction, HealthCheck, NodeGroupSpec, OnDown, Timings,
@@ -20,7 +23,9 @@ use crate::world::spec::{
 
 pub(crate) struct ParsedCluster {
     pub(crate) control_plane: ControlPlaneSpec,
+    pub(crate) etcd: EtcdOptions,
     pub(crate) timings: Timings,
+    pub(crate) zone_network: Option<Dist>,
     /// The maximum number of instances that the cloud account may run.
     pub(crate) instance_quota: Option<u32>,
     pub(crate) source_locations: ClusterTomlKeyLocations,
@@ -33,6 +38,8 @@ pub(crate) struct ParsedCluster {
 pub(crate) struct ParsedControlPlaneOptions {
     pub(crate) node_group: ParsedNodeGroup,
     pub(crate) is_hidden: bool,
+    /// Whether the scenario says which API server the kubelets use.
+    pub(crate) states_kubelet_to: bool,
     pub(crate) controller_limits: ControllerLimits,
     pub(crate) managed: Option<managed::ParsedControlPlaneProvider>,
 }
@@ -42,8 +49,6 @@ pub(crate) struct ClusterTomlKeyLocations {
     pub(crate) replicas: InputLocation,
     pub(crate) target_version: InputLocation,
     pub(crate) has_valid_versions: bool,
-    /// Whether the scenario gives an etcd version. Otherwise both follow from the Kubernetes versions.
-    pub(crate) has_etcd_version: bool,
 }
 
 /// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
@@ -62,11 +67,12 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     if ctx.is_kops && from.at_least(1, 23) {
         ctx.shutdown_grace = KOPS_SHUTDOWN_GRACE;
     }
-    let (etcd, has_etcd_version) = read_etcd(ctx, &cluster.get(cluster_keys::ETCD), from, to);
+    let (etcd, etcd_options) = etcd::read_etcd(ctx, &cluster.get(cluster_keys::ETCD), from, to);
     let plane = read_control_plane(ctx, &cluster.get(cluster_keys::CONTROL_PLANE), from, to, etcd);
     let (control_plane, nodes, replicas) = plane;
     let [timings, cloud] =
         [cluster_keys::TIMINGS, cluster_keys::CLOUD].map(|key| ctx.read_table("cluster", &cluster.get(key), key));
+    etcd::check_distance(&control_plane.etcd, &timings, ctx.problems);
     let quota = cloud.optional(pool_records::QUOTA);
     let allows_pending = cluster.flag(cluster_keys::ALLOW_PENDING_PODS);
     let stress = StatedStress::read(&mut cluster);
@@ -78,17 +84,14 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     cluster.finish();
     ParsedCluster {
         control_plane,
+        etcd: etcd_options,
+        zone_network: timings.optional(keys::ZONE_NETWORK),
         control_plane_options: nodes,
         allows_pending_pods: allows_pending,
         stress,
         instance_quota: quota,
         timings: build_component_latencies(&timings),
-        source_locations: ClusterTomlKeyLocations {
-            replicas,
-            target_version: target,
-            has_valid_versions: versions,
-            has_etcd_version,
-        },
+        source_locations: ClusterTomlKeyLocations { replicas, target_version: target, has_valid_versions: versions },
     }
 }
 
@@ -114,59 +117,6 @@ fn read_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> (Version, Versio
     (from, to, place, given)
 }
 
-/// Also returns whether the table gives a version.
-fn read_etcd(ctx: &mut ReadContext<'_>, item: &Item<'_>, from: Version, to: Version) -> (EtcdSpec, bool) {
-    let mut has_version = false;
-    let (mut etcd_from, mut etcd_to) = (of_kubernetes(from), of_kubernetes(to));
-    let mut lines = [("from", etcd_from), ("to", etcd_to)]
-        .map(|(key, version)| format!("version.{key} = \"{version}\"  # default: {ETCD_VERSION_CITATION}"));
-    let fields = match item.table() {
-        None => TableValues::defaults(&ETCD_TABLE),
-        Some(mut reader) => {
-            let fields = TableValues::read(&ETCD_TABLE, &mut reader);
-            if let Some(mut version) = reader.get(cluster_keys::ETCD_VERSION).table() {
-                let slots = [(cluster_keys::ETCD_FROM, &mut etcd_from), (cluster_keys::ETCD_TO, &mut etcd_to)];
-                for (index, (key, slot)) in slots.into_iter().enumerate() {
-                    if let Some(given) = version.get(key).version() {
-                        (*slot, has_version) = (given, true);
-                        lines[index] = format!("version.{} = \"{given}\"", key.name);
-                    }
-                }
-                version.finish();
-            }
-            reader.finish();
-            fields
-        }
-    };
-    ctx.resolved_toml.write_table("[cluster.etcd]", &[lines.to_vec(), fields.to_toml_lines()].concat());
-    let spec = EtcdSpec {
-        from: etcd_from,
-        to: etcd_to,
-        heartbeat: fields.get(keys::ETCD_HEARTBEAT),
-        election: fields.get(keys::ETCD_ELECTION),
-        pre_vote: fields.optional(keys::ETCD_PRE_VOTE),
-        fsync: fields.get(keys::ETCD_FSYNC),
-        fsync_busy: fields.optional(keys::ETCD_FSYNC_BUSY),
-    };
-    if spec.election < spec.heartbeat * MIN_ELECTION_HEARTBEATS {
-        let place = fields
-            .location_if_set(keys::ETCD_ELECTION.key)
-            .or(fields.location_if_set(keys::ETCD_HEARTBEAT.key))
-            .unwrap_or(item.place());
-        let message = format!(
-            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_HEARTBEATS} \
-             times its heartbeat interval ({})",
-            spec.election, spec.heartbeat
-        );
-        let help = "set `cluster.etcd.election` to ten times `cluster.etcd.heartbeat`, as etcd's defaults do";
-        ctx.problems.report(Diagnostic::error(code::VALUE, message, place).help(help));
-    }
-    (spec, has_version)
-}
-
-/// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
-const MIN_ELECTION_HEARTBEATS: u64 = 5;
-
 fn read_control_plane(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
@@ -181,7 +131,9 @@ fn read_control_plane(
     ctx.resolved_toml.write_table(&format!("[{header}]"), &own.to_toml_lines());
     let managed = managed::read_managed(&ctx.read_and_record(&mut reader, cluster_keys::MANAGED));
     ctx.resolved_toml.write_lines(&node_group.toml_lines);
-    let balancer = ctx.read_preset(header, &reader.get(cluster_keys::LOAD_BALANCER), cluster_keys::LOAD_BALANCER, None);
+    let stated = reader.get(cluster_keys::LOAD_BALANCER);
+    let default = default_balancer(ctx).filter(|_| stated.value().is_none() && from != to);
+    let balancer = ctx.read_preset(header, &stated, cluster_keys::LOAD_BALANCER, default);
     let [server, controllers] =
         [cluster_keys::API_SERVER, cluster_keys::CONTROLLERS].map(|key| ctx.read_table(header, &reader.get(key), key));
     let [machines, groups] =
@@ -190,6 +142,7 @@ fn read_control_plane(
     let options = ParsedControlPlaneOptions {
         node_group,
         is_hidden: own.get(keys::HIDDEN),
+        states_kubelet_to: own.optional(keys::KUBELET_TO).is_some(),
         managed,
         controller_limits: build_controller_limits(&controllers),
     };
@@ -203,7 +156,7 @@ fn read_control_plane(
         // Placeholder: whether the control plane is managed depends on `[strategy]`, which is read later.
         managed: false,
         schedulable: own.get(keys::SCHEDULABLE),
-        kubelets_balanced: own.get(keys::KUBELET_TO) == "load-balancer",
+        kubelets_balanced: own.optional(keys::KUBELET_TO) == Some("load-balancer"),
         cpu: own.get(keys::CPU),
         memory: own.get(keys::MEMORY),
         etcd,
@@ -254,6 +207,14 @@ fn build_api_server_spec(fields: &TableValues, default_liveness_failures: u32) -
         liveness_failures: liveness_failures.unwrap_or(default_liveness_failures),
         etcd_of_all: values.get(keys::API_SERVER_ETCD_SERVERS) == "all",
     }
+}
+
+/// The API load balancer of a cluster that kubeadm upgrades in place, if the scenario says nothing about it.
+fn default_balancer(ctx: &ReadContext<'_>) -> Option<PresetNameAndCitation> {
+    let tool = Descriptor::find(ctx.strategy.as_deref()?)?;
+    let is_in_place = !tool.replaces_nodes || tool.keeps_control_plane_nodes;
+    let is_kubeadm = tool.uses_kubeadm && is_in_place && !ctx.is_kops && ctx.cloud.is_none();
+    is_kubeadm.then_some(("haproxy", "rollproof's choice: kubeadm's guide to high availability uses HAProxy"))
 }
 
 fn build_api_balancer_spec(preset: &SelectedPreset) -> ApiBalancerSpec {

@@ -26,14 +26,26 @@ pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition
     CONTROL_PLANE_SETTINGS,
     &["kops docs/operations/high_availability.md"],
 ))
+.with_optional_keys(&[&KUBELET_TO.setting])
 .with_keys(&[CONTROL_PLANE_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
+pub(super) const KUBELET_TO: Optional<&str> = setting(
+    "kubelet_to",
+    SettingKind::Choice(&["own", "load-balancer"]),
+    "\"own\"",
+    "Which API server the kubelet on a control-plane node uses. `own`: the local one, whose shutdown then waits for \
+     that kubelet's watches; `load-balancer`: any, through the load balancer. `by-tool` means `own`, except that in a \
+     kubeadm cluster older than 1.33 a kubelet uses the load balancer until it is upgraded.",
+    "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses the \
+     load balancer",
+)
+.disabled_by_default("by-tool");
 settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
     REPLICAS: u32 = count_setting(
         "replicas",
         "nodes",
         1..=9,
         "3",
-        "Number of control-plane nodes. Each runs a voting etcd member.",
+        "Number of control-plane nodes. Each runs a voting etcd member, unless etcd is external.",
         "kops docs/operations/high_availability.md: three control-plane nodes",
     ),
     ZONES: u32 = count_setting(
@@ -67,15 +79,6 @@ settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
         "3700",
         "Allocatable memory of each control-plane node.",
         "AWS: an m3.medium has 3.75 GiB; the kubelet's eviction threshold is 100 MiB",
-    ),
-    KUBELET_TO: &str = setting(
-        "kubelet_to",
-        SettingKind::Choice(&["own", "load-balancer"]),
-        "\"own\"",
-        "Which API server the kubelet on a control-plane node uses. `own`: the local one, whose shutdown then waits \
-         for that kubelet's watches; `load-balancer`: any, through the load balancer.",
-        "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses the \
-         load balancer",
     ),
     HIDDEN: bool = bool_setting(
         "hidden",
@@ -140,7 +143,7 @@ settings! { pub(super) static API_SERVER_SETTINGS = [
         SettingKind::Choice(&["own", "all"]),
         "\"own\"",
         "etcd members that each API server uses (--etcd-servers). `own`: only the local member; `all`: every member, \
-         so the API server keeps working while its local member is down.",
+         so the API server keeps working while its local member is down. External etcd implies `all`.",
         "kubeadm and kOps list only the local etcd member; Kubespray and external etcd setups list all members",
     ),
 ]}
@@ -295,17 +298,26 @@ pub(super) const RESTART: Optional<Dist> = dist_setting(
 )
 .enabled_by_default("never");
 
-pub(crate) static ETCD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
-    "etcd",
-    "The etcd cluster, with one member on each control-plane node.",
-    ETCD_SETTINGS,
-    &[ETCD_DEFAULTS_CITATION],
-))
-.with_optional_keys(&[&ETCD_PRE_VOTE.setting, &ETCD_FSYNC_BUSY.setting])
-.with_keys(&[ETCD_KEYS]);
+pub(crate) static ETCD_TABLE: TomlTableDefinition =
+    TomlTableDefinition::new(&define_table("etcd", "The etcd cluster.", ETCD_SETTINGS, &[ETCD_DEFAULTS_CITATION]))
+        .with_optional_keys(&[
+            &ETCD_REPLICAS.setting,
+            &ETCD_ZONES.setting,
+            &ETCD_PRE_VOTE.setting,
+            &ETCD_FSYNC_BUSY.setting,
+        ])
+        .with_keys(&[ETCD_KEYS]);
 /// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION_TIMEOUT: Span = Span::secs(50);
 settings! { pub(super) static ETCD_SETTINGS = [
+    ETCD_TOPOLOGY: &str = setting(
+        "topology",
+        SettingKind::Choice(&["stacked", "external"]),
+        "\"stacked\"",
+        "Where the members run. `stacked`: one on each control-plane node; `external`: on their own machines, \
+         `etcd-1`, `etcd-2` and so on, which no strategy upgrades.",
+        "Kubernetes documentation, \"Options for Highly Available Topology\": stacked etcd is kubeadm's default",
+    ),
     ETCD_HEARTBEAT: Span = setting(
         "heartbeat",
         SettingKind::Duration { min: Span::millis(1), max: Span::secs(10) },
@@ -328,6 +340,24 @@ settings! { pub(super) static ETCD_SETTINGS = [
         "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
     ),
 ]}
+pub(super) const ETCD_REPLICAS: Optional<u32> = count_setting(
+    "replicas",
+    "members",
+    1..=9,
+    "3",
+    "Number of members of external etcd.",
+    "rollproof's choice: by default, etcd has as many members as the control plane has nodes",
+)
+.disabled_by_default("as-control-plane");
+pub(super) const ETCD_ZONES: Optional<u32> = count_setting(
+    "zones",
+    "zones",
+    1..=9,
+    "3",
+    "Number of availability zones that the members of external etcd are spread over, round-robin.",
+    "rollproof's choice: by default, etcd spans as many zones as the control plane",
+)
+.disabled_by_default("as-control-plane");
 /// Whether etcd runs a Raft pre-vote before each election (`--pre-vote`). Source: etcd embed/config.go.
 pub(super) const ETCD_PRE_VOTE: Optional<bool> = bool_setting(
     "pre_vote",
@@ -347,8 +377,16 @@ pub(super) const ETCD_FSYNC_BUSY: Optional<Dist> = dist_setting(
 )
 .disabled_by_default("none");
 
-pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition =
-    TomlTableDefinition::new(&TIMINGS_ENTRY).with_optional_keys(&[&PROXY_MIN_SYNC.setting, &RECLAIM.setting]);
+pub(crate) static CLUSTER_TIMINGS_TABLE: TomlTableDefinition = TomlTableDefinition::new(&TIMINGS_ENTRY)
+    .with_optional_keys(&[&ZONE_NETWORK.setting, &PROXY_MIN_SYNC.setting, &RECLAIM.setting]);
+pub(super) const ZONE_NETWORK: Optional<Dist> = dist_setting(
+    "zone_network",
+    "\"1ms\"",
+    "One-way network latency between zones, for etcd's members and for the nodes' API requests. Requests to workloads \
+     are not delayed.",
+    "rollproof's choice: by default, zones are as close to each other as the nodes within one",
+)
+.disabled_by_default("as-network");
 pub(super) const PROXY_MIN_SYNC: Optional<Span> = duration_setting(
     "proxy_min_sync",
     "\"1s\"",

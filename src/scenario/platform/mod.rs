@@ -4,6 +4,7 @@ pub(super) mod balancer_records;
 pub(super) mod cluster;
 pub(super) mod cluster_keys;
 pub(super) mod control_plane_records;
+pub(super) mod etcd;
 pub(super) mod layout;
 pub(super) mod managed;
 pub(super) mod pool;

@@ -246,7 +246,8 @@ static AZURE_VM_SETTINGS: &[Setting] = &machine_settings(&MachineLifecycleTimeDe
 
 static IN_PLACE_HOST_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "in-place",
-    "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
+    "A host that is not replaced: its Kubernetes processes are stopped and restarted in place. Even a reboot \
+     takes only seconds, so set `boot` if the procedure reboots real machines.",
     IN_PLACE_NODE_RESTART_SETTINGS,
     &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
          host"],

@@ -6,7 +6,7 @@
 use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::quantity::{MAX_DURATION, span};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
-use crate::fault::{FaultEntry, FaultSpec, FaultTarget, Trigger, UpgradeUnitRef};
+use crate::fault::{FaultEntry, FaultSpec, FaultTarget, FaultTargetKind, Trigger, UnknownTarget, UpgradeUnitRef};
 use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::world::messages::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
@@ -23,6 +23,28 @@ pub(crate) struct Targets<'c> {
 }
 
 impl Targets<'_> {
+    fn resolve(self, label: &str, kind: &FaultEntry) -> Result<FaultTarget, UnknownTarget> {
+        let target = FaultTarget::resolve(label, kind.aim, self.spec);
+        if self.layout.etcd_pool.is_none() || kind.aim != FaultTargetKind::Master {
+            return target;
+        }
+        let is_leader = target == Ok(FaultTarget::EtcdLeader);
+        match (kind.hits_etcd_member(), is_leader) {
+            (true, true) | (false, false) => target,
+            (true, false) => {
+                let mut members = kind.targets(self.spec, self.layout).into_iter();
+                members.find(|member| member.label(self.spec) == label).ok_or_else(|| UnknownTarget {
+                    what: format!("invalid target `{label}`: this fault takes a member of the external etcd cluster"),
+                    help: format!("use `etcd-1` to `etcd-{}`, or `etcd-leader`", self.layout.etcd_size(self.spec)),
+                })
+            }
+            (false, true) => Err(UnknownTarget {
+                what: format!("invalid target `{label}`: external etcd does not run on a control-plane node"),
+                help: "use a control-plane node such as `master-1`".to_owned(),
+            }),
+        }
+    }
+
     /// Converts a node's own name, as given in a `nodes` list, to the form `POOL-N`, such as `workers-2`.
     fn numbered_node_name(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
@@ -135,9 +157,9 @@ fn read_fault_targets(
     let label = item.string()?;
     ctx.resolved_toml.write_string("target", label);
     if label == ALL_FAULT_TARGETS_KEYWORD {
-        return Some(FaultTarget::all(kind.aim, cluster.spec));
+        return Some(kind.targets(cluster.spec, cluster.layout));
     }
-    let resolve = |label: &str| FaultTarget::resolve(label, kind.aim, cluster.spec);
+    let resolve = |label: &str| cluster.resolve(label, kind);
     let by_node_name = || cluster.numbered_node_name(label).map(|label| resolve(&label));
     match resolve(label).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
         Ok(target) => Some(vec![target]),

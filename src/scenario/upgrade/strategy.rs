@@ -14,7 +14,7 @@ use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
 use crate::strategy::descriptor::Descriptor;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
-use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
+use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, Runbook};
 use crate::strategy::start::START;
 use crate::strategy::{Actor, MultiVersionUpgrade, own_plan};
 use crate::world::messages::TargetVersions;
@@ -54,6 +54,15 @@ impl SelectedStrategy {
     /// Whether the upgrade only replaces the node image, because the cluster already has the target version.
     pub(crate) fn rolls_node_image(&self, plane: &ControlPlaneSpec) -> bool {
         plane.from == plane.to && self.entry.replaces_machines()
+    }
+
+    /// Whether kubeadm installs its own default version of etcd.
+    pub(crate) fn upgrades_etcd_with_kubeadm(&self) -> bool {
+        if self.is_runbook_strategy() {
+            let runbook = Runbook::parse(self.values.text(RUNBOOK_COMMANDS_SETTING_KEY));
+            return runbook.steps.iter().any(|step| step.action.upgrades_etcd());
+        }
+        self.descriptor().uses_kubeadm && self.values.find("etcd_upgrade") != Some(false)
     }
 
     pub(crate) fn is_runbook_strategy(&self) -> bool {

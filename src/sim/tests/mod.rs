@@ -3,3 +3,4 @@
 mod controller_limits;
 mod initial_nodes;
 mod optimizations;
+mod wakeups;

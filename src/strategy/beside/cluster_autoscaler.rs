@@ -13,7 +13,7 @@ use crate::strategy::checks::pdb_checks::first_pdb_blocked_eviction;
 use crate::strategy::drain::{Drain, DrainSettings};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
-use crate::world::messages::{Command, CommandResponse, Instance, ReportedState, WatchedState};
+use crate::world::messages::{Command, CommandResponse, ControlPlaneProcess, Instance, ReportedState, WatchedState};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, PodController};
 use crate::world::store::NodeReady;
@@ -65,6 +65,8 @@ struct NodeRemoval {
 struct ClusterAutoscaler {
     scan_interval: Span,
     scale_down: bool,
+    /// Whether the scale-up of `scale_up_in_upgrade` is still to come.
+    awaits_upgrade: bool,
     utilization_threshold: Ratio,
     unneeded_time: Span,
     unready_time: Span,
@@ -93,6 +95,7 @@ impl ClusterAutoscaler {
         ClusterAutoscaler {
             scan_interval: values.get(settings::SCAN_INTERVAL),
             scale_down: values.get(settings::SCALE_DOWN),
+            awaits_upgrade: values.get(settings::SCALE_UP_IN_UPGRADE),
             utilization_threshold: values.get(settings::UTILIZATION_THRESHOLD),
             unneeded_time: values.get(settings::UNNEEDED_TIME),
             unready_time: values.get(settings::UNREADY_TIME),
@@ -252,13 +255,33 @@ impl ClusterAutoscaler {
             pending.len(),
             slots.len()
         ));
-        let min_instance_index = seen.machines();
         for slot in slots {
-            turn.give(Command::Grow { pool, slot });
-            self.requested_nodes.push(RequestedNode { pool, slot, requested_at: now, min_instance_index });
+            self.request_node(pool, slot, turn);
         }
-        self.scale_down_paused_until = self.scale_down_paused_until.max(now + self.delay_after_add);
         true
+    }
+
+    fn request_node(&mut self, pool: PoolId, slot: u32, turn: &mut ActorTurn<'_, '_>) {
+        let now = turn.now();
+        turn.give(Command::Grow { pool, slot });
+        let min_instance_index = turn.seen.machines();
+        self.requested_nodes.push(RequestedNode { pool, slot, requested_at: now, min_instance_index });
+        self.scale_down_paused_until = self.scale_down_paused_until.max(now + self.delay_after_add);
+    }
+
+    /// Adds one node to each pool that can grow, once the control plane's upgrade has begun.
+    fn scale_up_in_upgrade(&mut self, turn: &mut ActorTurn<'_, '_>) {
+        let seen = turn.seen;
+        if !self.awaits_upgrade || !has_new_master(seen) {
+            return;
+        }
+        self.awaits_upgrade = false;
+        for (pool, asked) in seen.spec.pools.entries() {
+            if asked.size.is_some_and(|(_, most)| self.target_size(pool, seen) < most) {
+                turn.remark(format!("scaling up node pool {} (scale_up_in_upgrade)", asked.name));
+                self.request_node(pool, self.free_slot(pool, &[], seen), turn);
+            }
+        }
     }
 
     fn free_slot(&self, pool: PoolId, claimed_slots: &[u32], cluster_view: &ReportedState<'_>) -> u32 {
@@ -432,6 +455,7 @@ impl ClusterAutoscaler {
         if Self::is_cluster_unhealthy(turn.seen) {
             return;
         }
+        self.scale_up_in_upgrade(turn);
         let mut snapshot = self.upcoming_snapshot(turn.seen);
         let pending = self.apps_of_unschedulable_pods(&mut snapshot, turn.seen);
         if !pending.is_empty() && self.scale_up(&snapshot, &pending, turn) {
@@ -489,6 +513,13 @@ fn least_waste_score(pool: PoolId, new_node_count: usize, pods: &[AppId], cluste
     };
     let asked = &cluster_view.spec.pools[pool];
     share(asked.cpu, |app| app.cpu) + share(asked.memory, |app| app.memory)
+}
+
+/// Whether a control-plane node or its API server has another version than before the upgrade.
+fn has_new_master(seen: &ReportedState<'_>) -> bool {
+    let from = seen.spec.control_plane.from;
+    let is_new = |master| seen.static_pod(master, ControlPlaneProcess::ApiServer).version != from;
+    seen.instances().any(|(_, it)| it.master.is_some_and(|master| it.version != from || is_new(master)))
 }
 
 fn slot_zone(pool: PoolId, slot: u32, cluster_view: &ReportedState<'_>) -> ZoneId {

@@ -268,8 +268,10 @@ impl NodeRepairController {
 
     fn auto_repairable_nodes<'s>(&self, cluster_view: &'s ReportedState<'_>) -> impl Iterator<Item = NodeId> + use<'s> {
         let masters = self.repairs_control_plane;
-        let watches =
-            move |machine: &Instance| machine.running && !machine.detached && (masters || machine.pool.is_some());
+        let etcd = cluster_view.store().layout().etcd_pool;
+        let watches = move |machine: &Instance| {
+            machine.running && !machine.detached && machine.pool.map_or(masters, |pool| Some(pool) != etcd)
+        };
         cluster_view.instances().filter(move |(_, machine)| watches(machine)).map(|(node, _)| node)
     }
 

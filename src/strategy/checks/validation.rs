@@ -179,7 +179,9 @@ fn first_group_failure(
         instance_group_failure(cluster_view, InstanceGroupKey::Pool(pool), running_count, members)
     };
     let found = (0..cluster_view.spec.control_plane.replicas).map(MasterId).find_map(of_master);
-    found.or_else(|| cluster_view.spec.pools.ids().filter(|pool| scope.includes_pool(*pool)).find_map(of_pool))
+    let has_nodes = |pool: &PoolId| cluster_view.store().layout().etcd_pool != Some(*pool);
+    let mut pools = cluster_view.spec.pools.ids().filter(has_nodes).filter(|pool| scope.includes_pool(*pool));
+    found.or_else(|| pools.find_map(of_pool))
 }
 
 fn node_validation_failure(cluster_view: &ReportedState<'_>, node: NodeId) -> Option<KopsValidationFailure> {

@@ -123,7 +123,9 @@ pub(super) fn unmet_condition_reason(
             let own = scope.instance.and_then(|machine| machine.node(cluster_view));
             control_plane_problem(own, cluster_view)
         }
-        Condition::EtcdSpare if cluster_view.spec.control_plane.replicas == 2 => {
+        Condition::EtcdSpare
+            if cluster_view.external_etcd.is_none() && cluster_view.spec.control_plane.replicas == 2 =>
+        {
             Some("etcd has only two members, so taking one down would lose quorum".to_owned())
         }
         Condition::Etcd | Condition::EtcdSpare => cluster_view
@@ -174,7 +176,7 @@ pub(super) fn not_launched_reason(machine: InstanceRef, cluster_view: &ReportedS
 }
 
 fn node_unready_reason(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<String> {
-    let label = &cluster_view.instance(node).label;
+    let label = cluster_view.node_name(node);
     match cluster_view.node(node) {
         None => Some(format!("instance {label} has not joined the cluster")),
         Some(object) if object.ready != NodeReady::True => Some(format!("node {label} is not ready")),

@@ -9,24 +9,6 @@ use crate::world::ids::NodeId;
 use crate::world::messages::Command;
 use crate::world::store::ApiError;
 
-/// Drain options that only built-in strategies use. They are kept out of `Plan`, which is public API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct BuiltInStrategyDrainOptions {
-    pub(super) honored_annotations: DoNotDisruptAnnotationPolicy,
-    /// Whether one timeout covers the drains of all the group's nodes, rather than each.
-    pub(super) timeout_spans_node_group: bool,
-    /// Whether `Step::Deregister` waits until the load balancers have drained a worker's connections.
-    pub(super) awaits_balancers: bool,
-}
-
-impl BuiltInStrategyDrainOptions {
-    pub(super) const DEFAULT: Self = Self {
-        honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
-        timeout_spans_node_group: false,
-        awaits_balancers: false,
-    };
-}
-
 #[derive(Clone, Debug)]
 pub(super) struct RunningNodeDrain {
     drain: drain::Drain,

@@ -11,9 +11,9 @@ use std::collections::VecDeque;
 use super::arrival::{InstanceRef, UpgradeGroup};
 use super::command_batch::NodeApiRequestBatch;
 use super::condition::HealthCheckScope;
-use super::draining::BuiltInStrategyDrainOptions;
 use super::health_check::RunningHealthCheck;
 use super::node_upgrade::{NodeGroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
+use super::options::ToolOptions;
 use super::plan::*;
 use super::rollback_steps;
 use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
@@ -33,7 +33,7 @@ pub(super) struct GroupUpgradeAbortReason {
 #[derive(Clone, Debug)]
 pub(super) struct NodeGroupUpgrade {
     group: UpgradeGroup,
-    drain_options: BuiltInStrategyDrainOptions,
+    options: ToolOptions,
     nodes_to_upgrade: Vec<NodeId>,
     initial_size: usize,
     pending_nodes: VecDeque<NodeId>,
@@ -131,7 +131,7 @@ impl NodeGroupUpgrade {
         let has_surge_to_remove = !own.is_empty() && stage.finish.iter().any(removes_surge_nodes);
         (!nodes.is_empty() || has_surge_to_remove).then(|| NodeGroupUpgrade {
             group,
-            drain_options: BuiltInStrategyDrainOptions::DEFAULT,
+            options: ToolOptions::DEFAULT,
             surplus_instances,
             initial_size: group_size.saturating_sub(own.len()),
             pending_nodes: nodes.iter().copied().collect(),
@@ -157,8 +157,8 @@ impl NodeGroupUpgrade {
         NodeGroupUpgrade { waiting_since: since, ..self }
     }
 
-    pub(super) fn with_drain_options(self, options: BuiltInStrategyDrainOptions) -> NodeGroupUpgrade {
-        NodeGroupUpgrade { drain_options: options, ..self }
+    pub(super) fn with_options(self, options: ToolOptions) -> NodeGroupUpgrade {
+        NodeGroupUpgrade { options, ..self }
     }
 
     pub(super) fn group(&self) -> UpgradeGroup {
@@ -220,9 +220,10 @@ impl NodeGroupUpgrade {
         let context = NodeGroupUpgradeContext {
             group: self.group,
             stage,
-            honored_annotations: self.drain_options.honored_annotations,
-            awaits_balancers: self.drain_options.awaits_balancers,
-            group_drain_timeout_start: self.start_time.filter(|_| self.drain_options.timeout_spans_node_group),
+            honored_annotations: self.options.honored_annotations,
+            awaits_balancers: self.options.awaits_balancers,
+            runs_kubeadm: self.options.runs_kubeadm,
+            group_drain_timeout_start: self.start_time.filter(|_| self.options.timeout_spans_node_group),
             on_error,
             claimed_slots: &mut self.claimed_slots,
             surge_nodes: &self.surge_nodes,
@@ -353,7 +354,7 @@ impl NodeGroupUpgrade {
         // blue-green upgrade puts them in a second group, and Karpenter launches them without one.
         if let UpgradeGroup::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
-            && (stage.finish.contains(&FinalStep::RetireOld) || self.drain_options.honored_annotations.is_karpenter())
+            && (stage.finish.contains(&FinalStep::RetireOld) || self.options.honored_annotations.is_karpenter())
         {
             turn.give(Command::SeparateGroup(pool));
         }

@@ -6,6 +6,7 @@ use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
 use super::condition::{HealthCheckScope, free_ordinal, launched_instance_count};
 use super::draining::RunningNodeDrain;
 use super::health_check::RunningHealthCheck;
+use super::kubeadm::KubeadmUpgrade;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
@@ -40,6 +41,7 @@ pub(super) struct NodeGroupUpgradeContext<'a> {
     pub(super) stage: &'a Stage,
     pub(super) honored_annotations: DoNotDisruptAnnotationPolicy,
     pub(super) awaits_balancers: bool,
+    pub(super) runs_kubeadm: bool,
     /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
     pub(super) group_drain_timeout_start: Option<Time>,
     pub(super) on_error: &'a OnError,
@@ -81,6 +83,7 @@ enum NodeStepState {
     AwaitingResponse(u32),
     Drain(RunningNodeDrain),
     UpgradingStaticPods(StaticPodUpgrade),
+    Kubeadm(KubeadmUpgrade),
     HealthCheck(RunningHealthCheck),
     WaitingUntil(Time),
     /// Waiting for another control-plane node to finish its upgrade, so that etcd keeps its quorum.
@@ -209,6 +212,9 @@ impl NodeUpgrade {
                 let result = run.advance_to_result(config, turn)?;
                 Some(result.map_err(|text| NodeUpgradeFailure::new(ErrorClass::Swap, text)))
             }
+            NodeStepState::Kubeadm(run) => {
+                Some(run.advance(turn)?.map_err(|text| NodeUpgradeFailure::new(ErrorClass::Swap, text)))
+            }
             NodeStepState::HealthCheck(run) => {
                 let mut run = *run;
                 let (Step::Gate(gate) | Step::Surge { until: gate, .. }) = step else { return Some(Ok(())) };
@@ -288,7 +294,11 @@ impl NodeUpgrade {
             Step::Swap(config) => {
                 let master = turn.seen.instance(current).master?;
                 self.enter_phase(Some(StepPhase::Transition), turn);
-                Some(NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(config, master, turn)))
+                Some(if ctx.runs_kubeadm && !config.processes.is_empty() {
+                    NodeStepState::Kubeadm(KubeadmUpgrade::begin(config, current, master, turn))
+                } else {
+                    NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(config, master, turn))
+                })
             }
             Step::Transition(how) => {
                 self.start_transition(*how, current, ctx, turn);

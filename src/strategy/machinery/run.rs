@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::arrival::UpgradeGroup;
-use super::draining::BuiltInStrategyDrainOptions;
 use super::group::NodeGroupUpgrade;
+use super::options::ToolOptions;
 use super::plan::{Groups, Plan, Stage};
 use super::rollout::RunningWorkloadRolloutRestart;
 use super::select::leftover_surge_nodes;
@@ -38,29 +38,27 @@ pub struct PlanExecutor {
     state: PlanState,
 }
 
-/// An upgrade plan, plus the drain options and per-pool overrides that only built-in strategies use. They are not
+/// An upgrade plan, plus the options and per-pool overrides that only built-in strategies use. They are not
 /// fields of [`Plan`], because adding a field to that public struct would break code that constructs it.
 #[derive(Clone, Debug)]
 struct PlanRunConfig {
     plan: Plan,
-    drain_options: BuiltInStrategyDrainOptions,
-    /// For each node pool with its own upgrade settings, the stage and drain options that replace the plan's last
+    options: ToolOptions,
+    /// For each node pool with its own upgrade settings, the stage and options that replace the plan's last
     /// stage.
-    pool_overrides: BTreeMap<PoolId, (Stage, BuiltInStrategyDrainOptions)>,
+    pool_overrides: BTreeMap<PoolId, (Stage, ToolOptions)>,
 }
 
 impl PlanRunConfig {
-    /// Returns the upgrade stage and drain options for a node group, after per-pool overrides. `stage` must be a
+    /// Returns the upgrade stage and options for a node group, after per-pool overrides. `stage` must be a
     /// reference to one of this plan's own stages, because it is compared by address.
-    fn effective_stage<'p>(
-        &'p self,
-        stage: &'p Stage,
-        node_group: UpgradeGroup,
-    ) -> (&'p Stage, BuiltInStrategyDrainOptions) {
-        let UpgradeGroup::Workers(pool) = node_group else { return (stage, BuiltInStrategyDrainOptions::DEFAULT) };
+    fn effective_stage<'p>(&'p self, stage: &'p Stage, node_group: UpgradeGroup) -> (&'p Stage, ToolOptions) {
+        let UpgradeGroup::Workers(pool) = node_group else {
+            return (stage, ToolOptions { runs_kubeadm: self.options.runs_kubeadm, ..ToolOptions::DEFAULT });
+        };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
         let pool_override = self.pool_overrides.get(&pool).filter(|_| is_last);
-        pool_override.map_or((stage, self.drain_options), |(group_stage, options)| (group_stage, *options))
+        pool_override.map_or((stage, self.options), |(group_stage, options)| (group_stage, *options))
     }
 }
 
@@ -95,8 +93,8 @@ impl Actor for PlanExecutor {
 impl PlanExecutor {
     /// Creates an upgrade tool that will execute the upgrade plan `plan` from its first stage.
     pub fn new(plan: Plan) -> Self {
-        let drain_options = BuiltInStrategyDrainOptions::DEFAULT;
-        let config = PlanRunConfig { plan, drain_options, pool_overrides: BTreeMap::new() };
+        let options = ToolOptions::DEFAULT;
+        let config = PlanRunConfig { plan, options, pool_overrides: BTreeMap::new() };
         Self {
             config: Arc::new(config),
             command_ids: CommandIds::default(),
@@ -115,26 +113,32 @@ impl PlanExecutor {
     /// Makes the upgrade respect these annotations on worker nodes and their pods, such as Karpenter's `do-not-disrupt`
     /// or GKE Autopilot's `safe-to-evict`.
     pub(in crate::strategy) fn honoring_annotations(mut self, annotations: DoNotDisruptAnnotationPolicy) -> Self {
-        Arc::make_mut(&mut self.config).drain_options.honored_annotations = annotations;
+        Arc::make_mut(&mut self.config).options.honored_annotations = annotations;
         self
     }
 
     /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
     pub(in crate::strategy) fn with_group_drain_timeout(mut self) -> Self {
-        Arc::make_mut(&mut self.config).drain_options.timeout_spans_node_group = true;
+        Arc::make_mut(&mut self.config).options.timeout_spans_node_group = true;
         self
     }
 
     /// Makes `Step::Deregister` wait until the load balancers have drained a worker's connections.
     pub(in crate::strategy) fn awaiting_balancers(mut self) -> Self {
-        Arc::make_mut(&mut self.config).drain_options.awaits_balancers = true;
+        Arc::make_mut(&mut self.config).options.awaits_balancers = true;
         self
     }
 
-    /// Makes `pool` use the node upgrade steps and drain options of another upgrade tool, `pool_executor`.
+    /// Makes kubeadm replace the static pods' manifests.
+    pub(in crate::strategy) fn with_kubeadm(mut self) -> Self {
+        Arc::make_mut(&mut self.config).options.runs_kubeadm = true;
+        self
+    }
+
+    /// Makes `pool` use the node upgrade steps and options of another upgrade tool, `pool_executor`.
     pub(in crate::strategy) fn with_pool_executor(mut self, pool: PoolId, pool_executor: &Self) -> Self {
         let config = &pool_executor.config;
-        let group_stage = config.plan.stages.last().map(|stage| (pool, (stage.clone(), config.drain_options)));
+        let group_stage = config.plan.stages.last().map(|stage| (pool, (stage.clone(), config.options)));
         Arc::make_mut(&mut self.config).pool_overrides.extend(group_stage);
         self
     }
@@ -227,10 +231,9 @@ impl PlanExecutor {
         while window_open && let Some(next) = self.next_startable_group_index(config, stage) {
             let (group, start) = (self.pending_groups.remove(next), Time::ZERO + plan.start);
             let since = *self.started_at.get_or_insert(turn.now());
-            let (group_stage, drain_options) = config.effective_stage(stage, group);
+            let (group_stage, options) = config.effective_stage(stage, group);
             let group = NodeGroupUpgrade::new(group, group_stage, start, &mut self.leftover_surge_nodes, turn);
-            self.running_groups
-                .extend(group.map(|group| group.with_upgrade_start(since).with_drain_options(drain_options)));
+            self.running_groups.extend(group.map(|group| group.with_upgrade_start(since).with_options(options)));
             began = true;
         }
         if self.running_groups.is_empty() && self.pending_groups.is_empty() {

@@ -1,4 +1,4 @@
-//! Applies a list of upgrade steps to one node, outside an upgrade plan.
+//! Applies the steps of one `kubeadm upgrade` command to one node, outside an upgrade plan.
 
 use std::sync::Arc;
 
@@ -34,6 +34,7 @@ impl SingleNodeStepRunner {
             stage,
             honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
             awaits_balancers: false,
+            runs_kubeadm: true,
             group_drain_timeout_start: None,
             on_error: &stage.on_error,
             claimed_slots: &mut Vec::new(),

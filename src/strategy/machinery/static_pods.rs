@@ -1,7 +1,5 @@
 //! Upgrades a control-plane node's static pods, one at a time or all at once, and can restore the old manifests on
-//! failure.
-//!
-//! Source: kubeadm `cmd/kubeadm/app/phases/upgrade/staticpods.go`, `upgradeComponent`, `rollbackOldManifests`.
+//! failure. Each pod must become Ready, which the `kubeadm` module does not require.
 
 use super::plan::StaticPodSwap;
 use crate::base::{Collect, Span, Time, Version};
@@ -47,10 +45,11 @@ pub(super) struct StaticPodUpgrade {
 impl StaticPodUpgrade {
     /// Starts upgrading the static pods of control-plane node `master` that are not at the target version.
     pub(super) fn begin(config: &StaticPodSwap, master: MasterId, turn: &ActorTurn<'_, '_>) -> StaticPodUpgrade {
-        let restarts_all = config.one_process
-            && config.processes.iter().any(|process| needs_static_pod_update(master, *process, turn));
-        let needs_upgrade =
-            |process: &ControlPlaneProcess| restarts_all || needs_static_pod_update(master, *process, turn);
+        let restarts_all =
+            config.one_process && config.processes.iter().any(|process| needs_update(master, *process, turn));
+        let needs_upgrade = |process: &ControlPlaneProcess| {
+            restarts_all && turn.seen.runs_on_masters(*process) || needs_update(master, *process, turn)
+        };
         let pending_components = config.processes.iter().rev().copied().filter(needs_upgrade).collect_vec();
         StaticPodUpgrade {
             control_plane_id: master,
@@ -109,7 +108,7 @@ impl StaticPodUpgrade {
         }
         swapped.find(|process| {
             let pod = turn.seen.static_pod(self.control_plane_id, *process);
-            needs_static_pod_update(self.control_plane_id, *process, turn) || !pod.ready
+            needs_update(self.control_plane_id, *process, turn) || !pod.ready
         })
     }
 
@@ -147,9 +146,9 @@ impl StaticPodUpgrade {
 }
 
 /// Whether a static pod needs an upgrade. etcd needs none if the old and new Kubernetes versions ship the same etcd.
-fn needs_static_pod_update(master: MasterId, process: ControlPlaneProcess, turn: &ActorTurn<'_, '_>) -> bool {
+pub(super) fn needs_update(master: MasterId, process: ControlPlaneProcess, turn: &ActorTurn<'_, '_>) -> bool {
     let (plane, target) = (&turn.seen.spec.control_plane, turn.seen.goal.plane);
     let version = turn.seen.static_pod(master, process).version;
     let same_etcd = process == ControlPlaneProcess::Etcd && plane.etcd_of(version) == plane.etcd_of(target);
-    !same_etcd && version != target
+    !same_etcd && version != target && turn.seen.runs_on_masters(process)
 }

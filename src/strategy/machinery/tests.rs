@@ -52,13 +52,13 @@ fn a_surge_upgrade_removes_the_old_node_only_when_the_new_one_is_ready() {
 }
 
 #[test]
-fn a_static_pod_that_stays_unready_restores_the_old_manifests() {
+fn a_static_pod_that_never_runs_restores_the_old_manifests() {
     let mut harness = harness_for_strategy("kubeadm");
-    // With a broken image, no upgraded static pod ever becomes Ready.
+    // With a broken image, no upgraded static pod ever starts.
     harness.broken_image = true;
     harness.run_until(time_at_hours(1));
     let (at, result) = harness.outcome.clone().expect("the command fails");
-    assert!(result.expect_err("the upgrade fails").contains("to become ready at the new version"));
+    assert!(result.expect_err("the upgrade fails").contains("is not Running"));
     let swaps: Vec<(Time, String)> =
         harness.log.iter().filter(|(_, line)| line.starts_with("order swap")).cloned().collect();
     let [(tried, to), (back, from)] = swaps.as_slice() else { panic!("{}", harness.transcript()) };

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Id, Version};
+use crate::base::{Collect, Id, Version};
 use crate::world::ids::{MasterId, NodeId, PoolId};
-use crate::world::messages::{ControlPlaneProcess, ReportedState};
+use crate::world::messages::{ControlPlaneProcess, ReportedState, StaticPod};
 use crate::world::spec::{ClusterLayout, Spec};
 
 /// The namespace of a command without `-n`, and of a workload that was not imported from Kubernetes manifests.
@@ -33,9 +33,10 @@ impl NodeNameIndex {
 
     pub(super) fn update(&mut self, cluster_view: &ReportedState<'_>) {
         let new_nodes = (self.indexed_count..cluster_view.machines()).map(NodeId::from_index);
-        for node in new_nodes.filter(|node| is_listed_by_kubectl(*node, cluster_view)) {
+        let has_ssh = |node: &NodeId| is_listed_by_kubectl(*node, cluster_view) || is_etcd_host(*node, cluster_view);
+        for node in new_nodes.filter(has_ssh) {
             self.by_name.entry(cluster_view.instance(node).label.clone()).or_insert(node);
-            self.by_name.insert(node_name(node, cluster_view).to_owned(), node);
+            self.by_name.insert(cluster_view.node_name(node).to_owned(), node);
         }
         self.indexed_count = cluster_view.machines();
     }
@@ -55,11 +56,6 @@ pub(super) fn is_listed_group(pool: Option<PoolId>, spec: &Spec, layout: &Cluste
     if pool.is_some() { layout.is_visible_to_scheduler(spec, pool) } else { !spec.control_plane.managed }
 }
 
-pub(super) fn node_name<'r>(node: NodeId, cluster_view: &ReportedState<'r>) -> &'r str {
-    let instance = cluster_view.instance(node);
-    cluster_view.store().layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
-}
-
 pub(super) fn kubectl_visible_nodes<'s>(cluster_view: &'s ReportedState<'_>) -> impl Iterator<Item = NodeId> + 's {
     (0..cluster_view.machines())
         .map(NodeId::from_index)
@@ -73,6 +69,26 @@ pub(super) fn control_plane_nodes<'s>(
     let running =
         cluster_view.instance_index.running_instances(None).filter(|node| cluster_view.instance(*node).running);
     running.filter_map(|node| Some((node, cluster_view.instance(node).master?)))
+}
+
+/// Whether the instance is a machine of external etcd.
+pub(super) fn is_etcd_host(node: NodeId, cluster_view: &ReportedState<'_>) -> bool {
+    cluster_view.store().layout().etcd_pool.is_some_and(|pool| cluster_view.instance(node).pool == Some(pool))
+}
+
+/// The running instances that have an etcd member, stacked or external.
+pub(super) fn etcd_hosts(seen: &ReportedState<'_>) -> Vec<(NodeId, MasterId)> {
+    if seen.external_etcd.is_none() {
+        return control_plane_nodes(seen).collect_vec();
+    }
+    let hosts = seen.instances().filter(|(node, instance)| instance.running && is_etcd_host(*node, seen));
+    hosts.map(|(node, instance)| (node, MasterId(instance.slot))).collect_vec()
+}
+
+/// The state of an etcd member, stacked or external.
+pub(super) fn etcd_member(member: MasterId, seen: &ReportedState<'_>) -> StaticPod {
+    let Some(etcd) = seen.external_etcd else { return seen.static_pod(member, ControlPlaneProcess::Etcd) };
+    StaticPod { version: seen.spec.control_plane.from, ready: etcd.serves(member), runs: etcd.is_running(member) }
 }
 
 pub(super) fn oldest_api_server_version(cluster_view: &ReportedState<'_>) -> Version {

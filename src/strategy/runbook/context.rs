@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use super::cluster::{DEFAULT_NAMESPACE, WorkloadName, node_name};
+use super::cluster::{DEFAULT_NAMESPACE, WorkloadName};
 use super::side_effects::RunbookCommandSideEffects;
 use super::tools::filters::{self, Filter};
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
@@ -146,6 +146,8 @@ pub(super) struct CommandContext<'c, 'a, 'r> {
     pub(super) turn: &'c mut ActorTurn<'a, 'r>,
     pub(super) config: &'c RunbookConfig,
     pub(super) state: &'c mut RunbookCommandSideEffects,
+    /// The upgrade phase that the command shows in the report's timeline, and for which node or group.
+    pub(super) phase: &'c mut Option<(UpgradeUnit, StepPhase)>,
     pub(super) log_index: usize,
     pub(super) output: &'c mut Arc<String>,
 }
@@ -187,15 +189,15 @@ impl CommandContext<'_, '_, '_> {
     /// Shows `unit` in upgrade phase `phase` in the report's timeline, until the runbook command exits or enters
     /// another phase.
     pub(super) fn enter_phase(&mut self, unit: UpgradeUnit, phase: StepPhase) {
-        if self.state.phase != Some((unit, phase)) {
+        if *self.phase != Some((unit, phase)) {
             self.leave_phase();
-            self.state.phase = Some((unit, phase));
+            *self.phase = Some((unit, phase));
             self.turn.begin(unit, phase);
         }
     }
 
     pub(super) fn leave_phase(&mut self) {
-        if let Some((unit, phase)) = self.state.phase.take() {
+        if let Some((unit, phase)) = self.phase.take() {
             self.turn.end(unit, phase);
         }
     }
@@ -225,7 +227,7 @@ impl CommandContext<'_, '_, '_> {
 
 impl<'c, 'a, 'r> CommandContext<'c, 'a, 'r> {
     pub(super) fn node_name(&self, node: NodeId) -> &'r str {
-        node_name(node, self.turn.seen)
+        self.turn.seen.node_name(node)
     }
 
     pub(super) fn namespace_of(&self, app: AppId) -> &'c str {

@@ -47,6 +47,7 @@ pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    uses_kubeadm: true,
     replaces_nodes: false,
     roles: &[
         (Role::Workers, "kops_max_unavailable"),

@@ -1,11 +1,12 @@
-//! Executes a runbook in the simulation, one command at a time.
+//! Executes a runbook in the simulation: one command at a time, and its background jobs beside them.
 
 use std::sync::Arc;
 
-use super::cluster::{control_plane_nodes, node_name};
+use super::cluster::control_plane_nodes;
 use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
 use super::side_effects::RunbookCommandSideEffects;
 use super::syntax::{Runbook, RunbookStep};
+use super::tools::RunbookCommandKind;
 use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::SettingValues;
@@ -17,7 +18,7 @@ use crate::strategy::shell::{COMMAND_TIME_SETTING, CommandStartupDelay};
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::{CommandResponse, ControlPlaneProcess, ReportedState};
+use crate::world::messages::{CommandResponse, ControlPlaneProcess, ReportedState, StepPhase, UpgradeUnit};
 
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
@@ -25,15 +26,36 @@ pub struct RunbookRun {
     runbook: Arc<Runbook>,
     config: Arc<RunbookConfig>,
     command_ids: CommandIds,
-    step: usize,
-    step_progress: RunbookStepState,
+    main: Thread,
+    jobs: Vec<Thread>,
+    /// The first failure of a background job. It stops the runbook once all jobs have ended.
+    failed_job: Option<RunbookFailure>,
     state: RunbookCommandSideEffects,
     log: Vec<RunbookCommandLogEntry>,
     failure: Option<RunbookFailure>,
 }
 
-#[derive(Clone, Debug)]
+/// The progress of the operator's shell, or of a background job.
+#[derive(Clone, Debug, Default)]
+struct Thread {
+    step: usize,
+    /// The first step after a background job.
+    end: usize,
+    progress: RunbookStepState,
+    /// The index in the log of the latest command.
+    log_index: usize,
+    phase: Option<(UpgradeUnit, StepPhase)>,
+}
+
+impl Thread {
+    fn interrupted(&self) -> Thread {
+        Thread { progress: RunbookStepState::NotStarted, phase: None, ..*self }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
 enum RunbookStepState {
+    #[default]
     NotStarted,
     Starting(CommandStartupDelay),
     /// `ssh` is connecting to the node. Holds the node, and the ID of the pending request that tests if it is
@@ -79,10 +101,10 @@ impl Actor for RunbookRun {
         Box::new(self.clone())
     }
 
-    /// After a crash, the operator repeats only the interrupted command, not the whole runbook.
+    /// After a crash, the operator repeats only the interrupted commands, not the whole runbook.
     fn resumed(&self) -> Option<Box<dyn Actor>> {
-        let state = RunbookCommandSideEffects { phase: None, ..self.state.clone() };
-        Some(Box::new(RunbookRun { step_progress: RunbookStepState::NotStarted, state, ..self.clone() }))
+        let jobs = self.jobs.iter().map(Thread::interrupted).collect();
+        Some(Box::new(RunbookRun { main: self.main.interrupted(), jobs, ..self.clone() }))
     }
 
     fn as_runbook(&self) -> Option<&RunbookRun> {
@@ -111,8 +133,9 @@ impl RunbookRun {
             runbook,
             config: Arc::new(config),
             command_ids: CommandIds::default(),
-            step: 0,
-            step_progress: RunbookStepState::NotStarted,
+            main: Thread::default(),
+            jobs: Vec::new(),
+            failed_job: None,
             state: RunbookCommandSideEffects::default(),
             log: Vec::new(),
             failure: None,
@@ -121,7 +144,7 @@ impl RunbookRun {
 
     /// The index of the step that is running or about to.
     pub(crate) const fn step(&self) -> usize {
-        self.step
+        self.main.step
     }
 
     /// This run, continued with a runbook that has the same steps up to and including the present one.
@@ -148,7 +171,11 @@ impl RunbookRun {
 
     /// The location and text of the command that has not returned yet, if there is one.
     pub(crate) fn describe_running_command(&self) -> Option<String> {
-        self.log.last().filter(|entry| entry.exit_time_and_code.is_none()).map(|entry| self.describe_command(entry))
+        let thread = self.jobs.first().unwrap_or(&self.main);
+        self.log
+            .get(thread.log_index)
+            .filter(|entry| entry.exit_time_and_code.is_none())
+            .map(|entry| self.describe_command(entry))
     }
 
     fn describe_command(&self, entry: &RunbookCommandLogEntry) -> String {
@@ -161,22 +188,71 @@ impl RunbookRun {
         if let Some(error) = runbook.errors.first() {
             return Some(Err(format!("{}:{}: {}", self.config.file, error.line, error.message)));
         }
-        while let Some(step) = runbook.steps.get(self.step) {
-            let exit = self.run_step(step, turn)?;
-            self.step_progress = RunbookStepState::NotStarted;
-            match (exit, step.next_step_on_failure) {
-                (Ok(()), _) => self.step += 1,
-                (Err(failure), Some(next)) if !failure.is_unsimulated => self.step = next,
-                (Err(failure), _) => {
-                    let summary = failure.summary.as_ref().unwrap_or(&failure.message);
-                    let what = format!("exited {}: {summary}", failure.exit_code);
-                    let failure = RunbookFailure { command_index: self.log.len() - 1, failure };
-                    return Some(Err(self.record_failure(failure, &what)));
-                }
-            }
+        for job in std::mem::take(&mut self.jobs) {
+            self.advance_job(job, turn);
+        }
+        let mut main = std::mem::take(&mut self.main);
+        let exit = self.advance_main(&mut main, turn);
+        self.main = main;
+        if let Err(stop) = exit? {
+            let summary = stop.failure.summary.as_ref().unwrap_or(&stop.failure.message);
+            let what = format!("exited {}: {summary}", stop.failure.exit_code);
+            return Some(Err(self.record_failure(stop, &what)));
         }
         let unfinished = self.leftover_problem(turn.seen);
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
+    }
+
+    /// Advances the operator's shell. Returns the result once it has failed, or once it and all its jobs have ended.
+    fn advance_main(&mut self, main: &mut Thread, turn: &mut ActorTurn<'_, '_>) -> Option<Result<(), RunbookFailure>> {
+        let runbook = Arc::clone(&self.runbook);
+        while let Some(step) = runbook.steps.get(main.step) {
+            if let Some(end) = step.job_end {
+                self.advance_job(Thread { step: main.step, end, ..Thread::default() }, turn);
+                main.step = end;
+                continue;
+            }
+            self.state.running_jobs = self.jobs.len();
+            if let Err(stop) = self.advance_thread(main, turn)? {
+                return Some(Err(stop));
+            }
+            if matches!(step.action, RunbookCommandKind::Wait) && self.failed_job.is_some() {
+                break;
+            }
+        }
+        self.jobs.is_empty().then(|| self.failed_job.take().map_or(Ok(()), Err))
+    }
+
+    /// Runs a job's commands until one has to wait, and then keeps the job for the next turn.
+    fn advance_job(&mut self, mut job: Thread, turn: &mut ActorTurn<'_, '_>) {
+        while job.step < job.end {
+            match self.advance_thread(&mut job, turn) {
+                None => return self.jobs.push(job),
+                Some(Ok(())) => {}
+                Some(Err(stop)) => {
+                    self.failed_job.get_or_insert(stop);
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Starts or continues the thread's command. Once that exits, moves on to the next step or returns the failure.
+    fn advance_thread(
+        &mut self,
+        thread: &mut Thread,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<Result<(), RunbookFailure>> {
+        let runbook = Arc::clone(&self.runbook);
+        let step = &runbook.steps[thread.step];
+        let exit = self.run_step(step, thread, turn)?;
+        thread.progress = RunbookStepState::NotStarted;
+        match (exit, step.next_step_on_failure) {
+            (Ok(()), _) => thread.step += 1,
+            (Err(failure), Some(next)) if !failure.is_unsimulated => thread.step = next,
+            (Err(failure), _) => return Some(Err(RunbookFailure { command_index: thread.log_index, failure })),
+        }
+        Some(Ok(()))
     }
 
     /// Records why the runbook failed. Returns the error message: the failed command, followed by `description`.
@@ -187,25 +263,37 @@ impl RunbookRun {
     }
 
     /// Starts or continues the runbook command `step`. Once it exits, logs its exit code and returns its result.
-    fn run_step(&mut self, step: &RunbookStep, turn: &mut ActorTurn<'_, '_>) -> Option<CommandExitResult> {
-        if let RunbookStepState::NotStarted = self.step_progress {
+    fn run_step(
+        &mut self,
+        step: &RunbookStep,
+        thread: &mut Thread,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<CommandExitResult> {
+        if let RunbookStepState::NotStarted = thread.progress {
+            thread.log_index = self.log.len();
             self.log.push(RunbookCommandLogEntry {
-                runbook_step_index: self.step,
+                runbook_step_index: thread.step,
                 started_at: turn.now(),
                 exit_time_and_code: None,
                 output: Arc::default(),
                 is_unsimulated: false,
             });
-            self.step_progress = RunbookStepState::Starting(CommandStartupDelay::default());
+            thread.progress = RunbookStepState::Starting(CommandStartupDelay::default());
         }
         if self.state.node_name_index.is_stale(turn.seen) {
             Arc::make_mut(&mut self.state.node_name_index).update(turn.seen);
         }
-        let log_index = self.log.len() - 1;
+        let log_index = thread.log_index;
         let entry = &mut self.log[log_index];
-        let mut context =
-            CommandContext { turn, config: &self.config, state: &mut self.state, log_index, output: &mut entry.output };
-        let exit = self.step_progress.advance(step, &mut context)?.and_then(|()| context.filter_output(&step.filters));
+        let mut context = CommandContext {
+            turn,
+            config: &self.config,
+            state: &mut self.state,
+            phase: &mut thread.phase,
+            log_index,
+            output: &mut entry.output,
+        };
+        let exit = thread.progress.advance(step, &mut context)?.and_then(|()| context.filter_output(&step.filters));
         context.leave_phase();
         if let Err(failure) = &exit {
             context.print(&failure.message);
@@ -220,8 +308,8 @@ impl RunbookRun {
     }
 
     /// Finds the first problem left when the runbook ends: a command for an unknown object, a minor kubelet upgrade
-    /// without a drain, a node that is still cordoned, a kubelet that was installed but not restarted, or an outdated
-    /// control-plane component.
+    /// without a drain, a missing manifest, a node that is still cordoned, a kubelet that was installed but not
+    /// restarted, or an outdated control-plane component.
     fn leftover_problem(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
         let stop = |command: usize, what: String, fix: String| RunbookFailure {
             command_index: command,
@@ -232,18 +320,22 @@ impl RunbookRun {
             return Some(stop(*command, what, error.fix.clone().unwrap_or_default()));
         }
         if let Some((command, node)) = self.state.undrained_kubelet_upgrade {
-            let name = node_name(node, cluster_view);
+            let name = cluster_view.node_name(node);
             let what = format!(
                 "upgraded the kubelet by a minor version while node {name} had pods, which Kubernetes does not support"
             );
             return Some(stop(command, what, format!("run `kubectl drain {name} --ignore-daemonsets` before it")));
+        }
+        if let Some(moved) = self.state.moved_manifests.first() {
+            let what = format!("moved the manifest of {}, and the runbook never moves it back", moved.process.name());
+            return Some(stop(moved.command, what, "move it back into /etc/kubernetes/manifests".to_owned()));
         }
         let is_running = |node: NodeId| cluster_view.instance(node).running;
         let is_cordoned =
             |node: NodeId| is_running(node) && cluster_view.node(node).is_some_and(|node| node.unschedulable);
         let cordoned = self.state.cordon_log_index_by_node.iter().filter(|(node, _)| is_cordoned(**node));
         if let Some((node, command)) = cordoned.clone().min_by_key(|(_, command)| **command) {
-            let name = node_name(*node, cluster_view);
+            let name = cluster_view.node_name(*node);
             let others = match cordoned.count() - 1 {
                 0 => String::new(),
                 more => format!(" (nor {})", crate::base::words::counted(more as u64, "other node")),
@@ -253,7 +345,7 @@ impl RunbookRun {
         }
         let installed = self.state.kubelets_awaiting_restart.iter().filter(|(node, _)| is_running(**node));
         if let Some((node, command)) = installed.min_by_key(|(_, command)| **command) {
-            let name = node_name(*node, cluster_view);
+            let name = cluster_view.node_name(*node);
             let what = format!("installed a kubelet on node {name}, but the runbook never restarts it");
             return Some(stop(*command, what, format!("add `ssh {name} sudo systemctl restart kubelet` after it")));
         }
@@ -311,5 +403,5 @@ fn outdated_component<'r>(cluster_view: &ReportedState<'r>) -> Option<(&'r str, 
         components.push((node, "the kubelet", cluster_view.instance(node).version));
     }
     let outdated = components.into_iter().find(|(_, _, version)| *version < plane.to);
-    outdated.map(|(node, component, _)| (node_name(node, cluster_view), component))
+    outdated.map(|(node, component, _)| (cluster_view.node_name(node), component))
 }

@@ -7,7 +7,7 @@ use super::cluster::NodeNameIndex;
 use super::context::CommandError;
 use crate::base::{Time, Version};
 use crate::world::ids::NodeId;
-use crate::world::messages::{StepPhase, UpgradeUnit};
+use crate::world::messages::ControlPlaneProcess;
 
 /// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
 /// snapshots. Commands are identified by their index in the runbook's log.
@@ -24,10 +24,21 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) unknown_object: Option<(usize, CommandError)>,
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
+    pub(super) moved_manifests: Vec<MovedManifest>,
+    /// The number of background jobs that have not ended.
+    pub(super) running_jobs: usize,
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,
     pub(super) kops: Option<KopsSpecAndTemplateVersions>,
-    /// The upgrade phase that the running command shows in the report's timeline, and for which node or group.
-    pub(super) phase: Option<(UpgradeUnit, StepPhase)>,
+}
+
+/// A static pod's manifest that is outside the kubelet's directory.
+#[derive(Clone, Debug)]
+pub(super) struct MovedManifest {
+    pub(super) node: NodeId,
+    pub(super) process: ControlPlaneProcess,
+    /// The file or directory that it was moved to.
+    pub(super) to: String,
+    pub(super) command: usize,
 }
 
 /// The Kubernetes packages on one node, in the order kubeadm, kubelet, kubectl.

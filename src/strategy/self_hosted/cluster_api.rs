@@ -19,6 +19,7 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    uses_kubeadm: true,
     roles: &[
         (Role::Workers, MAX_UNAVAILABLE.key),
         (Role::Workers, MAX_SURGE.key),

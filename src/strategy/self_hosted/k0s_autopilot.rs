@@ -11,6 +11,7 @@ use crate::strategy::machinery::parts::{
 use crate::strategy::machinery::*;
 use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
+use crate::world::spec::Packaging;
 
 /// The `k0s-autopilot` strategy.
 pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
@@ -21,6 +22,7 @@ pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    packaging: |_| Packaging::Services,
     replaces_nodes: false,
     roles: &[(Role::AllWorkers, WORKERS_AT_ONCE.key)],
     ..Descriptor::new(&K0S_AUTOPILOT)

@@ -6,7 +6,7 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings}
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::descriptor::{Descriptor, PoolTool, Role};
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
-use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step, node_ready};
+use crate::strategy::machinery::parts::{SCRIPT_POLL, kubectl_drain_step};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
@@ -16,12 +16,13 @@ use crate::world::messages::{ControlPlaneProcess, StepPhase};
 /// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {
     entry: &KUBEADM_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(kubeadm_upgrade_plan(values))),
+    build: |values| Box::new(PlanExecutor::new(kubeadm_upgrade_plan(values)).with_kubeadm()),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    uses_kubeadm: true,
     replaces_nodes: false,
     skew: SkewPolicy::Kubeadm,
     related: Some(&KUBESPRAY),
@@ -31,33 +32,30 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),
     ],
     pool_keys: &[WORKERS_AT_ONCE.key, DRAIN_TIMEOUT.key],
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeadm_upgrade_plan(values)))),
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeadm_upgrade_plan(values)).with_kubeadm())),
     rollback: Some(&rollback::KUBEADM),
     ..Descriptor::new(&KUBEADM)
 };
 
 /// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
 const STATIC_POD_POLL_INTERVAL: Span = Span::millis(500);
-/// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
-pub(in crate::strategy) const STATIC_POD_READY_TIMEOUT: Span = Span::mins(5);
-/// Interval of the health check after the etcd upgrade. Source: kubeadm `app/phases/upgrade/staticpods.go`.
-const ETCD_HEALTH_CHECK_INTERVAL: Span = Span::secs(15);
-/// Timeout of the etcd health check: ten attempts, 15 s apart. Source: kubeadm `app/phases/upgrade/staticpods.go`.
-const ETCD_HEALTH_CHECK_TIMEOUT: Span = Span::secs(135);
+/// Timeout for an upgraded static pod to be Running. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
+pub(in crate::strategy) const STATIC_POD_TIMEOUT: Span = Span::mins(5);
 
 static KUBEADM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubeadm",
     about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
             before its kubelet upgrade.",
-    details: "kubeadm upgrades one control-plane node at a time. On each, it checks that the control plane is healthy \
-              and pulls the images. It then replaces the static pod manifests of etcd, kube-apiserver, \
-              kube-controller-manager and kube-scheduler in turn. Each pod must become Ready within \
-              `upgrade_manifests`; otherwise kubeadm restores this node's manifests and fails. kubeadm does not move \
-              etcd leadership first, and the local API server keeps its clients while its etcd member is \
-              down, so their requests stall unless `stop_api_server_before_etcd` is set.\n\nThen, on every node, \
-              the operator follows the Kubernetes documentation: cordon, drain, upgrade the kubelet, wait for Ready, \
-              uncordon.\n\nNot simulated: kubeadm's upgrade of the kube-proxy and \
-              cluster DNS add-ons.",
+    details: "kubeadm refuses to start unless every control-plane node is Ready. On each of them, it pulls the images \
+              and checks that every etcd member responds; from 1.33.12, 1.34.8, 1.35.5 and 1.36.1, a quorum is enough. \
+              It then replaces the static pod manifests of etcd, kube-apiserver, kube-controller-manager and \
+              kube-scheduler in turn. Each pod must be Running within `upgrade_manifests`; otherwise kubeadm restores \
+              this node's manifests and fails. It does not wait for readiness, so a pod that crashes can pass. kubeadm \
+              does not move etcd leadership first, and the local API server keeps its clients while its etcd member is \
+              down, so their requests stall unless `stop_api_server_before_etcd` is set.\n\nThen, on every node, the \
+              operator cordons, drains, upgrades the kubelet, waits for Ready and uncordons. A kubelet of a new minor \
+              version restarts all static pods, so on a control-plane node the operator also waits until they are \
+              Ready again.\n\nNot simulated: kubeadm's upgrade of the kube-proxy and cluster DNS add-ons.",
     settings: KUBEADM_SETTINGS,
     sources: &[
         "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go, health.go, policy.go",
@@ -90,14 +88,15 @@ settings! { static KUBEADM_SETTINGS = [
         "upgrade_manifests",
         SPAN,
         "\"5m\"",
-        "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
+        "Maximum time for an upgraded static pod to be Running (timeouts.upgradeManifests).",
         KUBEADM_TIMEOUTS_CITATION,
     ),
     ETCD_UPGRADE: bool = setting(
         "etcd_upgrade",
         SettingKind::Bool,
         "true",
-        "Whether kubeadm also upgrades etcd (--etcd-upgrade). etcd is not restarted if its version does not change.",
+        "Whether kubeadm also upgrades etcd (--etcd-upgrade). Before 1.31, etcd is not restarted if its version \
+         does not change.",
         "kubernetes cmd/kubeadm/app/cmd/upgrade/apply.go",
     ),
     STOP_API_SERVER_BEFORE_ETCD: Span = setting(
@@ -117,7 +116,8 @@ settings! { static KUBEADM_SETTINGS = [
         "kubelet_health_check",
         SPAN,
         "\"4m\"",
-        "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
+        "Maximum time for a node and its static pods to become Ready after its kubelet restarts. The upgrade stops if \
+         this is exceeded.",
         KUBEADM_TIMEOUTS_CITATION,
     ),
     WORKERS_AT_ONCE: u32 = count(
@@ -130,69 +130,65 @@ settings! { static KUBEADM_SETTINGS = [
     ),
 ]}
 
-/// Returns the steps of `kubeadm upgrade apply` or `kubeadm upgrade node` on a control-plane node. `deadline` is the
-/// timeout for each static pod to become Ready. If `upgrades_etcd` and `stop_api_server` are both set, the API server
-/// is restarted first, and the etcd upgrade begins after that delay.
+/// The health check of `kubeadm upgrade apply`, which `kubeadm upgrade node` lacks. It needs a responding API server
+/// and Ready control-plane nodes, but ignores their pods. Source: kubeadm `app/phases/upgrade/health.go`.
+pub(super) fn preflight_check() -> Gate {
+    let conditions = vec![Condition::Api, Condition::GroupReady];
+    Gate { deadline: Some(Span::ZERO), ..Gate::of(conditions, STATIC_POD_POLL_INTERVAL) }
+}
+
+/// Returns the steps of `kubeadm upgrade` on a control-plane node. `deadline` is the timeout for each static pod. If
+/// `upgrades_etcd` and `stop_api_server` are both set, the API server is restarted first, and the etcd upgrade begins
+/// after that delay.
 pub(in crate::strategy) fn control_plane_steps(
     pull_images: Span,
     upgrades_etcd: bool,
     stop_api_server: Option<Span>,
     deadline: Option<Span>,
 ) -> Vec<Step> {
-    let mut steps = vec![
-        // kubeadm's preflight check needs a responding API server and Ready control-plane nodes, but ignores their
-        // pods. Source: kubeadm `phases/upgrade/health.go`.
-        Step::Gate(Gate {
-            deadline: Some(Span::ZERO),
-            ..Gate::of(vec![Condition::Api, Condition::GroupReady], STATIC_POD_POLL_INTERVAL)
-        }),
-        Step::Wait(StepPhase::Premarked, pull_images),
-    ];
-    if upgrades_etcd {
-        if let Some(wait) = stop_api_server {
-            steps.push(Step::Swap(StaticPodSwap::api_server_restart()));
-            steps.push(Step::Wait(StepPhase::Detaching, wait));
-        }
-        let etcd = Gate::of(vec![Condition::Etcd], ETCD_HEALTH_CHECK_INTERVAL).within(ETCD_HEALTH_CHECK_TIMEOUT);
-        steps.extend([static_pod_step(ControlPlaneProcess::Etcd, deadline), Step::Gate(etcd)]);
+    let mut steps = vec![Step::Wait(StepPhase::Premarked, pull_images)];
+    if let Some(wait) = stop_api_server.filter(|_| upgrades_etcd) {
+        steps.push(Step::Swap(StaticPodSwap::api_server_restart()));
+        steps.push(Step::Wait(StepPhase::Detaching, wait));
     }
-    steps.extend(parts::NON_ETCD_STATIC_PODS.map(|process| static_pod_step(process, deadline)));
+    let processes: &[_] = if upgrades_etcd { &ControlPlaneProcess::ALL } else { &parts::NON_ETCD_STATIC_PODS };
+    steps.push(upgrade_step(processes, deadline));
     steps
 }
 
 fn kubeadm_upgrade_plan(values: &SettingValues) -> Plan {
     let deadline = values.nonzero(UPGRADE_MANIFESTS);
-    let (pull_images, stop) = (values.get(PULL_IMAGES), values.nonzero(STOP_API_SERVER_BEFORE_ETCD));
-    let mut master = control_plane_steps(pull_images, values.get(ETCD_UPGRADE), stop, deadline);
+    let stop = values.nonzero(STOP_API_SERVER_BEFORE_ETCD);
+    let mut master = control_plane_steps(values.get(PULL_IMAGES), values.get(ETCD_UPGRADE), stop, deadline);
     master.extend(kubelet_upgrade_steps(values));
     let at_once = Amount::count(values.get(WORKERS_AT_ONCE));
-    let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };
+    let before = Some(preflight_check());
+    let masters = Stage { template: false, before, ..Stage::of("control plane", Groups::Masters, master) };
     let workers = Stage { template: false, ..Stage::of("workers", Groups::Workers, kubelet_upgrade_steps(values)) };
     Plan::of(values.get(START_DELAY), vec![masters, workers.at_once(at_once)])
 }
 
-/// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
-/// default.
-pub(in crate::strategy) fn static_pod_upgrade_steps() -> Vec<Step> {
-    ControlPlaneProcess::ALL.map(|process| static_pod_step(process, Some(STATIC_POD_READY_TIMEOUT))).to_vec()
-}
-
-pub(super) fn static_pod_step(component: ControlPlaneProcess, deadline: Option<Span>) -> Step {
+/// The step in which kubeadm replaces these static pods. The plan needs [`PlanExecutor::with_kubeadm`].
+pub(super) fn upgrade_step(processes: &[ControlPlaneProcess], deadline: Option<Span>) -> Step {
     Step::Swap(StaticPodSwap {
+        processes: processes.to_vec(),
+        together: false,
+        one_process: false,
+        every: STATIC_POD_POLL_INTERVAL,
         deadline,
         rollback: true,
-        ..StaticPodSwap::of_component(component, STATIC_POD_POLL_INTERVAL)
     })
 }
 
 /// Returns the steps that upgrade any node's kubelet: cordon, drain, install, wait for Ready and uncordon.
 fn kubelet_upgrade_steps(values: &SettingValues) -> Vec<Step> {
+    let is_back = Gate::of(vec![Condition::NodeReady, Condition::StaticPods], SCRIPT_POLL);
     vec![
         Step::Cordon,
         kubectl_drain_step(values),
         Step::Wait(StepPhase::Transition, values.get(INSTALL)),
         Step::Transition(Transition::Kubelet),
-        Step::Gate(node_ready(SCRIPT_POLL).within(values.get(KUBELET_HEALTH_CHECK))),
+        Step::Gate(is_back.within(values.get(KUBELET_HEALTH_CHECK))),
         Step::Uncordon,
     ]
 }

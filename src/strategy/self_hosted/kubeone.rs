@@ -1,7 +1,7 @@
 //! KubeOne: upgrades control-plane nodes one at a time with kubeadm, then workers through machine-controller's
 //! MachineDeployments.
 
-use super::kubeadm::static_pod_upgrade_steps;
+use super::kubeadm::{STATIC_POD_TIMEOUT, preflight_check, upgrade_step};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::checks::setting_checks::check_progress;
@@ -13,17 +13,18 @@ use crate::strategy::machinery::parts::{
 };
 use crate::strategy::machinery::*;
 use crate::strategy::start::{START, START_DELAY};
-use crate::world::messages::StepPhase;
+use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {
     entry: &KUBEONE_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(kubeone_upgrade_plan(values))),
+    build: |values| Box::new(PlanExecutor::new(kubeone_upgrade_plan(values)).with_kubeadm()),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    uses_kubeadm: true,
     keeps_control_plane_nodes: true,
     roles: &[
         (Role::Workers, MAX_UNAVAILABLE.key),
@@ -34,7 +35,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     // Source: kubermatic/machine-controller pkg/admission/machinedeployments_validation.go.
     check: |values, _| vec![check_progress(values, MAX_SURGE, MAX_UNAVAILABLE, "KubeOne's machine-controller")],
     pool_keys: &[MAX_SURGE.key, MAX_UNAVAILABLE.key],
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeone_upgrade_plan(values)))),
+    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(kubeone_upgrade_plan(values)).with_kubeadm())),
     ..Descriptor::new(&KUBEONE)
 };
 
@@ -99,7 +100,7 @@ settings! { static KUBEONE_SETTINGS = [
 fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master =
         vec![Step::Cordon, Step::Drain(untimed_drain()), Step::Wait(StepPhase::Premarked, values.get(INSTALL))];
-    master.extend(static_pod_upgrade_steps());
+    master.push(upgrade_step(&ControlPlaneProcess::ALL, Some(STATIC_POD_TIMEOUT)));
     master.extend([Step::Uncordon, Step::Wait(StepPhase::Soak, PAUSE_AFTER_CONTROL_PLANE_NODE)]);
     let kubelet = vec![
         Step::Wait(StepPhase::Premarked, values.get(INSTALL)),
@@ -123,7 +124,8 @@ fn kubeone_upgrade_plan(values: &SettingValues) -> Plan {
         on_error: OnError::retries(SCRIPT_POLL),
         ..Stage::of("machine deployments", Groups::Workers, worker)
     };
-    let masters = Stage { template: false, ..Stage::of("control plane", Groups::Masters, master) };
+    let before = Some(preflight_check());
+    let masters = Stage { template: false, before, ..Stage::of("control plane", Groups::Masters, master) };
     let kubelets = Stage { template: false, ..Stage::of("control-plane kubelets", Groups::Masters, kubelet) };
     Plan::of(values.get(START_DELAY), vec![masters, kubelets, workers])
 }

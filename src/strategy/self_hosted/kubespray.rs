@@ -1,6 +1,6 @@
 //! Simulates an upgrade by Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
-use super::kubeadm::{STATIC_POD_READY_TIMEOUT, static_pod_step};
+use super::kubeadm::{STATIC_POD_TIMEOUT, upgrade_step};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::descriptor::{Descriptor, Role};
@@ -10,16 +10,18 @@ use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, NON_ETCD_STATIC_PO
 use crate::strategy::machinery::*;
 use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
+use crate::world::spec::Packaging;
 
 /// The `kubespray` strategy.
 pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     entry: &KUBESPRAY_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(kubespray_upgrade_plan(values))),
+    build: |values| Box::new(PlanExecutor::new(kubespray_upgrade_plan(values)).with_kubeadm()),
     target: TargetVersionUse::Needed,
     hides_etcd: false,
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    packaging: |_| Packaging::EtcdService,
     replaces_nodes: false,
     roles: &[(Role::AllWorkers, SERIAL.key), (Role::DrainDeadline, DRAIN_TIMEOUT.key), (Role::Evicts, DRAIN_NODES.key)],
     ..Descriptor::new(&KUBESPRAY)
@@ -29,18 +31,19 @@ static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "kubespray",
     about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
             batches, all in place.",
-    details: "Kubespray cordons and drains each control-plane node. The node's kubelet restarts at the new version \
-              before kubeadm replaces the manifests of kube-apiserver, kube-controller-manager and kube-scheduler. In \
-              between, the kubelet is newer than its API server, which violates the version skew policy in a minor \
-              version upgrade. The network plugin play runs next; rollproof simulates only its duration.\n\nWorkers \
-              are then upgraded in batches, across all node pools. Each batch finishes before the next starts. \
-              Ansible runs each task on the whole batch: all its nodes are cordoned before any is drained, and none \
-              is uncordoned before the slowest is done.\n\nA failed drain is retried. Each attempt has its own \
-              timeout, and `drain_grace_period` overrides the pods' termination grace periods. By default, a node \
-              whose last attempt fails is uncordoned and the playbook stops on all nodes (any_errors_fatal). With \
-              `upgrade_node_fail_if_drain_fails = false`, the node is upgraded undrained instead.\n\nNot simulated: \
-              upgrades of the container engine and network plugins, playbook hooks, and the etcd upgrade (the \
-              playbook restarts all members at once when the etcd version changes).",
+    details: "Kubespray first checks that all etcd members are healthy, and then cordons and drains each control-plane \
+              node. The node's kubelet restarts at the new version before kubeadm replaces the manifests of \
+              kube-apiserver, kube-controller-manager and kube-scheduler. In between, the kubelet is newer than its \
+              API server, which violates the version skew policy in a minor version upgrade. The network plugin play \
+              runs next; rollproof simulates only its duration.\n\nWorkers are then upgraded in batches, across all \
+              node pools. Each batch finishes before the next starts. Ansible runs each task on the whole batch: all \
+              its nodes are cordoned before any is drained, and none is uncordoned before the slowest is done.\n\nA \
+              failed drain is retried. Each attempt has its own timeout, and `drain_grace_period` overrides the pods' \
+              termination grace periods. By default, a node whose last attempt fails is uncordoned and the playbook \
+              stops on all nodes (any_errors_fatal). With `upgrade_node_fail_if_drain_fails = false`, the node is \
+              upgraded undrained instead.\n\nNot simulated: upgrades of the container engine and network plugins, \
+              playbook hooks, and the etcd upgrade (the playbook restarts all members at once when the etcd version \
+              changes).",
     settings: KUBESPRAY_SETTINGS,
     sources: &[
         "kubespray playbooks/upgrade_cluster.yml",
@@ -48,6 +51,10 @@ static KUBESPRAY_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         "kubespray roles/kubernetes/node/tasks/kubelet.yml (flush_handlers)",
     ],
 };
+
+/// How long the playbook waits for all etcd members before it upgrades a node. Source: kubespray
+/// `roles/etcd/tasks/configure.yml`, four attempts; their length is an estimate.
+const ETCD_HEALTH_TIMEOUT: Span = Span::secs(40);
 
 const KUBESPRAY_PRE_UPGRADE_CITATION: &str = "kubespray roles/upgrade/pre-upgrade/defaults/main.yml";
 
@@ -146,7 +153,7 @@ settings! { static KUBESPRAY_SETTINGS = [
 
 fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     let mut master = node_upgrade_steps(values);
-    master.extend(NON_ETCD_STATIC_PODS.map(|process| static_pod_step(process, Some(STATIC_POD_READY_TIMEOUT))));
+    master.push(upgrade_step(&NON_ETCD_STATIC_PODS, Some(STATIC_POD_TIMEOUT)));
     master.push(Step::Uncordon);
     let mut worker = node_upgrade_steps(values);
     worker.push(Step::Uncordon);
@@ -162,7 +169,8 @@ fn kubespray_upgrade_plan(values: &SettingValues) -> Plan {
     }
     let workers = Stage::of("workers", Groups::WorkersAsOne, worker);
     let workers = Stage { template: false, pace: batch, in_step: true, delay, on_error, ..workers };
-    let masters = Stage { template: false, on_error, ..Stage::of("control plane", Groups::Masters, master) };
+    let before = Some(Gate::of(vec![Condition::Etcd], SCRIPT_POLL).within(ETCD_HEALTH_TIMEOUT));
+    let masters = Stage { template: false, before, on_error, ..Stage::of("control plane", Groups::Masters, master) };
     Plan::of(values.get(START_DELAY), vec![masters, workers])
 }
 

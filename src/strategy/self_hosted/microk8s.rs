@@ -9,6 +9,7 @@ use crate::strategy::machinery::*;
 use crate::strategy::shell::{DELETE_EMPTYDIR_DATA_SETTING, DRAIN_FORCE_SETTING};
 use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
+use crate::world::spec::Packaging;
 
 /// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {
@@ -19,6 +20,7 @@ pub static MICROK8S: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    packaging: |_| Packaging::Services,
     replaces_nodes: false,
     roles: &[(Role::DrainTimeout, DRAIN_TIMEOUT.key), (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key)],
     ..Descriptor::new(&MICROK8S)

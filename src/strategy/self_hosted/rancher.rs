@@ -10,6 +10,7 @@ use crate::strategy::machinery::*;
 use crate::strategy::shell::DRAIN;
 use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
+use crate::world::spec::Packaging;
 
 /// The `rancher` strategy.
 pub static RANCHER: StrategyEntry = StrategyEntry {
@@ -20,6 +21,7 @@ pub static RANCHER: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    packaging: |values| if values.get(DISTRIBUTION) == "k3s" { Packaging::Services } else { Packaging::StaticPods },
     replaces_nodes: false,
     // `drain_timeout` has no role, because a drain that times out is retried indefinitely.
     roles: &[

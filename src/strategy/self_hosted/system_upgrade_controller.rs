@@ -11,6 +11,7 @@ use crate::strategy::machinery::parts::{WATCH_POLL, node_ready, single_binary_sw
 use crate::strategy::machinery::*;
 use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
+use crate::world::spec::Packaging;
 
 /// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
@@ -21,6 +22,7 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    packaging: |_| Packaging::Services,
     replaces_nodes: false,
     roles: &[
         (Role::AllWorkers, AGENT_CONCURRENCY.key),

@@ -11,6 +11,7 @@ use crate::strategy::machinery::*;
 use crate::strategy::rollback;
 use crate::strategy::start::{START, START_DELAY};
 use crate::world::messages::StepPhase;
+use crate::world::spec::Packaging;
 
 /// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
@@ -20,7 +21,8 @@ pub static TALOS_K8S: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-pub(crate) static K8S: Descriptor = Descriptor { replaces_nodes: false, ..Descriptor::new(&TALOS_K8S) };
+pub(crate) static K8S: Descriptor =
+    Descriptor { replaces_nodes: false, packaging: |_| Packaging::EtcdService, ..Descriptor::new(&TALOS_K8S) };
 
 /// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {

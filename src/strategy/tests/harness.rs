@@ -296,6 +296,8 @@ impl StrategyHarness {
             static_pods: &self.static_pods,
             traffic: None,
             schedulers: None,
+            external_etcd: None,
+            kubelets: None,
             events: None,
             refused_launches: &[],
             pool_size_deltas: &self.pool_size_deltas,
@@ -372,12 +374,13 @@ impl StrategyHarness {
             | Command::SwapStaticPod { .. } => return self.execute_instance_command(command),
             Command::StopMasterProcess { .. }
             | Command::StartMasterProcess { .. }
+            | Command::MoveManifest { .. }
+            | Command::StopMember(_)
+            | Command::StartMember(_)
             | Command::StopNodeProcess { .. } => return,
-            Command::StartNodeProcess { node, process } => {
-                if process == NodeProcess::Kubelet {
-                    self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |harness| harness.register_node(node));
-                }
-                return;
+            Command::StartNodeProcess { process: NodeProcess::Proxy, .. } => return,
+            Command::StartNodeProcess { node, process: NodeProcess::Kubelet } => {
+                return self.schedule_action(self.now + STATIC_POD_READY_DELAY, move |it| it.register_node(node));
             }
             Command::Install { node, version } | Command::InstallKubelet { node, version } => {
                 return self.instances[node].version = version;
@@ -584,6 +587,7 @@ impl StrategyHarness {
             Command::ForgoMaster { slot } => format!("forgo place {} of masters", slot + 1),
             Command::SeparateGroup(_) => "separate the new nodes".to_owned(),
             Command::Connect(_) | Command::InstallKubelet { .. } | Command::InjectFault(_) => format!("{command:?}"),
+            Command::MoveManifest { .. } | Command::StopMember(_) | Command::StartMember(_) => format!("{command:?}"),
             Command::Snapshot => "take a snapshot".to_owned(),
             Command::Restore => "restore the snapshot".to_owned(),
             Command::RemoveMember(master) => format!("remove member {}", master.0 + 1),

@@ -17,11 +17,12 @@ pub(crate) enum PreflightRule {
     DroppedNodeLabel,
     BackendPort,
     PodStart,
+    EtcdVersion,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 14] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 15] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -36,6 +37,7 @@ impl PreflightRule {
         ("dropped-node-label", Self::DroppedNodeLabel),
         ("backend-port", Self::BackendPort),
         ("pod-start", Self::PodStart),
+        ("etcd-version", Self::EtcdVersion),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -50,7 +52,7 @@ impl PreflightRule {
             }
             Self::NodeRequirements => Trigger::KeepsNodes,
             Self::RetiredNodeImage | Self::PinnedNodeImage => Trigger::ReplacesNodes,
-            Self::DroppedNodeLabel | Self::BackendPort => Trigger::Always,
+            Self::DroppedNodeLabel | Self::BackendPort | Self::EtcdVersion => Trigger::Always,
             Self::RemovedFeature | Self::KubeProxySkew | Self::RemovedApi | Self::AddonVersion => Trigger::Always,
         }
     }

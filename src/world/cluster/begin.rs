@@ -22,7 +22,7 @@ use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ClientId, MasterId, NodeId, PoolId, ZoneId};
 use crate::world::messages::{Ctx, Effects, Fact, Instance, Notice, VisibleChanges};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AppSpec, ClientPlacement, ServiceKind, Spec, SpecExtension};
+use crate::world::spec::{AppSpec, ClientPlacement, NodeState, ServiceKind, Spec, SpecExtension};
 use crate::world::store::{Change, Component, NodeObject, NodeReady, Phase, Revision, Store};
 use crate::world::tables::pulse::{Heartbeats, LEASE_RENEW};
 use crate::world::tables::{ClientKind, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
@@ -89,6 +89,7 @@ impl World {
         world.connect_clients();
         world.start_components();
         world.start_kubernetes_operators();
+        world.apply_damage();
         Ok(world)
     }
 
@@ -116,14 +117,14 @@ impl World {
         };
         let plane = &spec.control_plane;
         let machines: Vec<NodeId> = (0..plane.replicas).map(NodeId).collect();
-        let etcd = Etcd::new(&plane.etcd, plane.replicas, &mut ctx);
+        let etcd = Etcd::new(&plane.etcd, store.layout().etcd_size(&spec), &mut ctx);
         let api = Api::new(&machines, plane.from, &ctx);
         let balancers = Balancers::new(&ctx);
         let traffic = Traffic::begin(&mut ctx);
-        let cloud = Cloud::new(plane.from, spec.pools.len()).into();
-        let static_pods = StaticPods::new(plane.replicas, plane.from).into();
         World {
             now: Time::ZERO,
+            cloud: Cloud::new(plane.from, spec.pools.len()).into(),
+            static_pods: StaticPods::new(plane.replicas, plane.from).into(),
             controllers: Controllers::new(Vec::new()),
             schedulers: Schedulers::new(Vec::new()),
             kubelets: Kubelets::new(),
@@ -135,6 +136,8 @@ impl World {
             kubelet_clients: CopyOnWrite::default(),
             client_kinds: CopyOnWrite::default(),
             validation_always_passes: false,
+            has_bad_image: false,
+            etcd_hosts: Vec::new(),
             changes: VisibleChanges::default(),
             node_change_count: 0,
             events: None,
@@ -152,8 +155,6 @@ impl World {
             etcd,
             api,
             balancers,
-            cloud,
-            static_pods,
             control_plane_joins: Joins::default(),
             etcd_member_changes: PendingEtcdMemberChanges::default(),
             backups: EtcdBackups::default(),
@@ -206,7 +207,10 @@ impl World {
     fn add_node_pools(&mut self) {
         for pool in self.spec.pools.ids() {
             for slot in 0..self.spec.pools[pool].count {
-                self.add_instance(self.initial_instance(Some(pool), slot), 0, true);
+                let node = self.add_instance(self.initial_instance(Some(pool), slot), 0, true);
+                if self.store.layout().etcd_pool == Some(pool) {
+                    self.etcd_hosts.push(node);
+                }
             }
         }
     }
@@ -219,7 +223,7 @@ impl World {
             pool,
             master: None,
             slot,
-            zone: listed.map_or_else(|| layout.zone_for_node_group_index(&self.spec, pool, slot), |node| node.zone),
+            zone: layout.initial_zone(&self.spec, pool, slot),
             version: listed.and_then(|node| node.version).unwrap_or(self.spec.control_plane.from),
             detached: false,
             running: true,
@@ -288,8 +292,15 @@ impl World {
         for node in self.cloud.instances().ids() {
             let Instance { version, pool, slot, .. } = self.cloud.instances()[node];
             self.apply_initial_write(Change::RegisterNode { node, version });
-            self.apply_initial_write(Change::NodeStatus { node, ready: NodeReady::True });
-            self.apply_initial_write(Change::NodeTaints { node, no_schedule: false, no_execute: false });
+            let ready = match self.initial_state(node) {
+                NodeState::Ready => NodeReady::True,
+                NodeState::NotReady => NodeReady::False,
+                NodeState::Unreachable => NodeReady::Unknown,
+            };
+            self.net.host_mut(node).linked = ready != NodeReady::Unknown;
+            self.apply_initial_write(Change::NodeStatus { node, ready });
+            let no_schedule = ready != NodeReady::True;
+            self.apply_initial_write(Change::NodeTaints { node, no_schedule, no_execute: false });
             if self.store.layout().initial_node_at(pool, slot).is_some_and(|node| node.cordoned) {
                 self.apply_initial_write(Change::Cordon { node, unschedulable: true });
             }
@@ -322,7 +333,8 @@ impl World {
 
     fn initial_leader(&self, component: Component) -> MasterId {
         let mut draw = self.random_source.at(Purpose::Placement as u16, Name::new("lease").part(component as u64), 0);
-        MasterId(draw.below(u64::from(self.spec.control_plane.replicas)) as u32)
+        let sound = self.store.layout().sound_masters(self.spec.control_plane.replicas);
+        sound[draw.below(sound.len() as u64) as usize]
     }
 
     /// Creates the ingress controllers for the initial running pods.

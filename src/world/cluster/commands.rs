@@ -7,12 +7,12 @@ use crate::base::{Collect, Id, Version};
 use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
-use crate::world::ids::{ActorId, ClientId, MasterId, NodeId};
+use crate::world::ids::{ActorId, ClientId, NodeId};
 use crate::world::messages::{
-    ApiResult, Command, ControlPlaneProcess, Event, Fact, MemberChange, NodeProcess, ReplyPolicy, ReplyTo,
-    ReportedState, Request, Signal, StaticPod, TargetVersions,
+    ApiResult, Command, ControlPlaneProcess, Event, Fact, MemberChange, ReplyPolicy, ReplyTo, ReportedState, Request,
+    Signal, StaticPod, TargetVersions,
 };
-use crate::world::store::{ApiError, Change, Component};
+use crate::world::store::{ApiError, Change};
 use crate::world::tables::{ClientKind, EventLog};
 
 /// Whether an upgrade tool's command became an API write, has finished or is still in progress.
@@ -39,18 +39,7 @@ impl World {
     /// Fills `pods` with each control-plane node's static pods. Returns an error if `client` cannot reach the API.
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
-        let serves = self.etcd.serving_members_predicate();
-        for master in self.control_plane.ids() {
-            let pod =
-                |process, ready, runs| StaticPod { version: self.static_pods.started(master, process), ready, runs };
-            let (manager, scheduler) = (self.controllers.is_running(master), self.schedulers.is_running(master));
-            pods.push([
-                pod(ControlPlaneProcess::Etcd, serves(master), self.etcd.is_running(master)),
-                pod(ControlPlaneProcess::ApiServer, self.api.is_ready(master), self.api.is_running(master)),
-                pod(ControlPlaneProcess::ControllerManager, manager, manager),
-                pod(ControlPlaneProcess::Scheduler, scheduler, scheduler),
-            ]);
-        }
+        pods.extend(self.control_plane.ids().map(|master| self.static_pods_of(master)));
         self.api.probe(client, &mut ctx!(self))
     }
 
@@ -69,7 +58,7 @@ impl World {
             api,
             spec: &self.spec,
             goal: TargetVersions::of(&self.spec.control_plane),
-            members: self.etcd.member_list(),
+            members: self.visible_members(),
             flattered: self.validation_always_passes,
             mark: (!self.changes.are_of_machines()).then_some(self.node_change_count),
             fleet: Some(self.cloud.fleet()),
@@ -86,6 +75,8 @@ impl World {
             random_source: &self.random_source,
             traffic: Some(&self.traffic),
             schedulers: Some(&self.schedulers),
+            external_etcd: self.has_external_etcd().then_some(&self.etcd),
+            kubelets: Some(&self.kubelets),
             events: self.events.as_ref(),
         }
     }
@@ -151,6 +142,7 @@ impl World {
                 let started = self.start_etcd_restore(Some(reply_to));
                 return started.map_or_else(|error| Finished(Err(error)), |()| InProgress);
             }
+            _ if self.has_external_etcd() && needs_stacked_etcd(command) => {}
             Command::RemoveMember(master) => {
                 self.api.hand_off_clients(master, &mut ctx!(self));
                 let requester = EtcdMemberChangeRequester::Operator(reply_to);
@@ -181,6 +173,13 @@ impl World {
             Command::SwapStaticPod { master, process, version } => {
                 self.static_pods.swap(master, process, version, &mut ctx!(self));
             }
+            Command::MoveManifest { master, process, is_present } => {
+                self.static_pods.set_present(master, process, is_present, &mut ctx!(self));
+            }
+            Command::StopMember(member) => {
+                self.stop_control_plane_process(member, ControlPlaneProcess::Etcd, Signal::Term)
+            }
+            Command::StartMember(member) => self.start_process(member, ControlPlaneProcess::Etcd),
         }
         self.changes.all();
         Finished(Ok(()))
@@ -192,119 +191,17 @@ impl World {
         }
         self.cloud.install(node, version);
     }
+}
 
-    /// Starts a static pod from its replaced manifest, with new API connections.
-    pub(super) fn start_static_pod(&mut self, replica: MasterId, process: ControlPlaneProcess) {
-        if let ControlPlaneProcess::ControllerManager | ControlPlaneProcess::Scheduler = process {
-            let machine = self.cloud.instances()[self.control_plane[replica].node].version;
-            let version = self.static_pods.starts(replica, process, machine);
-            let [manager, scheduler] = self.control_plane[replica].leader_election_clients;
-            let client = if process == ControlPlaneProcess::Scheduler { scheduler } else { manager };
-            self.api.client_stops(client, &mut ctx!(self));
-            self.api.client_starts(client, version, &mut ctx!(self));
-        }
-        self.start_process(replica, process);
-        self.changes.all();
-    }
-
-    pub(super) fn is_process_running(&self, replica: MasterId, process: ControlPlaneProcess) -> bool {
-        match process {
-            ControlPlaneProcess::Etcd => self.etcd.is_running(replica),
-            ControlPlaneProcess::ApiServer => self.api.is_running(replica),
-            ControlPlaneProcess::ControllerManager => self.controllers.is_running(replica),
-            ControlPlaneProcess::Scheduler => self.schedulers.is_running(replica),
-        }
-    }
-
-    pub(super) fn stop_control_plane_process(
-        &mut self,
-        replica: MasterId,
-        process: ControlPlaneProcess,
-        signal: Signal,
-    ) {
-        match process {
-            ControlPlaneProcess::Etcd => self.etcd.signal(replica, signal, &mut ctx!(self)),
-            ControlPlaneProcess::ApiServer => self.api.signal(replica, signal, &mut ctx!(self)),
-            ControlPlaneProcess::ControllerManager => {
-                self.stop_component(replica, Component::ControllerManager, signal)
-            }
-            ControlPlaneProcess::Scheduler => self.stop_component(replica, Component::Scheduler, signal),
-        }
-    }
-
-    /// Signals a controller manager or scheduler, and closes its connection to the local API server.
-    pub(super) fn stop_component(&mut self, replica: MasterId, component: Component, signal: Signal) {
-        match component {
-            Component::ControllerManager => self.controllers.signal(replica, signal, &mut ctx!(self)),
-            Component::Scheduler => self.schedulers.signal(replica, signal, &mut ctx!(self)),
-        }
-        let client = self.control_plane[replica].leader_election_clients[component as usize];
-        self.api.process_is(client, false, &mut ctx!(self));
-    }
-
-    pub(super) fn start_process(&mut self, replica: MasterId, process: ControlPlaneProcess) {
-        use ControlPlaneProcess::{ApiServer, ControllerManager, Etcd, Scheduler};
-        let node = self.control_plane[replica].node;
-        let in_the_way = match process {
-            ApiServer => self.api.holds_port(replica),
-            Etcd | ControllerManager | Scheduler => self.is_process_running(replica, process),
-        };
-        if in_the_way || !self.net.host(node).powered {
-            return;
-        }
-        let version = self.static_pods.starts(replica, process, self.cloud.instances()[node].version);
-        match process {
-            Etcd => self.etcd.start(replica, self.spec.control_plane.etcd_of(version), &mut ctx!(self)),
-            ApiServer => self.api.start(replica, node, version, &mut ctx!(self)),
-            ControllerManager => self.start_component(replica, Component::ControllerManager, version),
-            Scheduler => self.start_component(replica, Component::Scheduler, version),
-        }
-    }
-
-    fn start_component(&mut self, replica: MasterId, component: Component, version: Version) {
-        let client = self.control_plane[replica].leader_election_clients[component as usize];
-        self.api.process_is(client, true, &mut ctx!(self));
-        match component {
-            Component::ControllerManager => self.controllers.start(replica, version, &mut ctx!(self)),
-            Component::Scheduler => self.schedulers.start(replica, version, &mut ctx!(self)),
-        }
-    }
-
-    pub(super) fn stop_node_process(&mut self, node: NodeId, process: NodeProcess) {
-        match process {
-            NodeProcess::Kubelet => {
-                self.kubelets.stops(node, &mut ctx!(self));
-                // Flush notifications first, to record the kubelet's last heartbeat while it is still connected.
-                self.flush_effects();
-                self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
-            }
-            NodeProcess::Proxy => {
-                self.replay_proxy(node);
-                self.proxies.stops(node);
-                if let Some(client) = self.proxies.client(node) {
-                    self.api.client_stops(client, &mut ctx!(self));
-                }
-            }
-        }
-    }
-
-    pub(super) fn start_node_process(&mut self, node: NodeId, process: NodeProcess) {
-        let version = self.cloud.instances()[node].version;
-        if !self.net.host(node).powered {
-            return;
-        }
-        match process {
-            NodeProcess::Kubelet if self.kubelets.is_down(node) => {
-                self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
-                self.kubelets.starts(node, version, &mut ctx!(self));
-            }
-            NodeProcess::Proxy if !self.proxies.is_running(node) => {
-                if let Some(client) = self.proxies.client(node) {
-                    self.api.client_starts(client, version, &mut ctx!(self));
-                    self.proxies.starts(node, version, &mut ctx!(self));
-                }
-            }
-            NodeProcess::Kubelet | NodeProcess::Proxy => {}
-        }
-    }
+/// Whether the command acts on the etcd member of a control-plane node.
+const fn needs_stacked_etcd(command: Command) -> bool {
+    matches!(
+        command,
+        Command::RemoveMember(_)
+            | Command::MoveLeader { .. }
+            | Command::StopMasterProcess { process: ControlPlaneProcess::Etcd, .. }
+            | Command::StartMasterProcess { process: ControlPlaneProcess::Etcd, .. }
+            | Command::SwapStaticPod { process: ControlPlaneProcess::Etcd, .. }
+            | Command::MoveManifest { process: ControlPlaneProcess::Etcd, .. }
+    )
 }

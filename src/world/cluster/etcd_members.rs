@@ -2,6 +2,7 @@
 
 use crate::base::Id;
 use crate::world::cluster::{ControlPlaneReplica, World, ctx};
+use crate::world::components::etcd::MEMBERS_MAX;
 use crate::world::ids::{MasterId, NodeId, RequestId, ZoneId};
 use crate::world::messages::{ApiResult, Event, MemberChange, MemberRefusal, ReplyTo};
 use crate::world::store::ApiError;
@@ -32,8 +33,7 @@ impl PendingEtcdMemberChanges {
 impl World {
     /// Launches an additional control-plane node, which is not an etcd member yet.
     pub(super) fn launch_control_plane_node(&mut self, slot: u32, zone: ZoneId) {
-        // Do not launch the node if etcd has no room for another member.
-        let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
+        let Some(master) = self.add_master_id(zone) else { return };
         debug_assert_eq!(
             master.index(),
             self.control_plane.len(),
@@ -51,6 +51,16 @@ impl World {
         let node = self.add_instance(instance, incarnation, false);
         self.cloud.surged(node, &ctx!(self));
         self.cloud.launched(node, &mut ctx!(self));
+    }
+
+    /// Returns the id of a new control-plane node, and gives it a place in stacked etcd. `None` if no id is left.
+    fn add_master_id(&mut self, zone: ZoneId) -> Option<MasterId> {
+        if self.has_external_etcd() {
+            return Some(MasterId::from_index(self.control_plane.len())).filter(|master| master.0 < MEMBERS_MAX);
+        }
+        let master = self.etcd.add_place(&mut ctx!(self))?;
+        self.etcd.set_zone(master, zone);
+        Some(master)
     }
 
     pub(super) fn submit_etcd_member_change(&mut self, change: MemberChange, requester: EtcdMemberChangeRequester) {

@@ -4,6 +4,7 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::kubelet::KubeletFlaw;
 use crate::world::ids::{MasterId, NodeId, PodId, ZoneId};
 use crate::world::messages::{ControlPlaneProcess, Disturbance, Instance, NodeProcess, Notice, Signal};
+use crate::world::spec::NodeState;
 use crate::world::store::Change;
 
 impl World {
@@ -37,6 +38,7 @@ impl World {
                 self.stop_control_plane_process(master, process, signal)
             }
             Disturbance::StartProcess { master, process } => self.start_process(master, process),
+            Disturbance::BadControlPlaneImage { is_bad } => self.set_bad_image(is_bad),
             Disturbance::ClockPace { master, pace } => self.set_clock_speed(master, pace),
             Disturbance::VolumesHang { node, hang } => self.controllers.volumes_hang(node, hang, &mut ctx!(self)),
             Disturbance::CutApi { from_etcd: false } => self.set_api_partition(true),
@@ -100,21 +102,21 @@ impl World {
     }
 
     fn set_network_link(&mut self, node: NodeId, linked: bool) {
-        self.net.host_mut(node).linked = linked;
+        self.net.host_mut(node).linked = linked && self.initial_state(node) != NodeState::Unreachable;
         self.effects.notices.push(Notice::HostChanged(node));
     }
 
     fn set_etcd_peer_link(&mut self, member: MasterId, linked: bool) {
-        let node = self.control_plane[member].node;
+        let Some(node) = self.etcd_host(member) else { return };
         self.net.host_mut(node).peers = linked;
         self.effects.notices.push(Notice::HostChanged(node));
     }
 
-    fn set_kubelet_failed(&mut self, node: NodeId, is_failed: bool) {
+    pub(super) fn set_kubelet_failed(&mut self, node: NodeId, is_failed: bool) {
         if is_failed {
             self.stop_node_process(node, NodeProcess::Kubelet);
             self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverStarts));
-        } else {
+        } else if self.initial_state(node) == NodeState::Ready {
             self.kubelets.set_flaw(node, None);
             self.start_node_process(node, NodeProcess::Kubelet);
         }

@@ -6,7 +6,7 @@ use crate::base::Id;
 use crate::world::cluster::begin::{RWO_VOLUME_CONFLICT_MESSAGE, UnschedulableAtStart};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::spec::{InitialPod, PodHealth, WorkloadKind};
+use crate::world::spec::{InitialPod, NodeState, PodHealth, WorkloadKind};
 use crate::world::store::{Change, Endpoint, Phase};
 
 /// The node of each initial pod that is scheduled.
@@ -158,7 +158,10 @@ impl World {
             return;
         }
         match self.store.pod_health(pod) {
-            PodHealth::Ready => self.apply_initial_write(Change::PodStatus { pod, phase: Phase::Running, ready: true }),
+            PodHealth::Ready => {
+                let ready = self.initial_state(node) == NodeState::Ready;
+                self.apply_initial_write(Change::PodStatus { pod, phase: Phase::Running, ready });
+            }
             PodHealth::Unready => {
                 self.apply_initial_write(Change::PodStatus { pod, phase: Phase::Running, ready: false })
             }

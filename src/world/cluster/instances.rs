@@ -42,8 +42,8 @@ impl World {
             self.stop_component(master, Component::Scheduler, Signal::Term);
             self.api.resigns(master, &mut ctx!(self));
             self.api.signal(master, Signal::Term, &mut ctx!(self));
-            self.etcd.signal(master, Signal::Term, &mut ctx!(self));
         }
+        self.signal_member_on(node, Signal::Term);
     }
 
     /// Kills a node's API server at the end of a shutdown. systemd kills remaining services before it stops the
@@ -62,10 +62,10 @@ impl World {
         // kube-proxy's kernel rules do not survive a power-off.
         self.proxy_rules.set(node, Revision(0));
         self.on_host_changed(node);
+        self.signal_member_on(node, Signal::Kill);
         if let Some(master) = self.control_plane_replica_on(node) {
             self.static_pods.machine_off(master);
             self.control_plane_joins.ends(master);
-            self.etcd.signal(master, Signal::Kill, &mut ctx!(self));
             self.api.signal(master, Signal::Kill, &mut ctx!(self));
             self.controllers.signal(master, Signal::Kill, &mut ctx!(self));
             self.schedulers.signal(master, Signal::Kill, &mut ctx!(self));
@@ -88,6 +88,9 @@ impl World {
         if let Some(master) = self.cloud.instances()[successor].master {
             self.control_plane[master].node = successor;
             self.static_pods.machine_replaced(master);
+        }
+        if let Some(host) = self.etcd_hosts.iter_mut().find(|host| **host == node) {
+            *host = successor;
         }
         self.cloud.launched(successor, &mut ctx!(self));
     }
@@ -116,26 +119,16 @@ impl World {
         self.net.host_mut(node).powered = true;
         self.on_host_changed(node);
         if let Some(master) = self.control_plane_replica_on(node) {
-            let [etcd, server, manager, scheduler] =
-                ControlPlaneProcess::ALL.map(|process| self.static_pods.starts(master, process, version));
-            match self.etcd.standing(master) {
-                Some(_) => self.etcd.start(master, self.spec.control_plane.etcd_of(etcd), &mut ctx!(self)),
-                None => self.control_plane_joins.begins(master, version, &mut ctx!(self)),
-            }
-            self.api.register(master);
-            self.api.start(master, node, server, &mut ctx!(self));
-            let [of_manager, of_scheduler] = self.control_plane[master].leader_election_clients;
-            self.api.client_starts(of_manager, manager, &mut ctx!(self));
-            self.api.client_starts(of_scheduler, scheduler, &mut ctx!(self));
-            self.controllers.start(master, manager, &mut ctx!(self));
-            self.schedulers.start(master, scheduler, &mut ctx!(self));
+            self.boot_control_plane(master, version);
+        } else if let Some(member) = self.etcd_member_on(node) {
+            self.start_process(member, ControlPlaneProcess::Etcd);
         }
         match self.cloud.flaw(node) {
             Some(InstanceDefect::NeverRegisters) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverRegisters)),
             Some(InstanceDefect::NeverReady) => self.kubelets.set_flaw(node, Some(KubeletFlaw::NeverReady)),
             Some(InstanceDefect::NeverBoots) | None => {}
         }
-        self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
+        self.connect_kubelet(node, version);
         self.kubelets.machine_up(node, version, &mut ctx!(self));
         // Start kube-proxy with the node, unless it is modelled as a workload and therefore starts with its pod.
         if let Some(client) = self.proxies.client(node)

@@ -3,6 +3,8 @@
 pub mod begin;
 mod commands;
 mod commits;
+mod damage;
+mod etcd_hosts;
 mod etcd_members;
 mod faults;
 mod inert_faults;
@@ -10,6 +12,7 @@ mod initial_pods;
 mod instances;
 mod notices;
 mod operators;
+mod processes;
 mod proxies;
 mod restore;
 mod routing;
@@ -35,6 +38,7 @@ use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{SchedulerEvent, Schedulers, Unschedulable};
 use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{ActorId, AppId, ClientId, FaultId, MasterId, NodeId, PodId};
+use crate::world::lease::LeaseEvent;
 use crate::world::messages::{ApiResult, Ctx, Effects, Event, ReplyTo, VisibleChanges};
 use crate::world::spec::Spec;
 use crate::world::store::{Component, Revision, Store};
@@ -68,6 +72,8 @@ pub struct World {
     balancer_targets: LbTargets,
     effects: Effects,
     etcd: Etcd,
+    /// The instance of each member of external etcd. Empty if etcd is stacked.
+    etcd_hosts: Vec<NodeId>,
     pub(super) api: Api,
     controllers: Controllers,
     schedulers: Schedulers,
@@ -92,6 +98,8 @@ pub struct World {
     client_kinds: CopyOnWrite<IdVec<ClientId, ClientKind>>,
     /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
     validation_always_passes: bool,
+    /// Whether an injected fault makes upgraded API servers crash at start.
+    has_bad_image: bool,
     /// Changes that upgrade tools and autoscalers can see, accumulated since the last `take_changes`.
     changes: VisibleChanges,
     /// Counts changes to instances, Node objects and static pods.
@@ -158,8 +166,20 @@ impl World {
             Event::Api(ApiEvent::Admitted(request)) if self.operators.is_some() => {
                 self.finish_request_admission(request)
             }
+            Event::Api(event @ (ApiEvent::Marked { .. } | ApiEvent::Deregistered { .. })) => {
+                self.changes.all();
+                self.api.step(event, &mut ctx!(self));
+            }
             Event::Api(event) => self.api.step(event, &mut ctx!(self)),
+            Event::Controllers(event @ ControllersEvent::Lease(LeaseEvent::Returns { .. })) => {
+                self.changes.all();
+                self.controllers.step(event, &mut ctx!(self));
+            }
             Event::Controllers(event) => self.controllers.step(event, &mut ctx!(self)),
+            Event::Scheduler(event @ SchedulerEvent::Lease(LeaseEvent::Returns { .. })) => {
+                self.changes.all();
+                self.schedulers.step(event, &mut ctx!(self));
+            }
             Event::Scheduler(event) => self.schedulers.step(event, &mut ctx!(self)),
             Event::Kubelet(event) => self.kubelets.step(event, &mut ctx!(self)),
             Event::Proxy(event) => self.step_proxy(event.node()),
@@ -180,10 +200,7 @@ impl World {
             }
             Event::Fault(fault) => return Some(ExternalEvent::Strike(fault)),
             Event::Repair(fault) => return Some(ExternalEvent::Repair(fault)),
-            Event::StaticPod(event) => {
-                let runs = self.is_process_running(event.master, event.process);
-                self.static_pods.step(event, runs, &mut ctx!(self));
-            }
+            Event::StaticPod(event) => self.step_static_pod(event),
             Event::Probe(event) => self.on_synthetic_probe_event(event),
             Event::Restored => self.finish_etcd_restore(),
             Event::Joining(event) => self.control_plane_joins.step(event, &mut ctx!(self)),

@@ -55,51 +55,15 @@ impl World {
             KubeletNotice::SandboxRemoved(pod) => self.on_sandbox_removed(pod),
             KubeletNotice::Pulse(node, beating) => self.set_node_heartbeat(node, beating),
             KubeletNotice::Emptied(node) => self.cloud.stops(node, &mut ctx!(self)),
-            KubeletNotice::RestartsStaticPods(node) => {
-                let Some(master) = self.control_plane_replica_on(node) else { return };
-                for process in ControlPlaneProcess::ALL {
-                    self.static_pods.restart(master, process, &mut ctx!(self));
-                }
-            }
+            KubeletNotice::RestartsStaticPods(node) => self.restart_static_pods(node),
             KubeletNotice::RuntimeWorks(node, until) => self.container_runtimes.set(node, until),
             KubeletNotice::ProcessorsWork(until) => self.traffic.processors_work(until, &mut ctx!(self)),
         }
     }
 
-    /// The etcd member that an API server uses: the local one or, if that is unhealthy and `--etcd-servers` lists all
-    /// members, the first healthy one.
-    pub(super) fn etcd_member_for(&self, server_id: MasterId) -> MasterId {
-        if !self.spec.control_plane.api_server.etcd_of_all || self.etcd.serves(server_id) {
-            return server_id;
-        }
-        self.control_plane.ids().find(|other| self.etcd.serves(*other)).unwrap_or(server_id)
-    }
-
-    /// Notifies the API servers that may use this etcd member that its health has changed.
-    #[inline(never)]
-    fn on_etcd_member_changed(&mut self, member: MasterId) {
-        if self.spec.control_plane.api_server.etcd_of_all {
-            return self.control_plane.ids().for_each(|server| self.notify_etcd_health(server));
-        }
-        self.notify_etcd_health(member);
-    }
-
-    /// Tells an API server whether its etcd member can serve requests.
-    pub(super) fn notify_etcd_health(&mut self, server: MasterId) {
-        let member = self.etcd_member_for(server);
-        let serves = self.etcd.serves(member);
-        self.api.etcd_serves(server, serves, &mut ctx!(self));
-        if !serves && self.etcd.is_running(member) {
-            self.api.etcd_has_no_leader(server, self.now);
-        }
-    }
-
     fn on_api_notice(&mut self, notice: ApiNotice) {
         match notice {
-            ApiNotice::Propose(master, request) => {
-                let member = self.etcd_member_for(master);
-                self.etcd.propose(member, request, &mut ctx!(self));
-            }
+            ApiNotice::Propose(master, request) => self.propose(master, request),
             ApiNotice::ServerChanged(master) => {
                 self.on_api_server_changed(master);
                 self.reconcile_all_apps();
@@ -119,7 +83,10 @@ impl World {
                 self.on_etcd_member_changed(master);
                 self.reconcile_all_apps();
             }
-            EtcdNotice::Stopped(master) => self.on_etcd_member_changed(master),
+            EtcdNotice::Stopped(master) => {
+                self.changes.control_plane = true;
+                self.on_etcd_member_changed(master);
+            }
         }
     }
 
@@ -208,9 +175,12 @@ impl World {
     }
 
     pub(super) fn on_host_changed(&mut self, node: NodeId) {
-        if let Some(master) = self.control_plane_replica_on(node) {
+        if let Some(member) = self.etcd_member_on(node) {
             let linked = self.net.reaches(node) && self.net.host(node).peers;
-            self.etcd.linked(master, linked, &mut ctx!(self));
+            self.etcd.linked(member, linked, &mut ctx!(self));
+        }
+        if self.lists_all_members() {
+            self.control_plane.ids().for_each(|server| self.notify_etcd_health(server));
         }
         self.api.host_changed(node, &mut ctx!(self));
         self.traffic.host_changed(node, &mut ctx!(self));
@@ -223,7 +193,11 @@ impl World {
     fn on_api_availability(&mut self, client: ClientId, is_available: bool) {
         self.watches.cursor_mut(client).connected = is_available;
         match self.client_kinds[client] {
-            ClientKind::Kubelet(node) => self.kubelets.served(node, is_available, &mut ctx!(self)),
+            ClientKind::Kubelet(node) => {
+                // Mirror pods change only while their kubelet reaches the API.
+                self.changes.control_plane |= self.control_plane_replica_on(node).is_some();
+                self.kubelets.served(node, is_available, &mut ctx!(self));
+            }
             ClientKind::Proxy(_) | ClientKind::Router(..) => {}
             ClientKind::Elected(component, master) => match component {
                 Component::ControllerManager => self.controllers.served(master, is_available, &mut ctx!(self)),

@@ -108,7 +108,7 @@ impl World {
     }
 
     fn can_commit_writes(&self) -> bool {
-        let can_commit = |master| self.api.is_ready(master) && self.etcd.serves(self.etcd_member_for(master));
+        let can_commit = |master| self.api.is_ready(master) && self.has_etcd(master);
         self.control_plane.ids().any(can_commit)
     }
 

@@ -40,7 +40,7 @@ pub(super) struct EtcdBackups {
 impl World {
     /// Takes an etcd snapshot. Fails if no member can serve requests.
     pub(super) fn take_etcd_snapshot(&mut self) -> ApiResult {
-        if !self.control_plane.ids().any(|master| self.etcd.serves(master)) {
+        if !self.etcd_members().any(|member| self.etcd.serves(member)) {
             return Err(ApiError::Unavailable);
         }
         self.backups.newest = Some(Box::new(EtcdSnapshot { store: self.store.clone(), at: self.now }));
@@ -72,10 +72,11 @@ impl World {
         self.etcd.restore(&mut ctx!(self));
         let vanished = self.restore_store(&saved.store, saved.at);
         self.backups.newest = Some(saved);
+        for member in self.etcd_members() {
+            self.start_process(member, ControlPlaneProcess::Etcd);
+        }
         for master in self.control_plane.ids() {
-            for process in [ControlPlaneProcess::Etcd, ControlPlaneProcess::ApiServer] {
-                self.start_process(master, process);
-            }
+            self.start_process(master, ControlPlaneProcess::ApiServer);
         }
         for node in vanished {
             self.stop_node_process(node, NodeProcess::Kubelet);

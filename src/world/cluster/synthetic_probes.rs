@@ -64,7 +64,7 @@ impl World {
                 self.probes.goes_to(request, server, true);
                 // An API server that is partitioned from etcd holds the request until the client times out.
                 if !self.net.etcd_cut {
-                    self.etcd.propose(server, request, &mut ctx!(self));
+                    self.propose(server, request);
                 }
             }
         }
@@ -100,7 +100,9 @@ impl World {
     /// watches. On an exit, also fails the synthetic probe requests that the API server was handling.
     pub(super) fn on_api_server_changed(&mut self, server: MasterId) {
         let runs = self.api.is_running(server);
-        self.etcd.watched(server, runs, &mut ctx!(self));
+        if !self.has_external_etcd() {
+            self.etcd.watched(server, runs, &mut ctx!(self));
+        }
         if !runs && self.is_server_reachable(server) {
             self.reset_probes(server, |_| true);
         }

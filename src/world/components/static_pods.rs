@@ -1,20 +1,44 @@
-//! Control-plane static pods: their manifests on disk, and how the kubelet replaces a pod when its manifest changes.
+//! Control-plane static pods: their manifests on disk, and how the kubelet restarts them.
 //!
-//! The kubelet notices a changed manifest immediately (inotify), sends the old pod SIGTERM with its grace period, sees
-//! at a PLEG relist that it has exited, and starts the new one. Source: `pkg/kubelet/config/file_linux.go`,
-//! `pkg/kubelet/pod_workers.go`.
+//! The kubelet notices a changed manifest immediately (inotify), sends the old pod SIGTERM with its grace period, and
+//! sees at a PLEG relist that it has exited. The new pod has the same name, so it cannot start before that, and its
+//! worker tries again only after a back-off. Source: `pkg/kubelet/config/file_linux.go`, `pkg/kubelet/pod_workers.go`.
+//!
+//! A static pod's UID is a hash of the Pod's Go structure, which gains fields in nearly every minor release. So a
+//! kubelet of another minor version takes the running static pods for orphans, and kills all of them. Source:
+//! `pkg/kubelet/config/common.go`, applyDefaults; kubernetes issues 116080 and 67537.
 //!
 //! Simplification: the pod is replaced even if the kubelet is down at the time.
 
-use crate::base::{IdVec, Name, Span, Version};
+use crate::base::{IdVec, Name, Span, Time, Version};
+use crate::engine::Draw;
 use crate::world::ids::MasterId;
 use crate::world::messages::{ControlPlaneProcess, Ctx, Event, Notice};
 use crate::world::purpose::Purpose;
+use crate::world::spec::Packaging;
 
 /// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
 const PLEG_RELIST_PERIOD: Span = Span::secs(1);
 /// Grace period of a static pod whose manifest sets none. Source: API default `terminationGracePeriodSeconds`.
 const STATIC_POD_GRACE_PERIOD: Span = Span::secs(30);
+/// Time until a pod worker tries again to start a static pod, plus a jitter of up to half as much. Source:
+/// `pkg/kubelet/kubelet.go` backOffPeriod; `pkg/kubelet/pod_workers.go` allowPodStart, workerBackOffPeriodJitterFactor.
+const START_RETRY: Span = Span::secs(10);
+/// How long deleting the old mirror pod delays a new static pod, if the kubelet's API server has no etcd. Source:
+/// apiserver `pkg/endpoints/handlers/rest.go` requestTimeoutUpperBound.
+const MIRROR_POD_TIMEOUT: Span = Span::secs(34);
+/// Period at which the kubelet kills orphaned pods. Source: `pkg/kubelet/kubelet.go` housekeepingPeriod.
+const HOUSEKEEPING_PERIOD: Span = Span::secs(2);
+/// The first back-off of a crashing container. Source: `pkg/kubelet/kubelet.go` backOffPeriod.
+const CRASH_BACKOFF: Span = Span::secs(10);
+/// One in this many successors of an orphan crashes twice on the orphan's ports, and so waits for [`CRASH_BACKOFF`].
+/// Estimate: it is rare on an idle host, and usual on a busy one.
+const CRASHING_SUCCESSORS: u64 = 4;
+/// How long a starting etcd member waits for each peer that is starting too, when it asks for their hashes. Source:
+/// etcd `server/etcdserver/corrupt.go` getPeerHashKVs, ReqTimeout; kubeadm turns the initial corruption check on.
+const PEER_HASH_TIMEOUT: Span = Span::secs(7);
+/// How long etcd loads its data before it asks its peers. Estimate: 0.3 to 1.4 s were measured.
+const ETCD_LOAD_TIME: Span = Span::secs(1);
 
 /// A kubelet action on a control-plane static pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,12 +76,61 @@ pub enum ManifestSwapStep {
     Starts,
 }
 
+/// Why a process is restarted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    /// The same pod's container, or a service of the operating system, starts again as soon as it has exited.
+    Exit,
+    /// The pod's manifest changed at this time.
+    NewManifest(Time),
+    NewKubelet,
+}
+
 #[derive(Clone, Copy, Debug)]
 struct StaticPodManifest {
     /// The version of the manifest on disk. `None` means the version that the instance came with.
     manifest_version: Option<Version>,
     started_version: Version,
     replacement_count: u32,
+    cause: Cause,
+    /// Whether a new kubelet is about to kill the pod.
+    is_orphan: bool,
+    /// Since when the new pod has waited for the deletion of its predecessor's mirror pod.
+    hangs_since: Option<Time>,
+    /// When the new process starts, or started if it does not serve yet.
+    starts_at: Option<Time>,
+    /// Whether the manifest is outside the kubelet's directory.
+    is_moved: bool,
+    /// Whether the process was broken before the upgrade.
+    is_broken: bool,
+}
+
+impl StaticPodManifest {
+    const fn new(version: Version) -> StaticPodManifest {
+        StaticPodManifest {
+            manifest_version: None,
+            started_version: version,
+            replacement_count: 0,
+            cause: Cause::Exit,
+            is_orphan: false,
+            hangs_since: None,
+            starts_at: None,
+            is_moved: false,
+            is_broken: false,
+        }
+    }
+
+    fn version(&self) -> Version {
+        self.manifest_version.unwrap_or(self.started_version)
+    }
+
+    /// Cancels a restart that is in progress.
+    fn cancel(&mut self) {
+        self.replacement_count += 1;
+        self.is_orphan = false;
+        self.hangs_since = None;
+        self.starts_at = None;
+    }
 }
 
 /// The static pod manifests of all control-plane nodes.
@@ -69,14 +142,25 @@ pub struct StaticPods {
 impl StaticPods {
     /// Creates the static pod state of `masters` control-plane nodes, with every static pod at Kubernetes `version`.
     pub fn new(masters: u32, version: Version) -> StaticPods {
-        let manifest = StaticPodManifest { manifest_version: None, started_version: version, replacement_count: 0 };
-        StaticPods { manifests: (0..masters).map(|_| [manifest; 4]).collect() }
+        StaticPods { manifests: (0..masters).map(|_| [StaticPodManifest::new(version); 4]).collect() }
     }
 
     /// Adds manifests of `version` for a new control-plane node.
     pub fn add_master(&mut self, version: Version) {
-        self.manifests
-            .push([StaticPodManifest { manifest_version: None, started_version: version, replacement_count: 0 }; 4]);
+        self.manifests.push([StaticPodManifest::new(version); 4]);
+    }
+
+    pub(crate) fn is_orphan(&self, master: MasterId, process: ControlPlaneProcess) -> bool {
+        self.manifests[master][process as usize].is_orphan
+    }
+
+    pub(crate) fn is_blocked(&self, master: MasterId, process: ControlPlaneProcess) -> bool {
+        let manifest = &self.manifests[master][process as usize];
+        manifest.is_moved || manifest.is_broken
+    }
+
+    pub(crate) fn set_broken(&mut self, master: MasterId, process: ControlPlaneProcess) {
+        self.manifests[master][process as usize].is_broken = true;
     }
 
     /// Returns the version at which this control-plane static pod was last started.
@@ -103,7 +187,7 @@ impl StaticPods {
     /// Cancels the pod replacements in progress on a node that powered off. The manifests on disk remain.
     pub fn machine_off(&mut self, master: MasterId) {
         for manifest in &mut self.manifests[master] {
-            manifest.replacement_count += 1;
+            manifest.cancel();
         }
     }
 
@@ -111,23 +195,99 @@ impl StaticPods {
     pub fn machine_replaced(&mut self, master: MasterId) {
         for manifest in &mut self.manifests[master] {
             manifest.manifest_version = None;
+            manifest.is_moved = false;
+            manifest.is_broken = false;
         }
     }
 
-    /// Makes the kubelet restart a static pod from its current manifest.
+    /// Makes a new kubelet kill a static pod and start it again from its manifest. Ignores any other process.
     pub fn restart(&mut self, master: MasterId, process: ControlPlaneProcess, ctx: &mut Ctx<'_>) {
-        let manifest = self.manifests[master][process as usize];
-        self.swap(master, process, manifest.manifest_version.unwrap_or(manifest.started_version), ctx);
+        if is_static_pod(process, ctx) {
+            self.begin(master, process, Cause::NewKubelet, ctx);
+        }
     }
 
-    /// Replaces a static pod's manifest and schedules the kubelet's reaction.
+    /// Replaces a static pod's manifest and schedules the kubelet's reaction. If the manifest already has this version,
+    /// only the container restarts.
     pub fn swap(&mut self, master: MasterId, process: ControlPlaneProcess, version: Version, ctx: &mut Ctx<'_>) {
         let manifest = &mut self.manifests[master][process as usize];
+        let is_new_pod = manifest.version() != version && is_static_pod(process, ctx);
         manifest.manifest_version = Some(version);
-        manifest.replacement_count += 1;
+        let cause = if is_new_pod { Cause::NewManifest(ctx.now) } else { Cause::Exit };
+        self.begin(master, process, cause, ctx);
+    }
+
+    /// Moves a manifest out of the kubelet's directory, or back into it.
+    pub(crate) fn set_present(
+        &mut self,
+        master: MasterId,
+        process: ControlPlaneProcess,
+        is_present: bool,
+        ctx: &mut Ctx<'_>,
+    ) {
+        self.manifests[master][process as usize].is_moved = !is_present;
+        self.begin(master, process, Cause::Exit, ctx);
+    }
+
+    fn begin(&mut self, master: MasterId, process: ControlPlaneProcess, cause: Cause, ctx: &mut Ctx<'_>) {
+        let manifest = &mut self.manifests[master][process as usize];
+        if manifest.is_orphan {
+            // It is killed in any case, and its successor starts from whatever manifest there is then.
+            return;
+        }
+        manifest.manifest_version = Some(manifest.version());
+        manifest.cancel();
+        manifest.cause = cause;
+        manifest.is_orphan = cause == Cause::NewKubelet;
         let event = StaticPodEvent { master, process, turn: ManifestSwapStep::Stops, swap: manifest.replacement_count };
-        let mut draw = ctx.draw(Purpose::PodWorker, static_pod_rng_name(master, process), u64::from(event.swap));
-        ctx.after(ctx.spec.timings.pod_worker.sample(&mut draw), Event::StaticPod(event));
+        let delay = match cause {
+            Cause::Exit | Cause::NewManifest(_) => {
+                ctx.spec.timings.pod_worker.sample(&mut event.draw(Purpose::PodWorker, ctx))
+            }
+            // One pass kills all of a node's orphans, so the delay does not depend on the process.
+            Cause::NewKubelet => {
+                let name = Name::new("housekeeping").part(u64::from(master.0));
+                ctx.draw(Purpose::Phase, name, 0).span_below(HOUSEKEEPING_PERIOD)
+            }
+        };
+        ctx.after(delay, Event::StaticPod(event));
+    }
+
+    /// Postpones the start of a new pod, and returns true, while the deletion of the old mirror pod has not timed out.
+    /// Call this instead of [`Self::step`] if the kubelet's requests hang.
+    pub(crate) fn postpone(&mut self, event: StaticPodEvent, ctx: &mut Ctx<'_>) -> bool {
+        let manifest = &mut self.manifests[event.master][event.process as usize];
+        let is_start = event.turn == ManifestSwapStep::Starts && event.swap == manifest.replacement_count;
+        if !is_start || !matches!(manifest.cause, Cause::NewManifest(_)) {
+            return false;
+        }
+        let hangs = ctx.now < *manifest.hangs_since.get_or_insert(ctx.now) + MIRROR_POD_TIMEOUT;
+        if hangs {
+            manifest.starts_at = None;
+            ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(event));
+        }
+        hangs
+    }
+
+    /// Postpones the start of an etcd member, and returns true, while it waits for peers that are starting too. Such a
+    /// peer accepts connections, but does not answer.
+    fn awaits_peers(&mut self, event: StaticPodEvent, ctx: &mut Ctx<'_>) -> bool {
+        let etcd = ControlPlaneProcess::Etcd;
+        if event.process != etcd || !is_static_pod(etcd, ctx) || self.is_blocked(event.master, etcd) {
+            return false;
+        }
+        let started = *self.manifests[event.master][etcd as usize].starts_at.get_or_insert(ctx.now);
+        let asks_at = ctx.now.max(started + ETCD_LOAD_TIME);
+        let is_starting = |peer: &MasterId| {
+            let starts_at = self.manifests[*peer][etcd as usize].starts_at;
+            *peer != event.master && starts_at.is_some_and(|at| at <= asks_at)
+        };
+        let peers = self.manifests.ids().filter(is_starting).count() as u64;
+        let waits = ctx.now < started + PEER_HASH_TIMEOUT * peers;
+        if waits {
+            ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(event));
+        }
+        waits
     }
 
     /// Handles a step in replacing a static pod. `runs` says whether the old process is still running.
@@ -136,7 +296,16 @@ impl StaticPods {
         if self.manifests[master][process as usize].replacement_count != swap {
             return;
         }
+        if turn == ManifestSwapStep::Starts && self.awaits_peers(event, ctx) {
+            return;
+        }
+        let manifest = &mut self.manifests[master][process as usize];
         match turn {
+            ManifestSwapStep::Stops if manifest.is_orphan => {
+                manifest.is_orphan = false;
+                ctx.notify(Notice::StaticPod(StaticPodNotice::Killed(master, process)));
+                manifest.starts_at = Some(event.schedule_start(manifest.cause, ctx));
+            }
             ManifestSwapStep::Stops => {
                 ctx.notify(Notice::StaticPod(StaticPodNotice::Stops(master, process)));
                 let turn = ManifestSwapStep::Looks(1);
@@ -149,19 +318,52 @@ impl StaticPods {
                 let turn = ManifestSwapStep::Looks(relists.saturating_add(1));
                 ctx.after(PLEG_RELIST_PERIOD, Event::StaticPod(StaticPodEvent { turn, ..event }));
             }
-            ManifestSwapStep::Looks(_) => {
-                let mut draw = ctx.draw(Purpose::ContainerStart, static_pod_rng_name(master, process), u64::from(swap));
-                let (sandbox, start) = (ctx.spec.timings.sandbox, ctx.spec.timings.container_start);
-                let after = sandbox.sample(&mut draw) + start.sample(&mut draw);
-                ctx.after(after, Event::StaticPod(StaticPodEvent { turn: ManifestSwapStep::Starts, ..event }));
+            ManifestSwapStep::Looks(_) => manifest.starts_at = Some(event.schedule_start(manifest.cause, ctx)),
+            ManifestSwapStep::Starts => {
+                manifest.starts_at = None;
+                ctx.notify(Notice::StaticPod(StaticPodNotice::Starts(master, process)));
             }
-            ManifestSwapStep::Starts => ctx.notify(Notice::StaticPod(StaticPodNotice::Starts(master, process))),
         }
     }
 }
 
-fn static_pod_rng_name(replica: MasterId, process: ControlPlaneProcess) -> Name {
-    Name::new("static-pod").part(u64::from(replica.0)).part(process as u64)
+impl StaticPodEvent {
+    fn draw(self, purpose: Purpose, ctx: &Ctx<'_>) -> Draw {
+        let name = Name::new("static-pod").part(u64::from(self.master.0)).part(self.process as u64);
+        ctx.draw(purpose, name, u64::from(self.swap))
+    }
+
+    /// Schedules the start of the new process, now that the old one has exited, and returns its time.
+    fn schedule_start(self, cause: Cause, ctx: &mut Ctx<'_>) -> Time {
+        let mut draw = self.draw(Purpose::ContainerStart, ctx);
+        let timings = &ctx.spec.timings;
+        let start_up = timings.sandbox.sample(&mut draw) + timings.container_start.sample(&mut draw);
+        let allowed_at = match cause {
+            Cause::NewManifest(written) => next_attempt(written, ctx.now, &mut draw),
+            Cause::NewKubelet if draw.below(CRASHING_SUCCESSORS) == 0 => ctx.now + CRASH_BACKOFF,
+            Cause::NewKubelet | Cause::Exit => ctx.now,
+        };
+        let at = allowed_at + start_up;
+        ctx.at(at, Event::StaticPod(StaticPodEvent { turn: ManifestSwapStep::Starts, ..self }));
+        at
+    }
+}
+
+/// When a pod worker that first tried to start its pod at `first` tries again, at or after `now`.
+fn next_attempt(first: Time, now: Time, draw: &mut Draw) -> Time {
+    let mut attempt = first;
+    while attempt < now {
+        attempt += START_RETRY + draw.span_below(START_RETRY / 2);
+    }
+    attempt
+}
+
+fn is_static_pod(process: ControlPlaneProcess, ctx: &Ctx<'_>) -> bool {
+    match ctx.store.ext().plane.packaging {
+        Packaging::StaticPods => true,
+        Packaging::EtcdService => process != ControlPlaneProcess::Etcd,
+        Packaging::Services => false,
+    }
 }
 
 // Names from earlier releases.

@@ -189,6 +189,19 @@ pub enum Command {
         /// The new value of `spec.replicas`.
         replicas: u32,
     },
+    /// Moves a static pod's manifest out of the kubelet's directory, which stops the pod, or back into it.
+    MoveManifest {
+        /// The control-plane node that runs the static pod.
+        master: MasterId,
+        /// The process whose manifest is moved.
+        process: ControlPlaneProcess,
+        /// Whether the manifest is in the kubelet's directory afterwards.
+        is_present: bool,
+    },
+    /// Sends SIGTERM to a member of external etcd, given by its position. The member then stays down.
+    StopMember(MasterId),
+    /// Starts a member of external etcd, given by its position.
+    StartMember(MasterId),
 }
 
 /// The result of a command, delivered to the tool or controller that issued it.

@@ -177,6 +177,11 @@ pub enum Disturbance {
         /// Whether pulls of the image fail.
         missing: bool,
     },
+    /// Makes API servers crash at start if they are newer than the cluster was, or ends that fault.
+    BadControlPlaneImage {
+        /// Whether the new image is broken.
+        is_bad: bool,
+    },
 
     // The variants below duplicate the components' own fault enums, and are kept for library users.
     /// Sets a minimum fsync latency for an etcd member's disk. Same as [`EtcdDisturbance::SlowDisk`].

@@ -3,6 +3,8 @@
 
 use crate::base::{Id, Name, Time, Version};
 use crate::engine::{Draw, Draws};
+use crate::world::components::etcd::Etcd;
+use crate::world::components::kubelet::Kubelets;
 use crate::world::components::scheduler::{Schedulers, Unschedulable};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -124,7 +126,7 @@ impl VisibleChanges {
             || match sight {
                 WatchedState::End(pod) => self.ended.contains(&pod),
                 WatchedState::Machines => self.machines,
-                WatchedState::Anything => self.any,
+                WatchedState::Anything => self.is_something(),
                 WatchedState::ControlPlane => self.control_plane,
             }
     }
@@ -144,7 +146,8 @@ pub struct ReportedState<'a> {
     pub goal: TargetVersions,
     /// Whether an injected fault makes the upgrade tool's cluster health check pass regardless of the real health.
     pub flattered: bool,
-    /// etcd's members.
+    /// etcd's members. Tools do not manage external etcd, so each control-plane node then counts as one voter, which is
+    /// ready while its API server can use etcd.
     pub members: MemberList,
     /// A counter that changes whenever instances, Node objects or static pods change. `None` if it is not available.
     pub mark: Option<u64>,
@@ -170,6 +173,10 @@ pub struct ReportedState<'a> {
     pub(crate) traffic: Option<&'a Traffic>,
     /// The source of the reasons for which pods are unschedulable. `None` if scheduling is not simulated.
     pub(crate) schedulers: Option<&'a Schedulers>,
+    /// `None` if etcd is stacked.
+    pub(crate) external_etcd: Option<&'a Etcd>,
+    /// `None` if kubelets are not simulated.
+    pub(crate) kubelets: Option<&'a Kubelets>,
     /// `None` unless the strategy is a runbook.
     pub(crate) events: Option<&'a EventLog>,
 }
@@ -217,6 +224,19 @@ impl<'a> ReportedState<'a> {
     /// The instance with this id.
     pub fn instance(&self, node: NodeId) -> &'a Instance {
         &self.instances[node]
+    }
+    /// The name of an instance's Node. For a control-plane node, it can differ from the label in reports.
+    pub(crate) fn node_name(&self, node: NodeId) -> &'a str {
+        let instance = self.instance(node);
+        self.store.layout().initial_node_by_id(instance.pool, node).map_or(&instance.label, |listed| &listed.name)
+    }
+    /// Whether the process runs on the control-plane nodes, which external etcd does not.
+    pub(crate) fn runs_on_masters(&self, process: ControlPlaneProcess) -> bool {
+        process != ControlPlaneProcess::Etcd || self.external_etcd.is_none()
+    }
+    /// Whether the API shows the present state of a node's static pods.
+    pub(crate) fn shows_static_pods(&self, node: NodeId) -> bool {
+        self.api.is_ok() && self.kubelets.is_none_or(|kubelets| kubelets.reports(node))
     }
     /// The instance's Node object, if it has one.
     pub fn node(&self, node: NodeId) -> Option<&'a NodeObject> {

@@ -54,7 +54,7 @@ impl ControlPlaneSpec {
     }
 }
 
-/// Settings of etcd, which has one member on each control-plane node.
+/// Settings of etcd.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EtcdSpec {
     /// The etcd version before the upgrade.

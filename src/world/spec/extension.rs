@@ -2,7 +2,8 @@
 //! one would break programs. New scenario data goes here.
 
 use super::{
-    ClusterLayout, Container, ControllerLimits, Lameduck, NetworkSpec, OperatorManagedAppsSpec, PodSpec, Process, Spec,
+    ClusterLayout, Container, ControllerLimits, Lameduck, NetworkSpec, OperatorManagedAppsSpec, PlaneExtension,
+    PodSpec, Process, Spec,
 };
 use crate::base::{IdVec, Span};
 use crate::world::ids::AppId;
@@ -10,6 +11,7 @@ use crate::world::ids::AppId;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SpecExtension {
     pub(crate) layout: ClusterLayout,
+    pub(crate) plane: PlaneExtension,
     pub(crate) controller_limits: ControllerLimits,
     pub(crate) operators: OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::{AppSpec, MASTER_MAX_PODS, PodSchedulingRules, Spec, WorkloadKind};
-use crate::base::{Id, Span, Version};
-use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
+use crate::base::{Collect, Id, Span, Version};
+use crate::world::ids::{AppId, MasterId, NodeId, PoolId, ZoneId};
 
 /// Individual nodes, scheduling constraints and the initial state of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +23,8 @@ pub(crate) struct ClusterLayout {
     pub(crate) allows_pending: bool,
     /// Whether each workload's replicas start on as few nodes as its required constraints allow.
     pub(crate) packed: bool,
+    /// The hidden pool whose machines run the members of external etcd, one each. `None` if etcd is stacked.
+    pub(crate) etcd_pool: Option<PoolId>,
 }
 
 /// The nodes of one node pool, or of the control plane.
@@ -53,9 +55,29 @@ pub(crate) struct InitialNode {
     /// The kubelet's version, if it is not the cluster's.
     pub(crate) version: Option<Version>,
     pub(crate) cordoned: bool,
+    pub(crate) state: NodeState,
+    /// Whether etcd, the API server, the controller manager and the scheduler are down on this node, and stay down.
+    pub(crate) down: [bool; 4],
     /// The node has the annotation `karpenter.sh/do-not-disrupt`.
     pub(crate) do_not_disrupt: bool,
     pub(crate) profile: NodeSchedulingProfile,
+}
+
+impl InitialNode {
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.state != NodeState::Ready || self.down.contains(&true)
+    }
+}
+
+/// The health of a node before the upgrade. Only replacing the node repairs it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum NodeState {
+    #[default]
+    Ready,
+    /// The kubelet does not work, but the machine and its containers do.
+    NotReady,
+    /// Nothing on the machine responds.
+    Unreachable,
 }
 
 /// The name of an initial node that the scenario does not declare individually.
@@ -225,6 +247,24 @@ impl ClusterLayout {
     #[inline]
     pub(crate) fn initial_node_by_id(&self, pool: Option<PoolId>, node: NodeId) -> Option<&InitialNode> {
         self.initial_node_at(pool, node.0.checked_sub(self.node_group(pool)?.first_node)?)
+    }
+
+    /// The control-plane nodes that start out healthy, or all of them if none does.
+    pub(crate) fn sound_masters(&self, count: u32) -> Vec<MasterId> {
+        let is_sound = |slot: &u32| self.initial_node_at(None, *slot).is_none_or(|node| !node.is_damaged());
+        let sound = (0..count).filter(is_sound).map(MasterId).collect_vec();
+        if sound.is_empty() { (0..count).map(MasterId).collect_vec() } else { sound }
+    }
+
+    /// The number of etcd members before the upgrade.
+    pub(crate) fn etcd_size(&self, spec: &Spec) -> u32 {
+        self.etcd_pool.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count)
+    }
+
+    /// The zone of the node that starts out at this position of a node group.
+    pub(crate) fn initial_zone(&self, spec: &Spec, pool: Option<PoolId>, slot: u32) -> ZoneId {
+        let listed = self.initial_node_at(pool, slot);
+        listed.map_or_else(|| self.zone_for_node_group_index(spec, pool, slot), |node| node.zone)
     }
 
     /// The zones in which a node group launches nodes. There is at least one.

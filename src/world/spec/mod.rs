@@ -9,6 +9,7 @@ mod layout;
 mod network;
 pub(crate) mod operator_keys;
 mod operators;
+mod plane;
 mod pod_rules;
 mod probe;
 mod role;
@@ -27,6 +28,7 @@ pub(crate) use operator_keys::{
     EVICTION_WEBHOOK_SCHEMA, MAX_STORAGE_COUNT, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA,
 };
 pub(crate) use operators::*;
+pub(crate) use plane::*;
 pub(crate) use pod_rules::*;
 pub use probe::*;
 pub(crate) use role::WorkloadRole;

@@ -159,6 +159,9 @@ impl Store {
     pub(crate) fn layout(&self) -> &ClusterLayout {
         &self.ext.layout
     }
+    pub(crate) fn zone(&self, node: NodeId) -> ZoneId {
+        self.zones[node]
+    }
     pub(crate) fn node_allows_workload(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
         self.ext.layout.node_allows_workload(spec, app, NodeLocation { node: Some(node), pool, zone: self.zones[node] })
     }

@@ -297,6 +297,7 @@ impl Shell<'_> {
                 (error.to_string(), "it would run past the simulated time limit (limits.horizon)")
             }
             SessionError::Incomplete => (error.to_string(), "close the quote or the loop"),
+            SessionError::Background => (error.to_string(), "remove the `&`, or use `rollproof run`"),
         };
         Failure::Input(format_error(&message, Some(help)))
     }

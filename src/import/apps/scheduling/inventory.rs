@@ -158,6 +158,8 @@ impl NodeInventory {
         let is_behind = |own: &Version| own.minor < self.version.minor;
         parts.extend(node.version.filter(is_behind).map(|version| ("version", version.to_string().into())));
         parts.extend(node.cordoned.then(|| ("cordoned", true.into())));
+        parts.extend(node.state.map(|state| ("state", state.into())));
+        parts.extend(node.down.first().map(|_| ("down", toml_array(node.down.iter().copied()))));
         parts.extend(node.do_not_disrupt.then(|| ("do_not_disrupt", true.into())));
         toml_table(parts)
     }

@@ -9,6 +9,7 @@ use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY, POOL_NAME_
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, KARPENTER_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostic, Diagnostics, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
+use crate::world::messages::ControlPlaneProcess;
 use crate::world::spec::{
     AffinityTerm, ClusterLayout, InitialNode, InitialPod, NodeCapacity, NodeEligibility, NodeGroupLayout,
     NodeSchedulingProfile, PodController, PodHealth, PodSchedulingRules, QuotaLimit, Spec, SpreadConstraint,
@@ -124,6 +125,10 @@ impl<'k> LayoutCompiler<'k> {
         let (mut nodes, mut labels) = (Vec::new(), Vec::new());
         for (slot, node) in (0..count).zip(&group.nodes) {
             self.register_node_name(node, NodeId(first_node.saturating_add(slot)));
+            if pool.is_some() && !node.down.is_empty() {
+                let error = Diagnostic::error(code::VALUE, "only a control-plane node has `down`", node.name.place);
+                self.problems.report(error.help("remove it, or set the node's `state`"));
+            }
             let named_zone = node.zone.as_ref().and_then(|zone| self.zones.binary_search(&zone.as_str()).ok());
             let zone = named_zone.map_or(ZoneId(slot % zone_count.max(1)), ZoneId::from_index);
             let own_labels = effective_node_labels(group, node);
@@ -140,6 +145,8 @@ impl<'k> LayoutCompiler<'k> {
                 zone,
                 version,
                 cordoned,
+                state: node.state,
+                down: ControlPlaneProcess::ALL.map(|process| node.down.contains(&process)),
                 do_not_disrupt: node.do_not_disrupt,
                 profile,
             });

@@ -2,16 +2,29 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
+
 use super::{NameReference, TomlLineRecordingReader, parse_string_or_array};
 use crate::base::{Collect, Version};
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
-use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
+use crate::scenario::settings::key::{Shape, flag, keys, names, optional, required};
+use crate::world::messages::ControlPlaneProcess::{self, ApiServer, ControllerManager, Etcd, Scheduler};
+use crate::world::spec::NodeState;
 
 /// The upper limits of one node's allocatable resources. Node pools have the same limits.
 const MAX_NODE_CPU_MILLICORES: u64 = 1_000_000;
 const MAX_NODE_MEMORY_MIB: u64 = 100_000_000;
 const MAX_PODS_PER_NODE: u32 = 10_000;
+
+const NODE_STATES: [(&str, NodeState); 3] =
+    [("ready", NodeState::Ready), ("not-ready", NodeState::NotReady), ("unreachable", NodeState::Unreachable)];
+const PROCESSES: [(&str, ControlPlaneProcess); 4] = [
+    (Etcd.name(), Etcd),
+    (ApiServer.name(), ApiServer),
+    (ControllerManager.name(), ControllerManager),
+    (Scheduler.name(), Scheduler),
+];
 
 keys! { pub(in crate::scenario) static NODE_GROUP_KEYS = [
     LABELS = optional("labels", Shape::Map(&Shape::Text)).about("Labels of every node in the group."),
@@ -38,6 +51,15 @@ keys! { static NODE_KEYS = [
     VERSION = optional("version", Shape::Version)
         .about("The node's kubelet version, if it differs from cluster.version.from."),
     CORDONED: bool = flag("cordoned", false).about("Whether the node starts out cordoned."),
+    STATE = optional("state", Shape::Schema(|| json!({ "enum": names(&NODE_STATES) }))).about(
+        "The node's health before the upgrade: `ready`, `not-ready` (its kubelet does not work) or `unreachable` \
+         (nothing on it responds). In both cases its control-plane processes are down. Only replacing the node \
+         repairs it.",
+    ),
+    DOWN = optional("down", Shape::Schema(|| json!({ "type": "array", "items": { "enum": names(&PROCESSES) } }))).about(
+        "The processes of a control-plane node that are down before the upgrade, such as `etcd`. Only replacing the \
+         node repairs them.",
+    ),
     DO_NOT_DISRUPT: bool = flag("do_not_disrupt", false)
         .about("Whether Karpenter drift skips the node (karpenter.sh/do-not-disrupt)."),
 ]}
@@ -68,6 +90,8 @@ pub(super) struct ParsedNode {
     pub(super) max_pods: Option<u32>,
     pub(super) version: Option<Version>,
     pub(super) cordoned: bool,
+    pub(super) state: NodeState,
+    pub(super) down: Vec<ControlPlaneProcess>,
     pub(super) do_not_disrupt: bool,
 }
 
@@ -103,7 +127,22 @@ fn read_node(mut reader: Reader<'_>) -> Option<ParsedNode> {
     let max_pods = reader.get(MAX_PODS).u32(0..=MAX_PODS_PER_NODE);
     let version = reader.get(VERSION).version();
     let cordoned = reader.flag(CORDONED);
+    let state = reader.get(STATE).choice(&NODE_STATES).unwrap_or_default();
+    let down = reader.get(DOWN).items().iter().filter_map(|item| item.choice(&PROCESSES)).collect_vec();
     let do_not_disrupt = reader.flag(DO_NOT_DISRUPT);
     reader.finish();
-    Some(ParsedNode { name: name?, zone, labels, taints, cpu, memory, max_pods, version, cordoned, do_not_disrupt })
+    Some(ParsedNode {
+        name: name?,
+        zone,
+        labels,
+        taints,
+        cpu,
+        memory,
+        max_pods,
+        version,
+        cordoned,
+        state,
+        down,
+        do_not_disrupt,
+    })
 }

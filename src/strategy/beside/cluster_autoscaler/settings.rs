@@ -43,6 +43,14 @@ settings! { pub(super) static CLUSTER_AUTOSCALER_SETTINGS = [
         "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
         AUTOSCALER_FAQ_CITATION,
     ),
+    SCALE_UP_IN_UPGRADE: bool = setting(
+        "scale_up_in_upgrade",
+        SettingKind::Bool,
+        "false",
+        "Whether each node pool that can grow gets one more node as soon as the first control-plane node has the new \
+         version, as if the load had risen then.",
+        "rollproof's choice: by default, only simulated pods cause a scale-up",
+    ),
     UTILIZATION_THRESHOLD: Ratio = setting(
         "utilization_threshold",
         SettingKind::Ratio,

@@ -66,7 +66,7 @@ impl NodeGroupUpgrade {
     /// Returns the index in `pending_nodes` of the next node to upgrade. With a reboot lock, only a node whose agent
     /// tries to take the lock right now qualifies.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
-        let (now, annotations) = (turn.now(), self.drain_options.honored_annotations);
+        let (now, annotations) = (turn.now(), self.options.honored_annotations);
         let admitted = |node: &NodeId| {
             let is_evictable = match stage.admits {
                 NodeAdmission::Any => true,
@@ -93,7 +93,7 @@ impl NodeGroupUpgrade {
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
     fn wake_when_unprotected(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
-        let annotations = self.drain_options.honored_annotations;
+        let annotations = self.options.honored_annotations;
         if annotations == DoNotDisruptAnnotationPolicy::Nothing
             || self.pending_nodes.is_empty()
             || self.next_pending_node_index(stage, turn).is_some()
@@ -123,7 +123,7 @@ impl NodeGroupUpgrade {
                 Some(_) if !poll.ticks_at(now) => turn.until(poll.after(now)),
                 Some(_) => {}
                 None => {
-                    let (seen, tool) = (turn.seen, self.drain_options.honored_annotations);
+                    let (seen, tool) = (turn.seen, self.options.honored_annotations);
                     let blocker = |node: &NodeId| pdb_checks::first_pdb_blocked_eviction(*node, tool, seen);
                     self.pending_nodes.iter().filter_map(blocker).for_each(|why| turn.blocked(why));
                 }

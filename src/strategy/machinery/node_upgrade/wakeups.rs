@@ -30,6 +30,7 @@ impl NodeUpgrade {
                     run.register_wakeups(plan, turn);
                 }
             }
+            NodeStepState::Kubeadm(run) => run.register_wakeups(turn),
             NodeStepState::HealthCheck(run) => {
                 if let Step::Gate(gate) | Step::Surge { until: gate, .. } = step {
                     run.register_wakeups(gate, self.health_check_scope(step, ctx), turn);

@@ -25,6 +25,7 @@ use crate::strategy::shell::{
 use crate::strategy::start::{START, START_DELAY, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::messages::{CommandResponse, Instance, ReportedState, Signal};
+use crate::world::spec::Packaging;
 use control_plane::ControlPlaneRestart;
 use worker::WorkerRestart;
 
@@ -37,6 +38,7 @@ pub static BY_HAND: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
+    packaging: |_| Packaging::Services,
     replaces_nodes: false,
     roles: &[
         (Role::DrainTimeout, DRAIN_TIMEOUT.key),

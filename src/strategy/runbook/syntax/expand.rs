@@ -34,6 +34,7 @@ pub(super) struct Expander<'c> {
     pub(super) expanded_bytes: usize,
     /// The number of function calls in progress, in all shells.
     call_depth: usize,
+    pub(super) is_in_job: bool,
     /// The latest `kubectl config use-context` command.
     context: Option<String>,
 }
@@ -87,6 +88,7 @@ impl Expander<'_> {
             action,
             filters: Vec::new(),
             next_step_on_failure: None,
+            job_end: None,
             failure_ends: None,
         });
     }
@@ -122,7 +124,7 @@ impl Expander<'_> {
     }
 
     /// Ends a function call or a remote shell. A failure that would leave it becomes a failure of the call.
-    fn close(&mut self, scope: Scope, first: usize) {
+    pub(super) fn close(&mut self, scope: Scope, first: usize) {
         self.runbook.steps[first..].iter_mut().for_each(|step| _ = step.failure_ends.take_if(|ends| *ends <= scope));
     }
 
@@ -141,15 +143,23 @@ impl Expander<'_> {
     /// in bash, only the exit status of the last of `statements` counts.
     fn expand_statements(&mut self, statements: &[Statement], shell: &mut Shell, may_fail: bool) {
         for (index, statement) in statements.iter().enumerate() {
-            let first = self.runbook.steps.len();
-            let tolerates_failure = may_fail || statement.handler.is_some();
-            self.check_files(&statement.files, shell);
-            statement.commands.iter().for_each(|command| self.expand_command(command, shell, tolerates_failure));
-            match statement.handler.as_ref().map(|handler| self.expand_handler(handler, shell)) {
-                Some(Some(scope)) => self.unhandled(first).for_each(|step| step.failure_ends = Some(scope)),
-                None if !may_fail || index + 1 == statements.len() => {}
-                Some(None) | None => self.ignore_failures(first, shell),
+            if statement.is_job {
+                self.expand_job(statement, shell);
+            } else {
+                self.expand_statement(statement, shell, may_fail, index + 1 == statements.len());
             }
+        }
+    }
+
+    pub(super) fn expand_statement(&mut self, statement: &Statement, shell: &mut Shell, may_fail: bool, is_last: bool) {
+        let first = self.runbook.steps.len();
+        let tolerates_failure = may_fail || statement.handler.is_some();
+        self.check_files(&statement.files, shell);
+        statement.commands.iter().for_each(|command| self.expand_command(command, shell, tolerates_failure));
+        match statement.handler.as_ref().map(|handler| self.expand_handler(handler, shell)) {
+            Some(Some(scope)) => self.unhandled(first).for_each(|step| step.failure_ends = Some(scope)),
+            None if !may_fail || is_last => {}
+            Some(None) | None => self.ignore_failures(first, shell),
         }
     }
 
@@ -377,6 +387,9 @@ impl Expander<'_> {
             let nodes = node_list::initial_nodes(spec, layout);
             self.charge(nodes.len() * OVERHEAD_BYTES, at.first_line);
             node_list::select(nodes, selector)?;
+        }
+        if matches!(action, RunbookCommandKind::Wait) {
+            self.check_job_control("`wait`", shell)?;
         }
         if name == harmless::USE_CONTEXT {
             self.use_context(words.join(" "))?;

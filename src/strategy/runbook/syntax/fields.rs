@@ -156,8 +156,10 @@ impl Expander<'_> {
         let statements = parse_tokens(tokens.to_vec(), line, &mut self.runbook.errors);
         let hides_output = tokens.iter().any(|(token, _)| matches!(token, Token::Redirection { is_stdout: true, .. }));
         let (commands, files) = match &statements[..] {
-            [Statement { commands, handler: None, files, .. }] if !hides_output => (&commands[..], files),
-            _ => return self.reported(line, Err(unsupported("with `;`, `||` or `>`"))),
+            [Statement { commands, handler: None, files, is_job: false, .. }] if !hides_output => {
+                (&commands[..], files)
+            }
+            _ => return self.reported(line, Err(unsupported("with `;`, `&`, `||` or `>`"))),
         };
         let [ShellCommand::Simple { words, filters }] = commands else {
             return self.reported(line, Err(unsupported("of several commands")));

@@ -11,6 +11,8 @@ pub(super) enum Token {
     And,
     Or,
     Pipe,
+    /// The `&` after a background job, with the byte offset at which it ends.
+    Background(usize),
     /// The `()` after a function's name.
     Parentheses,
     /// `target` is a file name or a file descriptor, and its `byte_range` includes the operator.
@@ -93,6 +95,8 @@ impl<'t> Lexer<'t> {
             Some(Token::Separator)
         } else if self.eat("&&") {
             Some(Token::And)
+        } else if !self.rest().starts_with("&>") && self.eat("&") {
+            Some(Token::Background(self.byte_offset))
         } else if self.eat("||") {
             Some(Token::Or)
         } else if self.eat("|") {
@@ -140,8 +144,8 @@ impl<'t> Lexer<'t> {
                 '(' if is_assigning() && word.assigned_name().is_some() => self.lex_array(&mut word),
                 '(' if rest.starts_with("()") => break,
                 '&' => {
-                    let help = "commands run one at a time; remove the `&`, or write `&>FILE` as `>FILE 2>&1`";
-                    self.reject_operator(&mut word, "a background job (`&`)", help);
+                    let help = "write `>FILE 2>&1`, because a POSIX shell would start a background job";
+                    self.reject_operator(&mut word, "`&>` as a background job", help);
                 }
                 '<' => {
                     let help = "write `ssh NODE 'COMMANDS'`, and replace a <placeholder> with its value";

@@ -3,6 +3,7 @@
 
 mod expand;
 mod fields;
+mod jobs;
 mod lexer;
 mod parser;
 mod redact;
@@ -52,6 +53,8 @@ pub(crate) struct RunbookStep {
     pub(super) filters: Vec<Filter>,
     /// The index of the step with which the runbook continues if this one fails. `None` stops the runbook.
     pub(crate) next_step_on_failure: Option<usize>,
+    /// If a background job begins with this step, the index of the first step after the job.
+    pub(crate) job_end: Option<usize>,
     /// What a failure ends through `|| exit 1` or `|| return 1`, while that is still being expanded.
     failure_ends: Option<shell::Scope>,
 }

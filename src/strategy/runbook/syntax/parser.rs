@@ -17,6 +17,8 @@ pub(super) struct Statement {
     /// The files to which the commands redirect their output.
     pub(super) files: Vec<ShellWord>,
     pub(super) range: Range<usize>,
+    /// Whether the statement ends with `&`.
+    pub(super) is_job: bool,
 }
 
 /// One command of a shell statement in a runbook.
@@ -86,6 +88,8 @@ impl Parser<'_> {
         self.line = line;
         if let Token::Word(word) | Token::Redirection { target: word, .. } = &token {
             self.end_offset = word.byte_range.end;
+        } else if let Token::Background(end) = token {
+            self.end_offset = end;
         }
         Some(token)
     }
@@ -179,11 +183,12 @@ impl Parser<'_> {
                 self.report_error(self.line, "a second `||` must be followed by `true`", "use one `||` per command");
             }
         }
-        if self.next_if(|next| *next != Token::Separator).is_some() {
+        let is_job = self.next_if(|next| matches!(next, Token::Background(_))).is_some();
+        if !is_job && self.next_if(|next| *next != Token::Separator).is_some() {
             self.report_error(self.line, "expected the end of the command", "start the next command on a new line");
             while self.next_if(|next| *next != Token::Separator).is_some() {}
         }
-        Statement { commands, handler, files: self.files.split_off(outer_files), range: start..self.end_offset }
+        Statement { commands, handler, files: self.files.split_off(outer_files), range: start..self.end_offset, is_job }
     }
 
     /// Whether more text follows the shell operator that was just consumed. Reports an error if not.

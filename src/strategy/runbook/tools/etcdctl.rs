@@ -2,13 +2,14 @@
 
 use super::CommandAwaitingApiResponse;
 use super::arguments::{CommandArguments, UsageError};
-use crate::strategy::runbook::cluster::control_plane_nodes;
+use crate::strategy::runbook::cluster::{etcd_hosts, etcd_member};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, still_running,
 };
 use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
+use crate::world::components::etcd::Etcd;
 use crate::world::ids::{MasterId, NodeId};
-use crate::world::messages::{Command, ControlPlaneProcess, Membership, StepPhase, UpgradeUnit};
+use crate::world::messages::{Command, MemberList, Membership, ReportedState, StepPhase, UpgradeUnit};
 
 /// The flags that only tell etcdctl how to connect, where to write or how to format.
 const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
@@ -62,11 +63,13 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
 impl EtcdctlCommand {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let seen = context.turn.seen;
-        let Some(master) = seen.instance(node).master else {
-            return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE)
-                .with_suggested_fix("run etcdctl on a control-plane node, where etcd runs"));
+        let hosts = etcd_hosts(seen);
+        let Some(&(_, master)) = hosts.iter().find(|(host, _)| *host == node) else {
+            let host = if seen.external_etcd.is_some() { "a machine such as etcd-1" } else { "a control-plane node" };
+            let fix = format!("run etcdctl on {host}, where etcd runs");
+            return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE).with_suggested_fix(fix));
         };
-        let serves = |master: MasterId| seen.static_pod(master, ControlPlaneProcess::Etcd).ready;
+        let serves = |master: MasterId| etcd_member(master, seen).ready;
         match self {
             EtcdctlCommand::Save(_) | EtcdctlCommand::MemberList if !serves(master) => {
                 return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
@@ -86,7 +89,7 @@ impl EtcdctlCommand {
             }
             EtcdctlCommand::Restore(path) => return start_snapshot_restore(node, path, context),
             EtcdctlCommand::MemberList => {
-                let members = control_plane_nodes(seen).filter(|(_, master)| seen.members.standing(*master).is_some());
+                let members = hosts.into_iter().filter(|(_, master)| member_list(seen).standing(*master).is_some());
                 for (node, master) in members {
                     let name = context.node_name(node);
                     context
@@ -94,11 +97,11 @@ impl EtcdctlCommand {
                 }
             }
             EtcdctlCommand::Health { of_cluster } => {
-                let members = control_plane_nodes(seen).filter(|(_, member)| *of_cluster || *member == master);
+                let members = hosts.into_iter().filter(|(_, member)| *of_cluster || *member == master);
                 print_etcd_member_health(members.map(|(node, member)| (node, serves(member))), context)?;
             }
             EtcdctlCommand::EndpointStatus { of_cluster } => {
-                let members = control_plane_nodes(seen).filter(|(_, member)| *of_cluster || *member == master);
+                let members = hosts.into_iter().filter(|(_, member)| *of_cluster || *member == master);
                 print_endpoint_status(members, context)?;
             }
         }
@@ -112,6 +115,10 @@ fn find_snapshot(node: NodeId, path: &str, context: &CommandContext<'_, '_, '_>)
         CommandError::new(format!("Error: open {path}: no such file or directory"))
             .with_suggested_fix("first save a snapshot to this file on the same node, with `etcdctl snapshot save`")
     })
+}
+
+fn member_list(seen: &ReportedState<'_>) -> MemberList {
+    seen.external_etcd.map_or(seen.members, Etcd::member_list)
 }
 
 fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
@@ -137,15 +144,15 @@ fn print_endpoint_status(
 ) -> CommandExitResult {
     let (seen, mut exit) = (context.turn.seen, Ok(()));
     for (node, member) in members {
-        let (pod, name) = (seen.static_pod(member, ControlPlaneProcess::Etcd), context.node_name(node));
+        let (pod, name) = (etcd_member(member, seen), context.node_name(node));
         if !pod.runs {
             context.print(format!("Failed to get the status of endpoint https://{name}:2379"));
             exit = Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
             continue;
         }
         let (id, version) = (member.0 + 1, seen.spec.control_plane.etcd_of(pod.version));
-        let leads = seen.members.leader == Some(member);
-        let learns = seen.members.standing(member) == Some(Membership::Learner);
+        let leads = member_list(seen).leader == Some(member);
+        let learns = member_list(seen).standing(member) == Some(Membership::Learner);
         context.print(format!("https://{name}:2379, {id}, {version}, <unknown>, {leads}, {learns}"));
     }
     exit

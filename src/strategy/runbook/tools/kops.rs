@@ -11,7 +11,7 @@ use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validat
 use crate::strategy::patch_releases::each_minor;
 use crate::strategy::plan_check::{VersionSkewError, plan_check};
 use crate::strategy::runbook::cluster::{
-    control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, node_name, oldest_api_server_version,
+    control_plane_nodes, is_listed_by_kubectl, kubectl_visible_nodes, oldest_api_server_version,
 };
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
@@ -432,7 +432,7 @@ fn print_node_status(context: &mut CommandContext<'_, '_, '_>) {
     let mut rows = vec![["NAME", "ROLE", "READY"].map(str::to_owned).to_vec()];
     for (node, object) in kubectl_visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         let role = if seen.instance(node).master.is_some() { "control-plane" } else { "node" };
-        rows.push(vec![node_name(node, seen).to_owned(), role.to_owned(), format!("{:?}", object.ready)]);
+        rows.push(vec![seen.node_name(node).to_owned(), role.to_owned(), format!("{:?}", object.ready)]);
     }
     context.print("\nNODE STATUS");
     context.print_table(&rows);

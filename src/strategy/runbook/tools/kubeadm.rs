@@ -7,14 +7,12 @@ use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::SingleNodeStepRunner;
 use crate::strategy::machinery::parts::NON_ETCD_STATIC_PODS;
-use crate::strategy::runbook::cluster::{
-    control_plane_nodes, kubectl_visible_nodes, node_name, oldest_api_server_version,
-};
+use crate::strategy::runbook::cluster::{control_plane_nodes, kubectl_visible_nodes, oldest_api_server_version};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::side_effects::NodePackages;
-use crate::strategy::self_hosted::kubeadm::{STATIC_POD_READY_TIMEOUT, control_plane_steps};
+use crate::strategy::self_hosted::kubeadm::{STATIC_POD_TIMEOUT, control_plane_steps};
 use crate::world::ids::NodeId;
 use crate::world::messages::{Command, ControlPlaneProcess, ReportedState, TargetVersions};
 use crate::world::store::NodeReady;
@@ -35,7 +33,7 @@ pub(crate) struct KubeadmUpgradeCommand {
     /// The version passed to `kubeadm upgrade apply`. `None` for `kubeadm upgrade node`, which takes no version.
     version: Option<Version>,
     is_forced: bool,
-    upgrades_etcd: bool,
+    pub(super) upgrades_etcd: bool,
 }
 
 pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmCommand, UsageError> {
@@ -99,7 +97,7 @@ fn run_preflight_checks(
     context.print("[upgrade/preflight] Running preflight checks\n[upgrade] Running cluster health checks");
     let is_ready = |node: &NodeId| seen.node(*node).is_none_or(|object| object.ready == NodeReady::True);
     let unready = control_plane_nodes(seen).map(|(node, _)| node).filter(|node| !is_ready(node));
-    let unready = unready.map(|node| node_name(node, seen)).collect_vec();
+    let unready = unready.map(|node| seen.node_name(node)).collect_vec();
     if !unready.is_empty() {
         let message = "[ERROR ControlPlaneNodesReady]: there are NotReady control-planes in the cluster";
         let fix = "wait until every control-plane node is Ready, with `kubectl wait`";
@@ -123,13 +121,14 @@ fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut C
     }
     let header = || ["COMPONENT", "NODE", "CURRENT", "TARGET"].map(str::to_owned).to_vec();
     let row = |component: &str, node: NodeId, current: String, target: String| {
-        vec![component.to_owned(), node_name(node, seen).to_owned(), current, target]
+        vec![component.to_owned(), seen.node_name(node).to_owned(), current, target]
     };
     let (mut kubelets, mut components) = (vec![header()], vec![header()]);
     for (node, object) in kubectl_visible_nodes(seen).filter_map(|node| Some((node, seen.node(node)?))) {
         kubelets.push(row("kubelet", node, format!("v{}", object.version), format!("v{target}")));
     }
-    for process in NON_ETCD_STATIC_PODS.into_iter().chain([ControlPlaneProcess::Etcd]) {
+    let processes = NON_ETCD_STATIC_PODS.into_iter().chain([ControlPlaneProcess::Etcd]);
+    for process in processes.filter(|process| seen.runs_on_masters(*process)) {
         let shown = |version: Version| match process == ControlPlaneProcess::Etcd {
             true => seen.spec.control_plane.etcd_of(version).to_string(),
             false => format!("v{version}"),
@@ -227,7 +226,7 @@ impl KubeadmUpgradeCommand {
             "[upgrade/control-plane] Upgrading your static Pod-hosted control plane to version \"v{version}\""
         ));
         let pull_time = context.config.image_pull_time;
-        let steps = control_plane_steps(pull_time, self.upgrades_etcd, None, Some(STATIC_POD_READY_TIMEOUT));
+        let steps = control_plane_steps(pull_time, self.upgrades_etcd, None, Some(STATIC_POD_TIMEOUT));
         let run = SingleNodeStepRunner::new(node, steps, context.turn.now());
         still_running(RunningStaticPodUpgrade { run, version, is_apply: self.version.is_some() })
     }

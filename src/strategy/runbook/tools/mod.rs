@@ -10,6 +10,7 @@ mod kubeadm;
 mod kubectl;
 pub(super) mod node_list;
 pub(super) mod ssh;
+mod static_pods;
 mod systemd;
 mod unavailable;
 
@@ -28,7 +29,7 @@ use RunbookCommandKind::*;
 use arguments::CommandArguments;
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
-const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 15] = [
+const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 18] = [
     "kubectl",
     "kops",
     "ssh",
@@ -40,7 +41,10 @@ const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 15] = [
     "reboot",
     "etcdctl",
     "etcdutl",
+    "mv",
+    "killall",
     "sleep",
+    "wait",
     "fault",
     "echo",
     "true",
@@ -51,6 +55,8 @@ pub(crate) enum RunbookCommandKind {
     Nothing,
     Echo(String),
     Sleep(Span),
+    /// Waits for all background jobs.
+    Wait,
     Fault(FaultId),
     Kubectl(kubectl::KubectlCommand),
     /// `$(kubectl get nodes ...)`.
@@ -60,12 +66,20 @@ pub(crate) enum RunbookCommandKind {
     OnNode(NodeAction),
 }
 
+impl RunbookCommandKind {
+    /// Whether this is a `kubeadm upgrade` that installs kubeadm's version of etcd.
+    pub(crate) const fn upgrades_etcd(&self) -> bool {
+        matches!(self, Self::OnNode(NodeAction::Kubeadm(kubeadm::KubeadmCommand::Upgrade(it))) if it.upgrades_etcd)
+    }
+}
+
 #[derive(Debug)]
 pub(crate) enum NodeAction {
     Kubeadm(kubeadm::KubeadmCommand),
     Apt(apt::AptCommand),
     Systemd(systemd::SystemdCommand),
     Etcdctl(etcdctl::EtcdctlCommand),
+    StaticPod(static_pods::StaticPodCommand),
 }
 
 /// Parses one runbook command. Returns its name, such as `kubectl drain`, and the action to simulate. `has_host` is
@@ -81,6 +95,7 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         "true" | ":" => Nothing,
         "echo" => Echo(rest.join(" ")),
         "sleep" => Sleep(parse_sleep_duration(&mut arguments)?),
+        "wait" => arguments.expect_end().map(|()| Wait)?,
         "kubectl" => Kubectl(kubectl::parse_kubectl(&mut arguments)?),
         "kops" => Kops(kops::parse_kops(&mut arguments)?),
         "kubeadm" => OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
@@ -88,6 +103,8 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         "yum" | "dnf" => OnNode(NodeAction::Apt(apt::parse_yum(&mut arguments)?)),
         "systemctl" | "reboot" => OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
         "etcdctl" | "etcdutl" => OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
+        "mv" => OnNode(NodeAction::StaticPod(static_pods::parse_mv(&mut arguments)?)),
+        "killall" => OnNode(NodeAction::StaticPod(static_pods::parse_killall(rest)?)),
         other => return Err(UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
     };
     if !has_host && matches!(action, OnNode(_)) {
@@ -125,6 +142,7 @@ impl RunbookCommandKind {
                 context.enter_phase(UpgradeUnit::Cluster, StepPhase::Soak);
                 still_running(SleepUntil(context.turn.now() + *span))
             }
+            Wait => still_running(AwaitJobs),
             Fault(fault) => still_running(CommandAwaitingApiResponse {
                 request_id: context.turn.give(Command::InjectFault(*fault)),
                 success_output: String::new(),
@@ -140,6 +158,7 @@ impl RunbookCommandKind {
                     NodeAction::Apt(command) => command.start(node, context),
                     NodeAction::Systemd(command) => command.start(node, context),
                     NodeAction::Etcdctl(command) => command.start(node, context),
+                    NodeAction::StaticPod(command) => command.run(node, context).map(|()| None),
                 }
             }
         }
@@ -148,8 +167,8 @@ impl RunbookCommandKind {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     pub(crate) fn is_disruptive(&self) -> bool {
         match self {
-            Nothing | Echo(_) | Sleep(_) | NodeList(_) | OnNode(NodeAction::Apt(_)) => false,
-            Fault(_) => true,
+            Nothing | Echo(_) | Sleep(_) | Wait | NodeList(_) | OnNode(NodeAction::Apt(_)) => false,
+            Fault(_) | OnNode(NodeAction::StaticPod(_)) => true,
             Kubectl(command) => command.is_disruptive(),
             Kops(command) => command.replaces_nodes(),
             OnNode(NodeAction::Kubeadm(command)) => {
@@ -177,7 +196,7 @@ impl RunbookCommandKind {
         match self {
             Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
             Kops(command) => matches!(command, kops::KopsCommand::RollingUpdate { .. }).then_some("--drain-timeout"),
-            Nothing | Echo(_) | Sleep(_) | Fault(_) | NodeList(_) | OnNode(_) => None,
+            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | NodeList(_) | OnNode(_) => None,
         }
     }
 
@@ -190,7 +209,7 @@ impl RunbookCommandKind {
         match self {
             NodeList(list) => Some(&list.selector),
             Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) => command.selector.as_ref(),
-            Nothing | Echo(_) | Sleep(_) | Fault(_) | Kubectl(_) | Kops(_) | OnNode(_) => None,
+            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | Kubectl(_) | Kops(_) | OnNode(_) => None,
         }
     }
 
@@ -217,6 +236,15 @@ struct SleepUntil(Time);
 impl RunningCommand for SleepUntil {
     fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
         context.sleep_until(self.0).then_some(Ok(()))
+    }
+}
+
+#[derive(Clone, Debug)]
+struct AwaitJobs;
+
+impl RunningCommand for AwaitJobs {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+        (context.state.running_jobs == 0).then_some(Ok(()))
     }
 }
 

@@ -8,7 +8,7 @@ use super::filters::{self, Filter};
 use crate::base::{Collect, DynSort, Version};
 use crate::config::selector::{LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY as CONTROL_PLANE_LABEL;
-use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes, node_name};
+use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult, format_table};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::ReportedState;
@@ -81,7 +81,7 @@ fn current_nodes<'c>(seen: &'c ReportedState<'_>) -> Vec<ListedNode<'c>> {
     let listed = |node: NodeId| {
         let (pool, object) = (seen.instance(node).pool, seen.node(node)?);
         Some(ListedNode {
-            name: node_name(node, seen).to_owned(),
+            name: seen.node_name(node).to_owned(),
             pool,
             group: layout.node_group(pool),
             declared: layout.initial_node_by_id(pool, node),

@@ -3,11 +3,16 @@
 use super::SleepUntil;
 use super::arguments::{CommandArguments, UsageError};
 use crate::base::Span;
+use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::restart_node_processes;
-use crate::strategy::runbook::context::{CommandContext, CommandStartResult, still_running};
+use crate::strategy::runbook::cluster::{etcd_member, is_etcd_host};
+use crate::strategy::runbook::context::{
+    CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
+};
 use crate::strategy::runbook::side_effects::NodePackages;
-use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::{Command, NodeProcess, StepPhase, UpgradeUnit};
+use crate::strategy::wait::{Poll, WaitReason};
+use crate::world::ids::{MasterId, NodeId, PodId};
+use crate::world::messages::{Command, NodeProcess, StepPhase, UpgradeUnit, WatchedState};
 
 /// How long `systemctl restart` and `reboot` take to return. Neither waits for the node to be Ready. Estimate.
 const SYSTEMCTL_COMMAND_DURATION: Span = Span::secs(1);
@@ -16,6 +21,8 @@ const SYSTEMCTL_COMMAND_DURATION: Span = Span::secs(1);
 pub(crate) enum SystemdCommand {
     Reload,
     RestartKubelet,
+    /// Restarts a member of external etcd.
+    RestartEtcd,
     Reboot,
 }
 
@@ -32,7 +39,11 @@ pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdC
     let unit = arguments.take_operands(1..=1, "one unit")?.concat();
     match unit.trim_end_matches(".service") {
         "kubelet" => Ok(SystemdCommand::RestartKubelet),
-        other => Err(UsageError::unsupported_argument(&format!("systemctl restart {other}"), other, &["kubelet"])),
+        "etcd" => Ok(SystemdCommand::RestartEtcd),
+        other => {
+            let command = format!("systemctl restart {other}");
+            Err(UsageError::unsupported_argument(&command, other, &["kubelet", "etcd"]))
+        }
     }
 }
 
@@ -40,6 +51,7 @@ impl SystemdCommand {
     pub(super) fn start(self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
             SystemdCommand::Reload => return Ok(None),
+            SystemdCommand::RestartEtcd => return EtcdRestart::start(node, context),
             SystemdCommand::RestartKubelet => {
                 // If a new kubelet package is installed, restart kube-proxy too, so that both get the new version
                 // together.
@@ -58,6 +70,39 @@ impl SystemdCommand {
         }
         context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
         still_running(SleepUntil(context.turn.now() + SYSTEMCTL_COMMAND_DURATION))
+    }
+}
+
+/// Waits until the member has exited, and starts it. It does not wait for the member to rejoin, which only a unit with
+/// `Type=notify` would do.
+#[derive(Clone, Debug)]
+struct EtcdRestart {
+    member: MasterId,
+    poll: Poll,
+}
+
+impl EtcdRestart {
+    fn start(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
+        if !is_etcd_host(node, context.turn.seen) {
+            let error = CommandError::not_simulated("only the machines of external etcd have the unit etcd.service");
+            return Err(error.with_suggested_fix("set `cluster.etcd.topology`, or move etcd's static pod manifest"));
+        }
+        let member = MasterId(context.turn.seen.instance(node).slot);
+        context.turn.give(Command::StopMember(member));
+        context.enter_phase(UpgradeUnit::Node(node), StepPhase::Transition);
+        still_running(EtcdRestart { member, poll: Poll { phase: context.turn.now(), period: WATCH_POLL } })
+    }
+}
+
+impl RunningCommand for EtcdRestart {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+        if etcd_member(self.member, context.turn.seen).runs {
+            context.turn.poll(self.poll, WatchedState::ControlPlane);
+            context.turn.blocked(WaitReason::Gate("etcd has not exited".to_owned()));
+            return None;
+        }
+        context.turn.give(Command::StartMember(self.member));
+        Some(Ok(()))
     }
 }
 

@@ -229,15 +229,18 @@ impl Api {
         self.clients[client].set_rate_limit(rate);
     }
 
-    /// Sets up the steady state at the start of a run: all API servers are ready and in the load balancer's rotation.
+    /// Sets up the steady state at the start of a run: all API servers are ready, and those on healthy nodes are in the
+    /// load balancer's rotation.
     pub fn begin(&mut self, ctx: &mut Ctx<'_>) {
+        let sound = ctx.store.layout().sound_masters(self.servers.len() as u32);
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
             server.stage = ApiServerStage::Ready;
             (server.etcd_available, server.etcd_check_failing) = (true, false);
             server.starts = 1;
             let backend = &mut self.load_balancer.backends[master];
-            (backend.in_rotation, backend.passes_health_check) = (true, true);
+            backend.in_rotation = sound.contains(&master);
+            backend.passes_health_check = backend.in_rotation;
         }
         self.assign_virtual_ip(ctx);
         self.trace_server_counts(ctx);
@@ -341,8 +344,27 @@ impl Api {
     /// Samples the one-way network delay for the client's current request.
     #[inline]
     fn sample_network_delay(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
+        let distant = ctx.store.ext().plane.zone_network.as_ref().filter(|_| self.crosses_zones(client, ctx));
         let client = &self.clients[client];
-        ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, client.name, u64::from(client.requests_sent)))
+        let mut draw = ctx.draw(Purpose::Network, client.name, u64::from(client.requests_sent));
+        distant.unwrap_or(&ctx.spec.timings.network).sample(&mut draw)
+    }
+
+    /// Whether the client runs on a node, and is connected to an API server in another zone.
+    fn crosses_zones(&self, client: ClientId, ctx: &Ctx<'_>) -> bool {
+        let ends = self.clients[client].node().zip(self.connected_to(client));
+        ends.is_some_and(|(node, server)| ctx.store.zone(node) != ctx.store.zone(self.servers[server].node))
+    }
+
+    /// Whether the client is connected to an API server that accepts its requests, but has no etcd to answer them.
+    pub(crate) fn hangs(&self, client: ClientId) -> bool {
+        let server = self.connected_to(client).map(|master| &self.servers[master]);
+        server.is_some_and(|server| server.accepts_connections() && !server.etcd_available)
+    }
+
+    /// Changes where a stopped client will connect.
+    pub(crate) fn set_route(&mut self, client: ClientId, route: Route) {
+        self.clients[client].route = route;
     }
 
     /// Whether the API server process on this control-plane node is running, even if it is not listening.

@@ -1,7 +1,9 @@
 //! etcd timing settings, and sampling of network and disk delays.
 
+use super::MEMBERS_MAX;
 use crate::base::{Name, Span};
 use crate::engine::dist::PrecomputedDist;
+use crate::world::ids::ZoneId;
 use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
@@ -95,6 +97,9 @@ pub(super) struct EtcdSettings {
     fsync_latency: PrecomputedDist,
     busy_fsync_latency: Option<PrecomputedDist>,
     network_latency: PrecomputedDist,
+    zone_latency: Option<PrecomputedDist>,
+    /// The zone of each member.
+    zones: [u8; MEMBERS_MAX as usize],
 }
 
 impl EtcdSettings {
@@ -108,7 +113,19 @@ impl EtcdSettings {
             fsync_latency: spec.fsync.into(),
             busy_fsync_latency: spec.fsync_busy.map(PrecomputedDist::from),
             network_latency: ctx.spec.timings.network.into(),
+            zone_latency: ctx.store.ext().plane.zone_network.map(PrecomputedDist::from),
+            zones: [0; MEMBERS_MAX as usize],
         }
+    }
+
+    pub(super) fn set_zone(&mut self, member: usize, zone: ZoneId) {
+        self.zones[member] = u8::try_from(zone.0).unwrap_or(u8::MAX);
+    }
+
+    #[inline]
+    fn latency(&self, from: usize, to: usize) -> &PrecomputedDist {
+        let distant = self.zone_latency.as_ref().filter(|_| self.zones[from] != self.zones[to]);
+        distant.unwrap_or(&self.network_latency)
     }
 
     /// Returns how long a member waits for a write to commit before failing it. Source: etcd `ReqTimeout`.
@@ -137,7 +154,8 @@ impl EtcdSettings {
         if from == to {
             return Span::ZERO;
         }
-        self.network_latency.sample(&mut ctx.draw(Purpose::Network, message_rng_stream_name(from, to, kind), ordinal))
+        let mut draw = ctx.draw(Purpose::Network, message_rng_stream_name(from, to, kind), ordinal);
+        self.latency(from, to).sample(&mut draw)
     }
 
     /// Samples the fsync latency of a write. Uses the `fsync_busy` distribution, if set, while a container runtime is
@@ -185,7 +203,9 @@ impl EtcdSettings {
         };
         let wire = |from, follower, leg| match from == follower {
             true => [Span::ZERO; DELAY_BATCH_SIZE],
-            false => drawn(&self.network_latency, Purpose::Network, message_rng_stream_name(from, follower, leg)),
+            false => {
+                drawn(self.latency(from, follower), Purpose::Network, message_rng_stream_name(from, follower, leg))
+            }
         };
         let fsync_name = member_rng_stream_name(follower).part(DiskWriteKind::Entry as u64);
         PresampledRaftReplicationDelays {

@@ -1,4 +1,4 @@
-//! The etcd model: one Raft cluster with a member on each control-plane node.
+//! The etcd model: one Raft cluster, with a member on each control-plane node or on machines of its own.
 //!
 //! Members keep terms, votes and logs as real etcd does, and persist them before responding. While the leader, network
 //! links and processes are unchanged, the only scheduled events are commits of writes. Heartbeats, ticks and
@@ -43,7 +43,7 @@ use self::membership::{EtcdClusterVersion, MembershipConfig, PendingMemberChange
 use self::peer_connections::StreamCloseReason;
 use crate::base::{Span, Time};
 use crate::world::behaviour::etcd_pre_vote;
-use crate::world::ids::{MasterId, RequestId};
+use crate::world::ids::{MasterId, RequestId, ZoneId};
 use crate::world::messages::{ApiResult, Ctx, Event, Fact, Notice, Signal};
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
@@ -166,10 +166,15 @@ impl Etcd {
     }
 
     fn build(spec: &EtcdSpec, member_count: u32, simulate_every_message: bool, ctx: &mut Ctx<'_>) -> Etcd {
-        let settings = EtcdSettings::new(spec, ctx);
+        let mut settings = EtcdSettings::new(spec, ctx);
         let count = member_count.clamp(1, MEMBERS_MAX) as usize;
-        let group = crate::base::Name::new("etcd");
-        let leader = ctx.draw(Purpose::Placement, group, 0).below(count as u64) as usize;
+        let layout = ctx.store.layout();
+        for member in 0..count {
+            settings.set_zone(member, layout.initial_zone(ctx.spec, layout.etcd_pool, member as u32));
+        }
+        let sound = layout.sound_masters(count as u32);
+        let mut draw = ctx.draw(Purpose::Placement, crate::base::Name::new("etcd"), 0);
+        let leader = sound[draw.below(sound.len() as u64) as usize].0 as usize;
         let pre_vote = spec.pre_vote.unwrap_or_else(|| etcd_pre_vote(spec.from));
         let mut etcd = Etcd {
             settings,
@@ -314,6 +319,11 @@ impl Etcd {
         self.replay_isolated_elections(ctx);
         self.set_network_link(member.0 as usize, linked, ctx);
         self.report_status_changes(ctx);
+    }
+
+    /// Records the zone of a member's new machine.
+    pub(crate) fn set_zone(&mut self, member: MasterId, zone: ZoneId) {
+        self.settings.set_zone(member.0 as usize, zone);
     }
 
     /// Samples the fsync latency of a write on the member's disk, including any injected slow-disk fault.

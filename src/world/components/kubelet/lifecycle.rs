@@ -92,7 +92,7 @@ pub(super) struct Kubelet {
     /// When an upgrade last changed how this kubelet computes container hashes. Containers started earlier are
     /// restarted.
     container_hash_changed_at: Time,
-    /// Whether the kubelet must still restart the static pods because its container hash algorithm changed.
+    /// Whether the kubelet must still restart the static pods because its minor version changed.
     must_restart_static_pods: bool,
     pub(super) runtime_busy_until: Time,
     pub(super) injected_fault: Option<KubeletFlaw>,
@@ -149,12 +149,13 @@ impl Kubelet {
         self.status_sync_phase = Time::ZERO + self.sample_timer_offset(timer_seed, 1, STATUS_MANAGER_SYNC_PERIOD, ctx);
         self.container_gc_phase = Time::ZERO + self.sample_timer_offset(timer_seed, 2, CONTAINER_GC_PERIOD, ctx);
     }
-    /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
+    /// Sets the version of the next kubelet process, and records which containers it will restart.
     fn set_version(&mut self, version: Version, now: Time) {
         let hash = |version| Behaviour::of(version).container_hash;
         if hash(self.version) != hash(version) {
-            (self.container_hash_changed_at, self.must_restart_static_pods) = (now, true);
+            self.container_hash_changed_at = now;
         }
+        self.must_restart_static_pods |= self.version.minor != version.minor;
         self.version = version;
     }
     /// Returns the version-specific behaviour of this kubelet. It is not stored, to save memory: a `Kubelet` is kept
@@ -229,7 +230,7 @@ impl Kubelets {
     pub fn machine_up(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         kubelet.set_version(version, ctx.now);
-        // A reboot starts all containers afresh, so a new container hash algorithm causes no extra restarts.
+        // A reboot starts all containers afresh, so a new version causes no extra restarts.
         kubelet.must_restart_static_pods = false;
         // After a boot, the node must register and become Ready again, and its API client has not connected yet.
         (kubelet.registered, kubelet.startup_complete, kubelet.has_api_access) = (false, false, false);
@@ -307,6 +308,11 @@ impl Kubelets {
     /// Whether the kubelet process is stopped or its machine is off.
     pub fn is_down(&self, node: NodeId) -> bool {
         self.nodes[node].process == KubeletProcessState::Down
+    }
+
+    /// Whether the kubelet runs and can write to the API, so that its mirror pods are up to date.
+    pub(crate) fn reports(&self, node: NodeId) -> bool {
+        !self.is_down(node) && self.nodes[node].has_api_access
     }
 
     /// Starts a stopped kubelet at `version`. It takes over the running containers once its API client has connected,

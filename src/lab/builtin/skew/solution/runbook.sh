@@ -14,5 +14,6 @@ for node in master-1 master-2 master-3 workers-1 workers-2 workers-3; do
   kubectl drain $node --ignore-daemonsets
   ssh $node "sudo apt-get install -y kubelet='1.33.5-*'"
   ssh $node 'sudo systemctl daemon-reload && sudo systemctl restart kubelet'
+  sleep 60  # A new kubelet restarts static pods such as etcd.
   kubectl uncordon $node
 done

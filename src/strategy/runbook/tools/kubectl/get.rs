@@ -245,7 +245,7 @@ fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
     let seen = context.turn.seen;
     let mut rows = Vec::new();
     for (node, master) in control_plane_nodes(seen).filter(|(node, _)| seen.node(*node).is_some()) {
-        for process in ControlPlaneProcess::ALL {
+        for process in ControlPlaneProcess::ALL.into_iter().filter(|process| seen.runs_on_masters(*process)) {
             let (pod, host) = (seen.static_pod(master, process), context.node_name(node));
             let status = if pod.runs { "Running" } else { "Pending" }.to_owned();
             let age = format_age(node_join_time(node, context), context);

@@ -54,7 +54,7 @@ fn assert_fast_and_full_simulation_match(
         let (first, second) = (&usual[before..end(usual.len())], &eager[at..end(eager.len())]);
         prop_assert!(false, "usual: {first:?}, eager from {}: {second:?}", first.len().min(at - before));
     }
-    prop_assert_eq!(usual.len(), eager.len());
+    prop_assert_eq!(&usual, &eager);
     prop_assert!(events < eager_events);
     Ok(())
 }

@@ -9,12 +9,15 @@ mod script;
 mod stops;
 mod transcript;
 
+use std::sync::Arc;
+
 use crate::base::{Span, Time, Version, scaled_proptest_case_count};
 use crate::engine::Dist;
 use crate::world::components::etcd::{Etcd, EtcdEvent, EtcdNotice};
 use crate::world::ids::{MasterId, RequestId};
 use crate::world::messages::{Event, Fact, MemberChange, MemberRefusal, Notice, Signal};
-use crate::world::store::ApiError;
+use crate::world::spec::SpecExtension;
+use crate::world::store::{ApiError, Store};
 use crate::world::testkit::{FakeCluster, small_spec};
 
 /// The etcd version of Kubernetes 1.32, which enables pre-vote by default.
@@ -38,6 +41,7 @@ struct HarnessConfig {
     member_count: u32,
     version: Version,
     network_delay: Dist,
+    zone_delay: Option<Dist>,
     fsync_time: Dist,
     simulates_every_tick: bool,
 }
@@ -49,6 +53,7 @@ impl HarnessConfig {
             member_count: members,
             version,
             network_delay: network,
+            zone_delay: None,
             fsync_time: Dist::Fixed(Span::millis(3)),
             simulates_every_tick: false,
         }
@@ -64,10 +69,15 @@ impl HarnessConfig {
     fn build(self, seed: u64) -> EtcdHarness {
         let mut spec = small_spec();
         spec.timings.network = self.network_delay;
+        spec.control_plane.zones = 2;
         let etcd = &mut spec.control_plane.etcd;
         (etcd.from, etcd.to, etcd.fsync) = (self.version, self.version, self.fsync_time);
         let etcd_spec = etcd.clone();
+        let mut ext = SpecExtension::default();
+        ext.plane.zone_network = self.zone_delay;
+        let store = Store::extended(&spec, Arc::new(ext));
         let mut fake = FakeCluster::new(spec, seed);
+        fake.store = store;
         let new = if self.simulates_every_tick { Etcd::with_eager } else { Etcd::new };
         let etcd = new(&etcd_spec, self.member_count, &mut fake.ctx());
         let (notices, facts) = (Vec::new(), Vec::new());

@@ -57,14 +57,19 @@ pub(super) fn any_fault_script(length: usize) -> impl Strategy<Value = EtcdActio
 pub(super) fn any_etcd_test_config() -> impl Strategy<Value = (HarnessConfig, u64)> {
     let version = prop_oneof![Just(ETCD_WITH_PRE_VOTE), Just(ETCD_WITHOUT_PRE_VOTE)];
     let members = prop_oneof![Just(1_u32), Just(2), Just(3), Just(3), Just(4), Just(5)];
-    (members, version, any::<bool>(), any::<u64>()).prop_map(|(members, version, spread, seed)| {
-        let mut setup = HarnessConfig::new(members, version);
-        if spread {
-            setup.network_delay = Dist::Uniform { low: Span::micros(200), high: Span::millis(4) };
-            setup.fsync_time = Dist::Uniform { low: Span::millis(1), high: Span::millis(25) };
-        }
-        (setup, seed)
-    })
+    // With much jitter, a restarted member can campaign before its second heartbeat, which is not derived.
+    let distance = Dist::Fixed(Span::millis(45));
+    let zone_delay = prop_oneof![2 => Just(None), 1 => Just(Some(distance))];
+    (members, version, any::<bool>(), zone_delay, any::<u64>()).prop_map(
+        |(members, version, spread, zone_delay, seed)| {
+            let mut setup = HarnessConfig { zone_delay, ..HarnessConfig::new(members, version) };
+            if spread {
+                setup.network_delay = Dist::Uniform { low: Span::micros(200), high: Span::millis(4) };
+                setup.fsync_time = Dist::Uniform { low: Span::millis(1), high: Span::millis(25) };
+            }
+            (setup, seed)
+        },
+    )
 }
 
 impl EtcdHarness {

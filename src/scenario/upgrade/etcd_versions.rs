@@ -1,0 +1,53 @@
+//! Finds the steps between etcd versions that are impossible or known to be dangerous.
+
+use crate::base::{Collect, Version};
+use crate::scenario::ObjectName;
+use crate::scenario::preflight::PreflightProblem;
+use crate::world::behaviour::preflight::PreflightRule;
+use crate::world::spec::ControlPlaneSpec;
+
+const SKIP_ID: &str = "etcd-version:skip";
+const TO_3_6_ID: &str = "etcd-version:3.6";
+const TO_3_7_ID: &str = "etcd-version:3.7";
+pub(in crate::scenario) const IDS: [&str; 3] = [SKIP_ID, TO_3_6_ID, TO_3_7_ID];
+
+/// The first etcd 3.5 release that repairs the stale membership data that breaks an upgrade to 3.6. Source: etcd blog,
+/// "Avoiding zombie cluster members when upgrading to etcd v3.6"; etcd issues 19557 and 20793.
+const MIN_BEFORE_3_6: Version = Version::new(3, 5, 26);
+/// The oldest release from which etcd supports an upgrade to 3.7. Source: etcd documentation, "Upgrade etcd from v3.6
+/// to v3.7".
+const MIN_BEFORE_3_7: Version = Version::new(3, 6, 11);
+
+/// The problems of each step. `is_certain` is false if the target version of etcd is only a guess.
+pub(in crate::scenario) fn problems(plane: &ControlPlaneSpec, is_certain: bool) -> Vec<PreflightProblem> {
+    let hops = plane.hops.iter().map(|(_, etcd)| *etcd);
+    let versions = [plane.etcd.from].into_iter().chain(hops).chain([plane.etcd.to]).collect_vec();
+    versions.windows(2).filter_map(|step| problem(step[0], step[1], is_certain)).collect_vec()
+}
+
+fn problem(from: Version, to: Version, is_certain: bool) -> Option<PreflightProblem> {
+    let (id, effect, first) = if from.major == to.major && to.minor > from.minor + 1 {
+        let next = format!("{}.{}", from.major, from.minor + 1);
+        (SKIP_ID, "is impossible, because it skips a minor version", next)
+    } else if to.at_least(3, 6) && from < MIN_BEFORE_3_6 {
+        let effect = "can fail: members that joined as learners may become learners again, and be rejected";
+        (TO_3_6_ID, effect, MIN_BEFORE_3_6.to_string())
+    } else if to.at_least(3, 7) && from < MIN_BEFORE_3_7 {
+        (TO_3_7_ID, "is not supported", MIN_BEFORE_3_7.to_string())
+    } else {
+        return None;
+    };
+    Some(PreflightProblem {
+        id: id.to_owned(),
+        rule: PreflightRule::EtcdVersion,
+        object: ObjectName { kind: "Cluster".to_owned(), namespace: None, name: "etcd".to_owned() },
+        app: None,
+        problem: format!("upgrading etcd from {from} to {to} {effect}"),
+        fix: format!("upgrade etcd to {first} first, and set `cluster.etcd.version.from` to match"),
+        location: None,
+        certain: is_certain && id == SKIP_ID,
+        accepted: false,
+        since: None,
+        before: None,
+    })
+}
