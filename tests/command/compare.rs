@@ -368,6 +368,33 @@ fn comparison_reports_do_not_depend_on_the_number_of_processes_or_threads() {
 }
 
 #[test]
+fn a_refuted_variant_is_never_tied_with_one_that_holds() {
+    let found = run_comparison("", &["kops", "delete-drain", "masters-parallel"], &[], 3);
+    assert_eq!(found.winner.as_deref(), Some("kops"));
+    assert_contains(&report_with_collapsed_whitespace(&found), "refuted: ");
+}
+
+#[test]
+fn a_long_api_outage_outweighs_a_shorter_upgrade() {
+    let found = run_comparison("", &["gke-surge"], &["cluster.control_plane.replicas=1,3"], SEED_COUNT);
+    assert!(found.rows[0].seconds.median > found.rows[1].seconds.median);
+    assert_eq!(found.winner.as_deref(), Some("gke-surge, cluster.control_plane.replicas=3"));
+    assert_contains(&report_with_collapsed_whitespace(&found), "it has an API outage of");
+}
+
+#[test]
+fn harm_that_a_fault_does_without_an_upgrade_counts_in_the_ranking() {
+    let mut risk = RiskOptions::default();
+    risk.proof.kinds = ask::kinds(&["zone-outage".to_owned()]).unwrap();
+    risk.proof.bound = 0.2;
+    risk.proof.laws = Some(vec!["etcd-quorum"]);
+    let vary = ["cluster.control_plane.zones=1,3", "node_pool.workers.zones=3"];
+    let found = run_comparison_with_fault_analysis("", &["kubeadm"], &vary, SEED_COUNT, Some(&risk));
+    assert_contains(found.winner.as_deref().expect("a winner"), "cluster.control_plane.zones=3");
+    assert_eq!(found.lead.unwrap().figure, ComparedMetric::FaultDowntime);
+}
+
+#[test]
 fn comparison_with_one_fault_prefers_a_slower_scenario_that_survives_the_fault() {
     let mut risk = RiskOptions::default();
     (risk.proof.kinds, risk.proof.bound) = (ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), 0.1);

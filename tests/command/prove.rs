@@ -365,19 +365,15 @@ fn holm_correction_counts_all_pairs_of_compared_scenarios() {
 }
 
 #[test]
-fn a_compared_scenario_wins_only_with_a_significant_difference() {
-    let found = |seeds| {
-        run_comparison(
-            &[("one", control_plane_only_scenario(1, "")), ("three", control_plane_only_scenario(3, ""))],
-            seeds,
-        )
+fn a_compared_scenario_wins_only_with_a_counterexample_or_a_significant_difference() {
+    let found = |other| {
+        let plans = [("other", control_plane_only_scenario(other, "")), ("three", control_plane_only_scenario(3, ""))];
+        run_comparison(&plans, 3)
     };
-    let (enough, few) = (found(8), found(3));
-    assert_eq!((enough.rows[0].name.as_str(), enough.ties.len()), ("three", 0));
-    assert_eq!((few.rows[0].name.as_str(), few.ties.len()), ("three", 1));
-    assert_eq!(few.ties[0].ranked_by.expect("one variant is refuted").figure, ComparedMetric::Refuted);
-    assert!(compare_text::render(&enough, false).contains(": three is the best of 2 variants\n"));
-    let page = compare_text::render(&few, false).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(compare_text::render(&found(1), false).contains(": three is the best of 2 variants\n"));
+    let slower = found(5);
+    assert_eq!(slower.ties[0].ranked_by.expect("one variant is slower").figure, ComparedMetric::Length);
+    let page = compare_text::render(&slower, false).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(page.contains(": no winner among 2 variants: 2 are statistically tied three ranks first"), "{page}");
 }
 

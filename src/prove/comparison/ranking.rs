@@ -1,7 +1,8 @@
 //! Ranks the variants of a comparison, and decides whether the first one is a winner.
 //!
 //! Every ranking has a first row, even if only by chance. That row beats another only if, on the same seeds, it is
-//! significantly better in one criterion and no worse in any more important one.
+//! significantly better in one criterion and no worse in any more important one. As in a proof, one counterexample is
+//! enough: a variant that holds beats one that is refuted.
 //!
 //! To add a criterion, add a [`ComparedMetric`], put it into `RANKING_METRICS`, and give it a
 //! `PerRunMetricAccessor`.
@@ -37,13 +38,19 @@ pub enum ComparedMetric {
     FlawChance,
     /// The chance per upgrade that one fault causes unavoidable harm (a residual risk).
     ResidualChance,
+    /// Whether the longest API outage is clearly longer than another variant's.
+    ApiOutage,
+    /// Whether faults cause clearly more downtime than in another variant.
+    FaultDowntime,
 }
 
 /// The most important metric comes first.
-const RANKING_METRICS: [ComparedMetric; 6] = [
+const RANKING_METRICS: [ComparedMetric; 8] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
     ComparedMetric::Exposure,
+    ComparedMetric::ApiOutage,
+    ComparedMetric::FaultDowntime,
     ComparedMetric::FlawChance,
     ComparedMetric::ResidualChance,
     ComparedMetric::Length,
@@ -51,6 +58,12 @@ const RANKING_METRICS: [ComparedMetric; 6] = [
 /// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
 const REPORTED_ON_TIE: [ComparedMetric; 3] =
     [ComparedMetric::Exposure, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
+/// A downtime is clearly longer than another if it exceeds this multiple of it, plus a margin. An estimate.
+const CLEAR_FACTOR: f64 = 2.0;
+/// The margin for the longest API outage, in seconds. An estimate: an etcd election is shorter.
+const API_OUTAGE_MARGIN: f64 = 10.0;
+/// The margin for the downtime under faults, in seconds. An estimate of what one unlucky sample adds to it.
+const FAULT_DOWNTIME_MARGIN: f64 = 60.0;
 
 /// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -101,6 +114,8 @@ pub enum NoWinner {
     Tie,
     /// The risk under one fault was requested, but could not be measured for a variant that is safe without faults.
     RiskNotMeasured,
+    /// Another variant is clearly more available than the top-ranked one.
+    LessAvailable,
 }
 
 #[derive(Default)]
@@ -120,11 +135,13 @@ enum PerRunMetricAccessor {
     /// The probability that one fault does harm, from the variant's fault search rather than from one run. `None` if
     /// the search found no such harm.
     HarmProbability(fn(&VariantRisk) -> Option<Chance>),
+    /// Whether the metric is among the variant's `shortfalls`. Any difference is significant.
+    Shortfall,
 }
 
 impl ComparedMetric {
     fn per_run_accessor(self) -> PerRunMetricAccessor {
-        use PerRunMetricAccessor::{Amount, HarmProbability, Success};
+        use PerRunMetricAccessor::{Amount, HarmProbability, Shortfall, Success};
         match self {
             Self::Refuted => Success(|_, run| run.holds),
             Self::Completed => Success(|row, run| run.is_completed() && !row.skips_upgrade),
@@ -133,6 +150,7 @@ impl ComparedMetric {
             Self::ExtraNodeHours => Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours()))),
             Self::FlawChance => HarmProbability(|risk| risk.flaw_total),
             Self::ResidualChance => HarmProbability(|risk| risk.residual_total),
+            Self::ApiOutage | Self::FaultDowntime => Shortfall,
         }
     }
 
@@ -147,13 +165,16 @@ impl ComparedMetric {
             ComparedMetric::ExtraNodeHours => by(|row| row.extra_node_hours),
             ComparedMetric::FlawChance => by(|row| harm_probability_sort_key(row, |risk| risk.flaw_total)),
             ComparedMetric::ResidualChance => by(|row| harm_probability_sort_key(row, |risk| risk.residual_total)),
+            ComparedMetric::ApiOutage | ComparedMetric::FaultDowntime => {
+                one.shortfalls.contains(&self).cmp(&other.shortfalls.contains(&self))
+            }
         }
     }
 
     fn difference(self, first: &VariantResult, second: &VariantResult, confidence: f64) -> Difference {
         let unknown = Difference { figure: self, interval: None, chance_interval: None };
         let amount = match self.per_run_accessor() {
-            PerRunMetricAccessor::Success(_) => return unknown,
+            PerRunMetricAccessor::Success(_) | PerRunMetricAccessor::Shortfall => return unknown,
             PerRunMetricAccessor::HarmProbability(of) => {
                 let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
                 let chance_interval = chances.map(|(one, other)| difference_interval(one, other));
@@ -199,23 +220,47 @@ pub(in crate::prove) fn rank_variants(
     confidence: f64,
     requires_risk_measurement: bool,
 ) -> TopVariantComparison {
+    mark_shortfalls(rows, ComparedMetric::ApiOutage, API_OUTAGE_MARGIN, |row| Some(row.usual_api_gap()));
+    mark_shortfalls(rows, ComparedMetric::FaultDowntime, FAULT_DOWNTIME_MARGIN, |row| {
+        Some(row.risk.as_ref()?.downtime_s)
+    });
     // Break ties by extra node-hours, then by name, so that the variants' input order does not affect the ranking.
     rows.dyn_sort_by(|one, other| {
         let figure = deciding_rank_criterion(one, other).unwrap_or(ComparedMetric::ExtraNodeHours);
         figure.compare_rows(one, other).then_with(|| one.name.cmp(&other.name))
     });
     mark_pareto_front(rows);
-    let Some((first, others)) = rows.split_first() else { return TopVariantComparison::default() };
+    let Some(first) = rows.first() else { return TopVariantComparison::default() };
+    let mut ranking = compare_with_first(first, rows, confidence);
+    let lacks_risk = |row: &VariantResult| row.passes_on_every_seed() && row.risk.is_none();
+    let obstacles = [
+        (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
+        (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
+        (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
+        (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
+        (NoWinner::LessAvailable, !first.shortfalls.is_empty()),
+        (NoWinner::Tie, !ranking.ties.is_empty()),
+    ];
+    ranking.no_winner = obstacles.into_iter().find_map(|(obstacle, applies)| applies.then_some(obstacle));
+    ranking
+}
+
+/// Compares `first`, which is the first of `rows`, with each of the others.
+fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence: f64) -> TopVariantComparison {
     let p_values_of = |figure: ComparedMetric| match figure.per_run_accessor() {
         PerRunMetricAccessor::Success(succeeds) => pairwise_mcnemar_p_values(rows, succeeds),
+        PerRunMetricAccessor::Shortfall => vec![0.0; rows.len()],
         PerRunMetricAccessor::Amount(_) | PerRunMetricAccessor::HarmProbability(_) => Vec::new(),
     };
     let p_by_criterion = RANKING_METRICS.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
     let mut ranking = TopVariantComparison::default();
-    for ((index, other), p) in others.iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted)) {
+    for ((index, other), p) in rows[1..].iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted)) {
         let difference = |figure: ComparedMetric| figure.difference(first, other, confidence);
         let is_significant = |lead: &Difference| {
+            if lead.figure == ComparedMetric::Refuted && first.passes_on_every_seed() && other.refuted > 0 {
+                return true;
+            }
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
             p.map_or(lead.is_significantly_positive(), |p| *p <= 1.0 - confidence)
         };
@@ -242,16 +287,24 @@ pub(in crate::prove) fn rank_variants(
             seconds: difference(ComparedMetric::Length).interval,
         });
     }
-    let lacks_risk = |row: &VariantResult| row.passes_on_every_seed() && row.risk.is_none();
-    let obstacles = [
-        (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
-        (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
-        (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
-        (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
-        (NoWinner::Tie, !ranking.ties.is_empty()),
-    ];
-    ranking.no_winner = obstacles.into_iter().find_map(|(obstacle, applies)| applies.then_some(obstacle));
     ranking
+}
+
+/// Adds `metric` to the shortfalls of each variant whose `downtime` is clearly longer than that of one that could win.
+fn mark_shortfalls(
+    rows: &mut [VariantResult],
+    metric: ComparedMetric,
+    margin: f64,
+    downtime: fn(&VariantResult) -> Option<f64>,
+) {
+    let could_win =
+        |row: &&VariantResult| row.passes_on_every_seed() && row.upgraded_seeds() > 0 && row.faults_missed.is_empty();
+    let Some(least) = rows.iter().filter(could_win).filter_map(downtime).min_by(f64::total_cmp) else { return };
+    for row in rows {
+        if downtime(row).is_some_and(|own| own > least * CLEAR_FACTOR + margin) {
+            row.shortfalls.push(metric);
+        }
+    }
 }
 
 fn mark_pareto_front(rows: &mut [VariantResult]) {

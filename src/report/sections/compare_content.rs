@@ -58,6 +58,7 @@ impl VariantStatus {
     pub(crate) fn short_label(self, row: &VariantResult) -> &'static str {
         match self {
             VariantStatus::Winner => "recommended",
+            VariantStatus::Safe if !row.shortfalls.is_empty() => "less available",
             VariantStatus::Safe => "safe",
             VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
             VariantStatus::Unsafe if row.refuted == 0 => "unsafe with one fault",
@@ -135,6 +136,19 @@ pub(crate) fn format_total(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
+/// The one table of the short report.
+pub(crate) fn summary_table(comparison: &Comparison) -> MetricTable {
+    const HEADINGS: [&str; 6] = ["duration", "lost", "at risk", "API gap", "tolerance", "cost"];
+    let mut all = wide_table(comparison).columns;
+    all.extend(safety_margins_table(comparison).columns);
+    let mut take = |heading| Some(all.swap_remove(all.iter().position(|column| column.short_heading == heading)?));
+    let mut columns = HEADINGS.map(&mut take).into_iter().collect_vec();
+    if columns.last().is_some_and(Option::is_none) {
+        columns.push(take("node-hours"));
+    }
+    build_metric_table("Results", "", columns)
+}
+
 /// The table of the metrics that the ranking is based on.
 pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     let labels = MetricColumnLabels::new;
@@ -166,7 +180,13 @@ pub(crate) fn risk_table(comparison: &Comparison) -> MetricTable {
     let flaws = labels("flaws", "Flaws", "counts the ways in which one fault does avoidable harm");
     let of_flaw = labels("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
     let residual = labels("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
+    let downtime = labels(
+        "downtime",
+        "Downtime",
+        "is the time without the API or traffic, summed over all targets of all kinds of fault",
+    );
     let columns = vec![
+        downtime.column_if_not_empty(rows, |row| Some(short_length(row.risk.as_ref()?.downtime_s))),
         flaws.column_if_not_empty(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
         of_flaw.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
         residual.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.residual_total))),
@@ -223,7 +243,7 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
     let columns = vec![
         hidden_if_managed(tolerance)
             .column_if_not_empty(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
-        hidden_if_managed(gap).column_if_not_empty(rows, |row| row.api_gap_s.map(short_length)),
+        gap.column_if_not_empty(rows, |row| row.api_gap_s.map(short_length)),
         moves.column_if_not_empty(rows, |row| Some(format!("{:.1}", row.moves_per_pod))),
         ready
             .column_if_not_empty(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
@@ -283,10 +303,10 @@ impl MetricTable {
 pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
-         then completed upgrades, then time at risk of dropping requests, {}then duration.",
+         then completed upgrades, then time at risk of dropping requests, then API outage, {}then duration.",
         counted(comparison.seeds, "seed"),
         comparison.model_version,
-        comparison.failure_rate.map_or("", |_| "then the chances of a flaw and of a residual risk under one fault, ")
+        comparison.failure_rate.map_or("", |_| "then downtime and the chances of harm under one fault, ")
     )
 }
 

@@ -4,9 +4,9 @@ use crate::base::Collect;
 use crate::prove::compare::{Comparison, DifferenceKind, VariantResult};
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
-    Completed, Exposure, ExtraNodeHours, FlawChance, Length, Refuted, ResidualChance,
+    ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, Length, Refuted, ResidualChance,
 };
-use crate::prove::ranking::{Difference, NoWinner, Tie};
+use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, listed, short_length};
 use crate::report::sections::risk_text;
@@ -28,6 +28,7 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
         Some(NoWinner::ObjectivesNotMet) => "no variant meets the objectives on every seed".to_owned(),
         Some(NoWinner::RiskNotMeasured) => "the risk of a variant could not be measured".to_owned(),
+        Some(NoWinner::LessAvailable) => "no variant is the most available in every respect".to_owned(),
         Some(NoWinner::Tie) => format!("{} are statistically tied", comparison.ties.len() + 1),
     };
     format!("no winner among {all} variants: {reason}")
@@ -48,6 +49,8 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
             ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
         },
     }));
+    let shortfalls = first.shortfalls.iter().filter_map(|metric| describe_shortfall(first, *metric));
+    sentences.extend(shortfalls.map(|shortfall| format!("But it {shortfall}.")));
     if let (Some(second), Some(lead)) = (comparison.rows.get(1), &comparison.lead)
         && comparison.ties.first().is_none_or(|tie| tie.name != second.name)
     {
@@ -166,6 +169,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
         Exposure | Length | ExtraNodeHours => describe_significant(lead),
+        ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
             Some(format!("has {}", format_flaws(risk.flaws.len(), risk.flaw_total?)))
@@ -175,6 +179,13 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
             Some(format!("has a higher chance of a residual risk, {chance} per upgrade"))
         }
     }
+}
+
+fn describe_shortfall(row: &VariantResult, metric: ComparedMetric) -> Option<String> {
+    if metric == ApiOutage {
+        return Some(format!("has an API outage of {}", short_length(row.api_gap_s?)));
+    }
+    Some(format!("has far more downtime under faults, {} in all", short_length(row.risk.as_ref()?.downtime_s)))
 }
 
 fn format_flaws(flaw_count: usize, chance: Chance) -> String {
@@ -193,6 +204,7 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
             && row.upgraded_seeds() == comparison.seeds
             && row.faults_missed.is_empty()
             && !row.has_flaws()
+            && row.shortfalls.is_empty()
     };
     let cheapest =
         comparison.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
@@ -241,6 +253,8 @@ fn describe_insignificant(difference: &Difference) -> String {
         ResidualChance => {
             return "their chances of a residual risk do not differ significantly".to_owned();
         }
+        ApiOutage => "API outage",
+        FaultDowntime => "downtime under faults",
         Exposure => "time at risk",
         Length => "duration",
         ExtraNodeHours => "extra node-hours",
@@ -260,7 +274,7 @@ fn describe_significant(difference: &Difference) -> Option<String> {
     let range = |[least, most]: [String; 2]| if least == most { most } else { format!("{least} to {most}") };
     let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
     Some(match difference.figure {
-        Refuted | Completed | FlawChance | ResidualChance => return None,
+        Refuted | Completed | FlawChance | ResidualChance | ApiOutage | FaultDowntime => return None,
         ExtraNodeHours if most < MIN_NODE_HOURS => return None,
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),

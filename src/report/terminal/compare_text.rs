@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
+use crate::observe::laws;
 use crate::prove::compare::Comparison;
 use crate::prove::ranking::NoWinner;
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
@@ -40,7 +41,8 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     let columns = if style.columns == 0 { DEFAULT_COLUMNS } else { style.columns.max(style.clamped_columns()) };
     let mut page = Page::with_width(columns, style.color).with_detail(detail);
     print_recommendation(&mut page, comparison);
-    let mut tables = vec![content::ranking_metrics_table(comparison), content::risk_table(comparison)];
+    let main_table = if page.is_full() { content::ranking_metrics_table } else { content::summary_table };
+    let mut tables = vec![main_table(comparison), content::risk_table(comparison)];
     if page.is_full() {
         let further = [content::costs_table, content::safety_margins_table, content::same_seed_comparison_table];
         tables.extend(further.map(|table| table(comparison)));
@@ -54,7 +56,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
         print_ranking(&mut page, comparison, &names);
     }
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
-        print_table(&mut page, table, &names);
+        print_table(&mut page, comparison, table, &names);
     }
     if page.is_full() {
         print_variant_details(&mut page, comparison);
@@ -74,7 +76,10 @@ fn print_findings(page: &mut Page, comparison: &Comparison) {
     let mut variants: BTreeMap<_, (&Finding, Vec<&str>)> = BTreeMap::new();
     for row in &comparison.rows {
         for finding in &row.findings {
-            let key = (finding.accepted, finding.severity, &finding.id, &finding.object);
+            // Every tool that stops has the same id, but its own error.
+            let error =
+                Some(&finding.problem).filter(|_| finding.invariant == laws::COMPLETION && finding.workload.is_none());
+            let key = (finding.accepted, finding.severity, &finding.id, &finding.object, error);
             let (_, labels) = variants.entry(key).or_insert((finding, Vec::new()));
             labels.push(&row.label);
             labels.dedup();
@@ -103,6 +108,7 @@ fn next_step(comparison: &Comparison) -> &'static str {
         None if comparison.failure_rate.is_none() => "Add --faults 1 to rank the variants by their risk under a fault.",
         None => "Check the winner's capacity, cost and safety margins.",
         Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
+        Some(NoWinner::LessAvailable) => "Choose by the kind of downtime that matters more to you.",
         Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) => {
             "Find fixes with `rollproof advise`, and compare again."
         }
@@ -150,7 +156,7 @@ fn column_widths(table: &MetricTable) -> Vec<usize> {
     table.columns.iter().map(|column| widest(column) + SPACES_BETWEEN_COLUMNS).collect_vec()
 }
 
-fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
+fn print_table(page: &mut Page, comparison: &Comparison, table: &MetricTable, names: &[String]) {
     let (widths, name_width) =
         (column_widths(table), names.iter().map(|name| safe::columns(name)).max().unwrap_or_default());
     let line = |name: &str, cells: &[&str]| {
@@ -160,7 +166,16 @@ fn print_table(page: &mut Page, table: &MetricTable, names: &[String]) {
     page.heading(&table.title.to_uppercase(), "");
     let headings = table.columns.iter().map(|column| column.short_heading).collect_vec();
     page.styled_line(ColorRole::Dim, &line("", &headings), "");
-    table.rows().for_each(|(index, cells)| page.line(&line(&names[index], &cells)));
+    let (refuted, others): (Vec<_>, Vec<_>) = table.rows().partition(|(index, _)| comparison.rows[*index].refuted > 0);
+    for (index, cells) in others {
+        page.line(&line(&names[index], &cells));
+    }
+    if !refuted.is_empty() {
+        page.styled_line(ColorRole::Dim, "  refuted:", "");
+    }
+    for (index, cells) in refuted {
+        page.line(&line(&names[index], &cells));
+    }
     if page.is_full() {
         page.paragraph("  ", &table.column_definitions_text(|column| column.short_heading));
     }

@@ -1,6 +1,7 @@
 //! Compares variants of a scenario on the same seeds, so that all of them see the same random events.
 
 mod differences;
+mod downtime;
 mod risk;
 mod row;
 mod surveys;
@@ -203,7 +204,7 @@ pub fn compare_risks(
     rows.iter_mut().zip(findings).for_each(|(row, found)| found.add_to(row));
     if let Some(options) = risk {
         for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.passes_on_every_seed()) {
-            row.risk = risk::measure_single_fault_risk(variant, options, runner.exec_options())?;
+            row.risk = risk::measure_single_fault_risk(variant, row, options, &runner)?;
         }
     }
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());

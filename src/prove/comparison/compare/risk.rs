@@ -1,12 +1,14 @@
-//! Measures the chance that one fault does extra harm during a variant's upgrade.
+//! Measures the harm that one fault does during a variant's upgrade.
 
 use serde::Serialize;
 
-use super::Variant;
+use super::{Variant, VariantResult, downtime};
+use crate::base::Span;
 use crate::prove::ask::ProveOptions;
+use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk, Risks};
 use crate::prove::proof::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
-use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure};
 use crate::sim::outcome::Verdict;
 
 /// The options for ranking variants by their risk under one fault.
@@ -23,6 +25,9 @@ pub struct RiskOptions {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct VariantRisk {
+    /// The seconds of API outage and of lost traffic that one fault causes, summed over all its kinds and targets. It
+    /// includes the harm that the fault would do without an upgrade.
+    pub downtime_s: f64,
     /// The chance per upgrade that a fault causes avoidable harm (a flaw). `None` if no flaw was found.
     pub flaw_total: Option<Chance>,
     /// The chance per upgrade that a fault causes unavoidable harm (a residual risk). `None` if none was found.
@@ -38,10 +43,11 @@ pub struct VariantRisk {
 /// without faults, or if the fault search ends without a verdict or without a probability.
 pub(super) fn measure_single_fault_risk(
     variant: &Variant,
+    row: &VariantResult,
     options: &RiskOptions,
-    outer: &ExecOptions<'_>,
+    runner: &BatchRunner<'_, '_>,
 ) -> Result<Option<VariantRisk>, SearchFailure> {
-    let ExecOptions { jobs, progress, stop, over, .. } = *outer;
+    let ExecOptions { jobs, progress, stop, over, .. } = *runner.exec_options();
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
     let prove_options = options.proof.for_helper_search();
@@ -52,5 +58,10 @@ pub(super) fn measure_single_fault_risk(
     let has_all_chances =
         flaws.is_empty() == flaw_total.is_none() && residual_risks.is_empty() == residual_total.is_none();
     let is_measured = proof.stages.len() > 1 && proof.verdict != Verdict::Undecided && has_all_chances;
-    Ok(is_measured.then_some(VariantRisk { flaw_total, residual_total, flaws, residual_risks }))
+    if !is_measured {
+        return Ok(None);
+    }
+    let duration = if row.completed > 0 { Span::nanos(to_nanos(row.seconds.median)) } else { Span::ZERO };
+    let downtime_s = downtime::total(&variant.plan, &options.proof.kinds, duration, runner)?;
+    Ok(Some(VariantRisk { downtime_s, flaw_total, residual_total, flaws, residual_risks }))
 }

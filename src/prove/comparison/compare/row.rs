@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::{Variant, VariantRisk};
 use crate::base::{Collect, DynSort, Ratio};
 use crate::prove::explain;
+use crate::prove::ranking::ComparedMetric;
 use crate::prove::runs::batch::{SearchFailure, run_seed};
 use crate::prove::runs::drawn::{RunEnding, RunMetrics, nanos_to_seconds};
 use crate::prove::runs::sweep::SeedHistograms;
@@ -84,7 +85,7 @@ pub struct VariantResult {
     pub maintenance_windows: Option<u64>,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub quorum_margin: Option<i64>,
-    /// The longest API outage in any run, in seconds. `None` for a managed control plane.
+    /// The longest API outage in any run, in seconds. `None` if there is no run.
     pub api_gap_s: Option<f64>,
     /// The mean number of replacement pods per pod.
     pub moves_per_pod: f64,
@@ -119,6 +120,9 @@ pub struct VariantResult {
     /// For each setting that the comparison varies, the index of this variant's value.
     #[serde(skip)]
     pub(crate) levels: Vec<usize>,
+    /// The measures of availability in which another variant is clearly better.
+    #[serde(skip)]
+    pub(crate) shortfalls: Vec<ComparedMetric>,
     /// The variant's runs, starting with seed 1.
     #[serde(skip)]
     pub(crate) runs: Vec<RunMetrics>,
@@ -153,6 +157,11 @@ impl VariantResult {
     /// Whether a search with one injected fault found harm that the variant could avoid (a flaw).
     pub fn has_flaws(&self) -> bool {
         self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
+    }
+
+    /// The median of the runs' longest API outages, in seconds.
+    pub(crate) fn usual_api_gap(&self) -> f64 {
+        percentiles(self.runs.iter().map(|run| run.api_gap), nanos_to_seconds).median
     }
 
     pub(super) fn evidence(&self) -> Evidence {
@@ -210,7 +219,7 @@ impl VariantRuns<'_> {
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
             maintenance_windows: self.maintenance_windows_needed(),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
-            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(nanos_to_seconds).filter(|_| !is_managed),
+            api_gap_s: runs.iter().map(|run| run.api_gap).max().map(nanos_to_seconds),
             moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
@@ -227,6 +236,7 @@ impl VariantRuns<'_> {
             by_cause,
             document: scenario::document(scenario),
             levels: self.grid_cell.levels.clone(),
+            shortfalls: Vec::new(),
             runs: runs.to_vec(),
         })
     }
