@@ -450,3 +450,15 @@ fn workload_that_depends_on_a_lookup_is_a_gap() {
     dir.write("chart/templates/more.yaml", template("Namespace"));
     assert!(import(&dir, "chart --render").1.contains("uses `lookup` for a workload"));
 }
+
+#[test]
+fn lookup_in_a_helper_is_a_gap_only_if_a_workload_includes_it() {
+    let dir = checkout();
+    let helpers = "{{ define \"size\" }}{{ include \"nodes\" . }}{{ end }}\n\
+                   {{ define \"nodes\" }}{{ len (lookup \"v1\" \"Node\" \"\" \"\").items }}{{ end }}\n";
+    dir.write("chart/templates/_size.tpl", helpers);
+    dir.write("chart/templates/more.yaml", "kind: Deployment\nspec: {replicas: 2}\n");
+    assert_eq!(import(&dir, "chart --render").1, "");
+    dir.write("chart/templates/more.yaml", "kind: Deployment\nspec:\n  replicas: {{ include \"size\" . }}\n");
+    assert!(import(&dir, "chart --render").1.contains("uses `lookup` for a workload"));
+}

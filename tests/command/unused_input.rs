@@ -173,3 +173,28 @@ fn nothing_is_quoted_from_a_file_of_another_kind() {
         }
     }
 }
+
+#[test]
+fn an_operator_resource_without_a_count_is_a_gap() {
+    let run = |group: &str, kind: &str, spec: &str| {
+        let resource = format!("{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: a}}, spec: {spec}}}");
+        web_with(&[("app/more.yaml", &resource)]).run(&format!("{RUN} app"))
+    };
+    for (group, kind, spec) in [
+        ("k8s.keycloak.org", "Keycloak", "{}"),
+        ("jaegertracing.io", "Jaeger", "{}"),
+        ("operator.victoriametrics.com", "VMSingle", "{}"),
+        ("argoproj.io", "EventBus", "{}"),
+        ("example.com", "Ledger", "{storage: {size: 1Gi}}"),
+    ] {
+        run(group, kind, spec).assert_code(3).assert_says(&format!("kind:default/a:{kind}.{group}"));
+    }
+    for (group, kind, spec) in [
+        ("k8s.keycloak.org", "Keycloak", "{instances: 0}"),
+        ("k8s.keycloak.org", "KeycloakRealmImport", "{}"),
+        ("rds.services.k8s.aws", "DBInstance", "{}"),
+        ("widgets.example.com", "Widget", "{}"),
+    ] {
+        run(group, kind, spec).assert_code(0).assert_says(kind);
+    }
+}

@@ -15,21 +15,27 @@ use crate::import::syntax::tree::YamlRef;
 // The lists of fields are estimates, from the conventions of the Kubernetes API and of common operators.
 
 /// Fields that only a resource with pods or volumes has.
-const POD_FIELDS: [&str; 18] = [
+const POD_FIELDS: [&str; 24] = [
     "affinity",
     "containers",
     "evictionStrategy",
     "image",
     "imagePullPolicy",
+    "persistence",
     "persistentVolumeClaim",
+    "podAnnotations",
     "podDisruptionBudget",
+    "podLabels",
+    "podSecurityContext",
     "podSpec",
     "podTemplate",
     "replicas",
     "replicasCount",
+    "serviceType",
     "shardsCount",
     "storageClass",
     "storageClassName",
+    "storageSize",
     "tolerations",
     "volumeClaimTemplate",
     "volumeClaimTemplates",
@@ -142,12 +148,8 @@ impl<'c, 'a> Context<'c, 'a> {
         if is_upgrade_kind(object) || cluster.is_some() && has_upgrade_field(spec) {
             return Some(("defines how nodes are upgraded".to_owned(), UNREAD_PROCEDURE_FIX));
         }
-        if !is_dumped {
-            let is_protected = self.protected_names.contains(&(object.namespace, object.name));
-            let protected = is_protected.then(|| "has a PodDisruptionBudget".to_owned());
-            if let Some(evidence) = pod_field(spec).map(|field| format!("describes pods (`{field}`)")).or(protected) {
-                return Some((evidence, "read the cluster with --context NAME, which includes the pods"));
-            }
+        if !is_dumped && let Some(evidence) = self.pod_evidence(object, spec) {
+            return Some((evidence, "read the cluster with --context NAME, which includes the pods"));
         }
         if let Some(target) =
             self.target(spec, "", object.namespace).filter(|it| it.definition() != object.definition())
@@ -156,6 +158,18 @@ impl<'c, 'a> Context<'c, 'a> {
         }
         let is_modelled = unmodelled::is_modelled_config(object) || self.profiles.models_group(object.api_group());
         is_modelled.then(|| ("configures a controller that is simulated".to_owned(), CHECK))
+    }
+
+    /// What suggests that an operator runs pods for the object.
+    fn pod_evidence(&self, object: &Object<'a>, spec: YamlRef<'a>) -> Option<String> {
+        if let Some(field) = pod_field(spec) {
+            return Some(format!("describes pods (`{field}`)"));
+        }
+        if self.protected_names.contains(&(object.namespace, object.name)) {
+            return Some("has a PodDisruptionBudget".to_owned());
+        }
+        let may_run = unmodelled::may_run_pods(object) && !is_scaled_to_zero(spec);
+        may_run.then(|| "is of a kind for which an operator usually runs pods".to_owned())
     }
 
     /// A Service, workload or Node that `yaml`, the value of the field `key`, names or selects.
@@ -203,7 +217,8 @@ fn pod_field(yaml: YamlRef<'_>) -> Option<&str> {
     }
     let own = yaml.map_entries().find_map(|(key, value)| {
         let has_amounts = key == "resources" && value.field("requests").or(value.field("limits")).is_some();
-        if has_amounts || POD_FIELDS.contains(&key) { Some(key) } else { pod_field(value) }
+        let has_disk = key == "storage" && value.field("size").is_some();
+        if has_amounts || has_disk || POD_FIELDS.contains(&key) { Some(key) } else { pod_field(value) }
     });
     own.or_else(|| yaml.list_items().find_map(pod_field))
 }

@@ -14,8 +14,40 @@ static TABLE: LazyLock<Table> = LazyLock::new(|| Table::parse(&Diagnostics::new(
 
 struct Table {
     modelled: Kinds,
+    runs_pods: PodKinds,
     irrelevant: Vec<Irrelevant>,
     clusters: Vec<ClusterDefinition>,
+}
+
+/// The kinds for which an operator runs pods.
+#[derive(Default)]
+struct PodKinds {
+    kinds: Kinds,
+    suffixes: Vec<String>,
+    except: Kinds,
+}
+
+impl PodKinds {
+    fn parse(mut reader: Reader<'_>) -> PodKinds {
+        let kinds = Kinds::parse(&reader.required("kinds"));
+        let suffixes = reader.required("suffixes").names().into_iter().flatten().map(str::to_owned).collect_vec();
+        let except = Kinds::parse(&reader.required("except"));
+        reader.finish();
+        PodKinds { kinds, suffixes, except }
+    }
+
+    fn contains(&self, group: &str, kind: &str) -> bool {
+        let has_suffix = self.suffixes.iter().any(|suffix| kind.ends_with(suffix));
+        let is_likely = has_suffix || is_named_after_operator(group, kind);
+        self.kinds.contains(group, kind) || is_likely && !self.except.contains(group, kind)
+    }
+}
+
+/// Whether the kind is the product that its API group names, as with `Keycloak` in `k8s.keycloak.org`.
+fn is_named_after_operator(group: &str, kind: &str) -> bool {
+    let name = kind.to_ascii_lowercase();
+    // A plural names the resource, and not a product.
+    group.split('.').filter_map(|label| label.strip_prefix(&name)).any(|rest| !matches!(rest, "s" | "es"))
 }
 
 struct Irrelevant {
@@ -32,6 +64,7 @@ struct ClusterDefinition {
 }
 
 /// Pairs of a kind, which may be `*`, and an API group.
+#[derive(Default)]
 struct Kinds(Vec<(String, String)>);
 
 impl Kinds {
@@ -75,6 +108,7 @@ impl Table {
         };
         let table = Table {
             modelled: Kinds::parse(&reader.required("modelled")),
+            runs_pods: reader.required("runs_pods").table().map(PodKinds::parse).unwrap_or_default(),
             irrelevant: reader.required("irrelevant").tables().into_iter().map(irrelevant).collect_vec(),
             clusters: reader.required("cluster").tables().into_iter().map(cluster).collect_vec(),
         };
@@ -100,6 +134,11 @@ pub(crate) fn irrelevance(object: &Object<'_>) -> Option<&'static str> {
 /// Whether the object configures a controller that is simulated.
 pub(crate) fn is_modelled_config(object: &Object<'_>) -> bool {
     TABLE.modelled.contains(object.api_group(), object.kind_name)
+}
+
+/// Whether the object's kind suggests that an operator runs pods for it.
+pub(crate) fn may_run_pods(object: &Object<'_>) -> bool {
+    TABLE.runs_pods.contains(object.api_group(), object.kind_name)
 }
 
 /// Whether the object can only affect workloads, and neither the upgrade procedure nor the control plane.

@@ -33,12 +33,33 @@ pub(super) struct Questions {
     pub(super) looks_up_workloads: bool,
 }
 
-/// Whether a template defines a workload or a PodDisruptionBudget, and calls `lookup`. Charts look up a Secret to keep
-/// a password, so that does not count.
-fn looks_up_workload(template: &str) -> bool {
+/// Charts look up a Secret to keep a password, so that does not count.
+fn calls_lookup(text: &str) -> bool {
+    text.lines().any(|line| line.contains("{{") && line.contains("lookup \"") && !line.contains("\"Secret\""))
+}
+
+fn defines_workload(template: &str) -> bool {
     let kinds = ["DaemonSet", "Deployment", "PodDisruptionBudget", "StatefulSet"];
-    let calls = |line: &str| line.contains("{{") && line.contains("lookup \"") && !line.contains("\"Secret\"");
-    template.lines().any(calls) && kinds.iter().any(|kind| template.contains(&format!("kind: {kind}")))
+    kinds.iter().any(|kind| template.contains(&format!("kind: {kind}")))
+}
+
+/// The name of each helper that a template defines, and the text up to the next one.
+fn helpers(template: &str) -> impl Iterator<Item = (&str, &str)> {
+    template.split("define \"").skip(1).filter_map(|rest| rest.split_once('"'))
+}
+
+/// Whether the template of a workload or a PodDisruptionBudget calls `lookup`, itself or through helpers.
+fn looks_up_workload(templates: &[String]) -> bool {
+    let mut unvisited = templates.iter().flat_map(|it| helpers(it)).collect_vec();
+    let mut pending = templates.iter().map(String::as_str).filter(|it| defines_workload(it)).collect_vec();
+    while let Some(text) = pending.pop() {
+        if calls_lookup(text) {
+            return true;
+        }
+        let included = unvisited.extract_if(.., |(name, _)| text.contains(&format!("\"{name}\"")));
+        pending.extend(included.map(|(_, body)| body));
+    }
+    false
 }
 
 /// The quoted texts that follow a question in the same action.
@@ -50,20 +71,21 @@ fn asked_apis(template: &str) -> impl Iterator<Item = &str> {
 
 impl Questions {
     pub(super) fn of_chart(chart: &Path) -> Questions {
-        let mut questions = Questions { templates: Vec::new(), has_packed_chart: false, looks_up_workloads: false };
+        let mut templates = Vec::new();
+        let mut has_packed_chart = false;
         let mut pending = list(chart);
         while let Some(path) = pending.pop() {
             if !path.is_symlink() {
                 pending.extend(list(&path));
             }
-            questions.has_packed_chart |= path.extension().is_some_and(|it| it == "tgz");
+            has_packed_chart |= path.extension().is_some_and(|it| it == "tgz");
             if path.components().any(|it| it.as_os_str() == "templates") {
-                let text = read_text(&path);
-                questions.looks_up_workloads |= text.as_deref().is_some_and(looks_up_workload);
-                questions.templates.extend(text.filter(|text| asked_apis(text).next().is_some()));
+                templates.extend(read_text(&path));
             }
         }
-        questions
+        let looks_up_workloads = looks_up_workload(&templates);
+        templates.retain(|text| asked_apis(text).next().is_some());
+        Questions { templates, has_packed_chart, looks_up_workloads }
     }
 
     /// The APIs that only a CustomResourceDefinition or an extension can provide.
