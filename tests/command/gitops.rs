@@ -153,6 +153,15 @@ fn flux_reads_directories_recursively_and_replaces_namespaces() {
 }
 
 #[test]
+fn flux_renames_a_namespace_with_its_objects() {
+    let dir = checkout();
+    dir.write("apps.yaml", GIT_REPOSITORY.to_owned() + &kustomization("apps", "path: ./plain, targetNamespace: shop"));
+    let metadata = "{name: old, annotations: {linkerd.io/inject: enabled}}";
+    dir.write("plain/namespace.yaml", format!("{{apiVersion: v1, kind: Namespace, metadata: {metadata}}}"));
+    dir.run("import apps.yaml --render").assert_stdout_has("native = false");
+}
+
+#[test]
 fn what_is_remote_or_not_applied_stays_a_gap_that_names_the_cause() {
     let (dir, outside) = (checkout(), TestDir::with_files(&[("api.yaml", &workload("api"))]));
     symlink(outside.path(), dir.join("link")).unwrap();

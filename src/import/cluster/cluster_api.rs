@@ -54,6 +54,9 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         record_lowest_k8s_version(&mut cluster, group.yaml.get("spec.template.spec.version"));
         let mut pool = read_capi_node_pool(group.yaml.get("spec").unwrap_or(group.yaml), group.name, &mut names);
         read_infrastructure(&mut pool, group, objects);
+        if let Some(config) = find_template(group, "spec.template.spec.bootstrap.configRef", objects) {
+            read_registration(&mut pool, "", config.yaml.field("spec").unwrap_or(config.yaml));
+        }
         cluster.pools.push(pool);
     }
     if let Some(check) = of(Kind::MachineHealthCheck).next() {
@@ -66,6 +69,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         let name = of_pools.or(of_plane).unwrap_or_else(cluster_api_strategy).name;
         cluster.strategy = Some(UpgradeTool { name, setting_lines: rows });
     }
+    cluster.remove_empty_pools();
     cluster
 }
 
@@ -105,7 +109,7 @@ fn read_capi_node_pool(pool_spec: YamlRef<'_>, name: &str, names: &mut UniqueNam
     let mut pool = NodePool::from_definition(name, pool_spec.location(), cluster_api_strategy(), names);
     read_capi_rolling_update(&mut pool, pool_spec);
     pool.count = Some(match pool_spec.field("replicas").map(|given| (given.as_int(), given.location())) {
-        Some((Some(count), location)) => ValueWithOrigin::from_input(count.clamp(1, 100_000) as u32, location),
+        Some((Some(count), location)) => ValueWithOrigin::from_input(count.clamp(0, 100_000) as u32, location),
         Some((None, location)) => {
             pool.unsupported_fields.push(unsubstituted_variable("replicas", location));
             ValueWithOrigin::assumed(1, "`replicas` is an unsubstituted variable")
@@ -152,15 +156,41 @@ fn read_managed_pool(pool: &mut NodePool, template: &Object<'_>) {
     }
 }
 
+/// The object that the reference at `path` in `group` names.
+fn find_template<'o, 'a>(group: &Object<'a>, path: &str, objects: &'o [Object<'a>]) -> Option<&'o Object<'a>> {
+    let reference = group.yaml.get(path)?;
+    let kind = reference.text_at("kind")?;
+    let name = reference.text_at("name")?;
+    objects.iter().find(|it| it.kind == Kind::MachineTemplate && it.kind_name == kind && it.name == name)
+}
+
+/// Reads the taints and labels with which nodes register from `yaml`, the field `key` of a bootstrap configuration.
+/// Each bootstrap provider has its own place for them, as a list or as a flag of the kubelet.
+fn read_registration(pool: &mut NodePool, key: &str, yaml: YamlRef<'_>) {
+    let name = key.to_ascii_lowercase().replace('-', "");
+    let items = yaml.list_items().chain([yaml]).filter_map(YamlRef::text).flat_map(|text| text.split(','));
+    if name.ends_with("taints") {
+        let objects = yaml.list_items().filter(|it| it.text().is_none()).map(Taint::read);
+        for taint in items.filter(|it| !it.is_empty()).map(Taint::parse).chain(objects) {
+            pool.add_taint(&taint);
+        }
+    } else if name == "nodelabels" {
+        pool.labels.get_or_insert_default().extend(to_owned_pairs(items.filter_map(|it| it.split_once('='))));
+    } else if let (Some(flag), Some(value)) = (yaml.text_at("name"), yaml.field("value")) {
+        read_registration(pool, flag, value);
+    } else {
+        for (key, value) in yaml.map_entries().chain(yaml.list_items().map(|item| ("", item))) {
+            read_registration(pool, key, value);
+        }
+    }
+}
+
 /// Reads the infrastructure object that `group` refers to: who replaces the nodes, and their instance type.
-fn read_infrastructure(pool: &mut NodePool, group: &Object<'_>, objects: &[Object<'_>]) {
-    let reference = |key| group.yaml.get("spec.template.spec.infrastructureRef")?.text_at(key);
-    let (kind, name) = (reference("kind"), reference("name"));
-    let named =
-        |it: &&Object<'_>| it.kind == Kind::MachineTemplate && (Some(it.kind_name), Some(it.name)) == (kind, name);
-    let managed = kind.and_then(managed_tool);
+fn read_infrastructure<'a>(pool: &mut NodePool, group: &Object<'a>, objects: &[Object<'a>]) {
+    const REFERENCE: &str = "spec.template.spec.infrastructureRef";
+    let managed = group.yaml.get(REFERENCE).and_then(|at| at.text_at("kind")).and_then(managed_tool);
     pool.upgrade_tool = managed.or(pool.upgrade_tool.take());
-    let Some(template) = objects.iter().find(named) else { return };
+    let Some(template) = find_template(group, REFERENCE, objects) else { return };
     if pool.upgrade_tool.as_ref().is_some_and(is_managed) {
         read_managed_pool(pool, template);
     }
@@ -188,6 +218,7 @@ fn read_capi_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     pool.add_upgrade_tool_setting("node_drain_timeout", timeout, toml_duration);
     if let Some(kind) = strategy.and_then(|it| it.field("type")).filter(|at| at.text() == Some("OnDelete")) {
         let reason = "with OnDelete you choose the order and pace, but a rolling update is simulated";
-        pool.unsupported_fields.push(UnsupportedField::new("rolling update type OnDelete", reason, kind.location()));
+        let setting = UnsupportedField::new("rolling update type OnDelete", reason, kind.location());
+        pool.report_unsimulated_setting(setting, "describe your steps with --runbook; then accept this gap");
     }
 }

@@ -102,7 +102,8 @@ pub(super) fn add_karpenter_node_pools(cluster: &mut Cluster, objects: &[Object<
 /// counts. One NodePool can yield several pools, because live nodes are also grouped by the labels that pods select.
 /// `requests` is the sum over all workloads.
 pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object<'_>], requests: CpuAndMemory<u64>) {
-    let requests = if pools.len() == 1 { requests } else { CpuAndMemory::default() };
+    let is_only_pool = pools.len() == 1;
+    let untainted = pools.iter().filter(|pool| !pool.is_tainted()).count();
     let dropped =
         karpenter_template::dropped_labels(objects).into_iter().map(|(it, keys)| (it.name, keys)).collect_map();
     let definitions = objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool);
@@ -116,6 +117,8 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
         let definition = definitions.get(name.as_str()).copied();
         let nodes = parts.iter().filter_map(|pool| pool.count.as_ref()).map(|count| count.value).sum();
         let budgets = karpenter_budgets::read_disruption_budgets(definition, nodes, parts.len() > 1);
+        let runs_all = is_only_pool || untainted == 1 && parts.iter().any(|pool| !pool.is_tainted());
+        let requests = if runs_all { requests } else { CpuAndMemory::default() };
         let limits = definition.and_then(|at| tight_limits(at, &parts, requests));
         for pool in &mut parts {
             dropped.get(name.as_str()).into_iter().flatten().for_each(|key| pool.set_label(key, None));

@@ -29,6 +29,17 @@ struct ScheduledDisruptionBudget {
     origin: Origin,
 }
 
+impl ScheduledDisruptionBudget {
+    /// When the window opens in a simulation, which starts at midnight. A window that only slows the upgrade would hide
+    /// the harm of one at another hour, so it is moved to the end of the day.
+    fn simulated_start(&self) -> (Span, Origin) {
+        if self.nodes.of_rounding_up(1) == 0 {
+            return (self.start_time_of_day, self.origin.clone());
+        }
+        (ONE_DAY - self.duration, Origin::assumed("the upgrade starts when the scheduled budget ends"))
+    }
+}
+
 /// Reads the disruption budgets of a Karpenter NodePool with `node_count` nodes. `spans_several_pools` is true if its
 /// nodes are split into several simulated pools. Each of those then gets the whole budget, because all the nodes that
 /// Karpenter disrupts at once could be in one of them.
@@ -70,7 +81,8 @@ pub(super) fn read_disruption_budgets(
     found.add_toml_line("budget", toml(nodes), origin);
     if let Some(daily) = scheduled {
         found.add_toml_line("scheduled_budget", toml(daily.nodes), daily.origin.clone());
-        found.add_toml_line("schedule", daily.start_time_of_day.to_string(), daily.origin.clone());
+        let (start, origin) = daily.simulated_start();
+        found.add_toml_line("schedule", start.to_string(), origin);
         found.add_toml_line("duration", daily.duration.to_string(), daily.origin);
     }
     found

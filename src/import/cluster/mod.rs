@@ -215,18 +215,23 @@ impl NodePool {
 }
 
 impl Taint {
-    pub(super) fn read_list<'a>(yaml: YamlRef<'a>, path: &str) -> Vec<Taint> {
-        let text = |taint: YamlRef<'_>, key: &str| taint.text_at(key).unwrap_or_default().to_owned();
-        let taint = |yaml: YamlRef<'a>| match yaml.text() {
-            // A taint in the string form `key=value:effect`, which kOps and the kubelet use.
-            Some(taint_text) => {
-                let (rest, effect) = taint_text.rsplit_once(':').unwrap_or((taint_text, "NoSchedule"));
-                let (key, value) = rest.split_once('=').unwrap_or((rest, ""));
-                Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() }
-            }
-            None => Taint { key: text(yaml, "key"), value: text(yaml, "value"), effect: text(yaml, "effect") },
-        };
-        yaml.items_at(path).map(taint).collect_vec()
+    pub(super) fn read_list(yaml: YamlRef<'_>, path: &str) -> Vec<Taint> {
+        yaml.items_at(path).map(Taint::read).collect_vec()
+    }
+
+    fn read(yaml: YamlRef<'_>) -> Taint {
+        let field = |key: &str| yaml.text_at(key).unwrap_or_default().to_owned();
+        match yaml.text() {
+            Some(text) => Taint::parse(text),
+            None => Taint { key: field("key"), value: field("value"), effect: field("effect") },
+        }
+    }
+
+    /// Parses the form `key=value:effect`, which kOps and the kubelet use.
+    fn parse(text: &str) -> Taint {
+        let (rest, effect) = text.rsplit_once(':').unwrap_or((text, "NoSchedule"));
+        let (key, value) = rest.split_once('=').unwrap_or((rest, ""));
+        Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() }
     }
 }
 

@@ -160,7 +160,9 @@ impl Kind {
             ("infrastructure.cluster.x-k8s.io", _) if kind.ends_with("Template") || kind.ends_with("Pool") => {
                 Kind::MachineTemplate
             }
-            ("infrastructure.cluster.x-k8s.io", "AzureManagedControlPlane") => Kind::MachineTemplate,
+            ("infrastructure.cluster.x-k8s.io", "AzureManagedControlPlane") | ("bootstrap.cluster.x-k8s.io", _) => {
+                Kind::MachineTemplate
+            }
             ("eksctl.io", "ClusterConfig") => Kind::Eksctl,
             (TERRAFORM_PSEUDO_API_GROUP, EKS_CLUSTER_TF_TYPE | GKE_CLUSTER_TF_TYPE | AKS_CLUSTER_TF_TYPE) => {
                 Kind::TerraformCluster

@@ -174,7 +174,9 @@ impl ProxySettings<'_> {
 
     /// The preStop sleep that injection gives the proxy.
     pub(crate) fn pre_stop(&self) -> Option<Span> {
-        self.read(self.mesh.pre_stop.as_ref()?, parse_duration).map(|(duration, _)| duration)
+        let is_in_seconds = self.mesh.pre_stop_annotation.as_ref().is_some_and(|name| name.ends_with("-seconds"));
+        let parse = if is_in_seconds { parse_seconds } else { parse_duration };
+        self.read(self.mesh.pre_stop.as_ref()?, parse).map(|(duration, _)| duration)
     }
 
     fn drain_rule(&self) -> Option<&DrainRule> {
@@ -216,6 +218,11 @@ fn parse_go_bool(text: &str) -> Option<bool> {
 /// Parses a duration such as `1m30s`, or a number of seconds.
 fn parse_duration(text: &str) -> Option<Span> {
     span(text).or_else(|_| span(&format!("{text}s"))).ok()
+}
+
+/// Parses a whole number without a unit. Linkerd ignores any other value.
+fn parse_seconds(text: &str) -> Option<Span> {
+    text.parse::<u32>().ok().map(|seconds| Span::secs(seconds.into()))
 }
 
 fn parse_mesh_version(text: &str) -> Option<Version> {

@@ -148,6 +148,7 @@ pub(crate) fn deploys_objects(group: &str, kind: &str) -> bool {
         ("template.openshift.io", "Template")
             | ("helm.cattle.io", "HelmChart")
             | ("fleet.cattle.io", "GitRepo")
+            | ("fluxcd.controlplane.io", "ResourceSet")
             | ("helm.crossplane.io", "Release")
             | ("kappctrl.k14s.io", "App")
             | ("packaging.carvel.dev", "PackageInstall")

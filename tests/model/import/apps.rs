@@ -94,6 +94,7 @@ fn service_mesh_proxy_is_imported_as_a_sidecar() {
     );
     let waits = "linkerd.io/inject: enabled, config.alpha.linkerd.io/proxy-wait-before-exit-seconds: '20'";
     assert_eq!(beside(&marked(waits)), some_owned_string("{ native = false, pre_stop = \"20s\" }"));
+    assert_eq!(beside(&marked(&waits.replace("'20'", "20s"))), beside(&marked("linkerd.io/inject: enabled")));
     // This Namespace label enables Istio sidecar injection for all pods, unless a pod's annotation disables it.
     let namespace =
         "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";

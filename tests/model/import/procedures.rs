@@ -179,6 +179,69 @@ fn the_labels_that_cluster_api_acts_on_are_not_lost() {
     assert_eq!(gaps(&import(&(skipped + &cluster), None)), ["field:shop/b:drain"]);
 }
 
+fn machine_deployment(name: &str, spec: &str) -> String {
+    object("cluster.x-k8s.io/v1beta1", "MachineDeployment", name, spec)
+}
+
+#[test]
+fn cluster_api_nodes_register_as_their_bootstrap_configuration_says() {
+    let reference = "template: {spec: {bootstrap: {configRef: {kind: KubeadmConfigTemplate, name: gpu}}}}";
+    let pools = machine_deployment("a", "replicas: 3") + &machine_deployment("gpu", reference);
+    for registration in [
+        "taints: [{key: gpu, value: a100, effect: NoSchedule}]",
+        "kubeletExtraArgs: {register-with-taints: 'gpu=a100:NoSchedule'}",
+        "kubeletExtraArgs: [{name: register-with-taints, value: 'gpu=a100:NoSchedule'}]",
+    ] {
+        let spec = format!("template: {{spec: {{joinConfiguration: {{nodeRegistration: {{{registration}}}}}}}}}");
+        let config = object("bootstrap.cluster.x-k8s.io/v1beta1", "KubeadmConfigTemplate", "gpu", &spec);
+        assert_contains(&import(&(config + &pools), None), "a100");
+    }
+}
+
+#[test]
+fn a_machine_deployment_without_replicas_adds_no_node() {
+    let pools = machine_deployment("a", "replicas: 3") + &machine_deployment("retired", "replicas: 0");
+    assert!(!import(&pools, None).contains("name = \"retired\""));
+}
+
+#[test]
+fn cluster_api_settings_that_change_the_rollout_are_gaps() {
+    let no_drain = "template: {metadata: {annotations: {machine.cluster.x-k8s.io/exclude-node-draining: 'true'}}}";
+    let topology = "topology: {class: std, workers: {machineDeployments: [{name: m, replicas: 3}]}}";
+    let plane = object(
+        "controlplane.cluster.x-k8s.io/v1beta1",
+        "KubeadmControlPlane",
+        "cp",
+        "machineTemplate: {nodeDrainTimeout: 10s}",
+    );
+    let untainted = nodes("c", "node-role.kubernetes.io/control-plane: ''", "");
+    for (objects, id) in [
+        (machine_deployment("m", "replicas: 3, paused: true"), "paused"),
+        (machine_deployment("m", "replicas: 3, strategy: {type: OnDelete}"), "OnDelete"),
+        (machine_deployment("m", no_drain), "exclude-node-draining"),
+        (object("cluster.x-k8s.io/v1beta1", "Cluster", "c", topology), "topology"),
+        (plane + &untainted, "nodeDrainTimeout"),
+    ] {
+        assert_contains(&gaps(&import(&objects, Some("cluster-api"))).concat(), id);
+    }
+}
+
+#[test]
+fn a_karpenter_upgrade_starts_outside_a_window_that_slows_it() {
+    let budgets = "disruption: {budgets: [{nodes: 100%}, {nodes: '1', schedule: '0 0 * * *', duration: 8h}]}";
+    assert_contains(&import(&object("karpenter.sh/v1", "NodePool", "a", budgets), None), "schedule = \"16h\"");
+}
+
+#[test]
+fn a_tainted_node_pool_does_not_relieve_the_limits_of_the_other() {
+    let limited = object("karpenter.sh/v1", "NodePool", "a", "limits: {cpu: 8}");
+    let tainted = object("karpenter.sh/v1", "NodePool", "b", "template: {spec: {taints: [{key: a, effect: NoSchedule}]}}");
+    let pod = "{metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: c, resources: {requests: {cpu: 2}}}]}}";
+    let spec = format!("replicas: 3, selector: {{matchLabels: {{a: b}}}}, template: {pod}");
+    let large = object("apps/v1", "Deployment", "large", &spec);
+    assert_contains(&gaps(&import(&(limited + &tainted + &large), None)).concat(), "limits");
+}
+
 #[test]
 fn an_unknown_definition_of_an_upgrade_is_a_gap_in_a_dump_too() {
     let metadata = "name: x, uid: u, resourceVersion: '1', creationTimestamp: '2026-01-01T00:00:00Z'";

@@ -7,22 +7,38 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::UnsimulatedInputKind::{Field, UnknownKind};
+use crate::import::syntax::tree::YamlRef;
 
 pub(super) const STRATEGY: &str = "cluster-api";
 const SIMULATED_CONTROL_PLANE: &str = "KubeadmControlPlane";
 /// A pod with this label is not evicted, and stops with its Machine.
 const DRAIN_LABEL: &str = "cluster.x-k8s.io/drain";
 const CONCURRENCY_ANNOTATION: &str = "topology.cluster.x-k8s.io/upgrade-concurrency";
+const PAUSED_ANNOTATION: &str = "cluster.x-k8s.io/paused";
+/// A Machine with this annotation is deleted without a drain.
+const NO_DRAIN_ANNOTATION: &str = "machine.cluster.x-k8s.io/exclude-node-draining";
+/// Where a KubeadmControlPlane or a topology limits the drain of a control-plane node.
+const CONTROL_PLANE_DRAIN_TIMEOUTS: [&str; 5] = [
+    "spec.machineTemplate.nodeDrainTimeout",
+    "spec.machineTemplate.deletion.nodeDrainTimeoutSeconds",
+    "spec.machineTemplate.spec.deletion.nodeDrainTimeoutSeconds",
+    "spec.topology.controlPlane.nodeDrainTimeout",
+    "spec.topology.controlPlane.deletion.nodeDrainTimeoutSeconds",
+];
 
 pub(super) fn check(reader: &mut Reader<'_>, objects: &[Object<'_>]) {
     let has_control_plane = objects.iter().any(|object| object.kind == Kind::CapiControlPlane);
     for object in objects {
+        if matches!(object.kind, Kind::CapiCluster | Kind::CapiControlPlane | Kind::CapiMachineGroup) {
+            check_switches(reader, object);
+        }
         if object.kind == Kind::CapiControlPlane {
             check_control_plane(reader, object, object.kind_name);
         } else if object.kind == Kind::CapiCluster {
             let named = object.yaml.text_at("spec.controlPlaneRef.kind").filter(|_| !has_control_plane);
             named.into_iter().for_each(|kind| check_control_plane(reader, object, kind));
             check_concurrency(reader, object);
+            check_topology(reader, object, objects);
         } else if object.kind == Kind::CapiMachineGroup && object.kind_name == "MachinePool" {
             let problem = "is updated by its infrastructure provider, but is simulated as a MachineDeployment";
             reader.gap(UnknownKind, object, problem, UNREAD_PROCEDURE_FIX);
@@ -51,6 +67,37 @@ fn check_concurrency(reader: &mut Reader<'_>, cluster: &Object<'_>) {
     let has_several = cluster.yaml.items_at("spec.topology.workers.machineDeployments").count() > 1;
     if has_several && cluster.annotation(CONCURRENCY_ANNOTATION).is_some_and(|count| count != "1") {
         reader.unsupported(cluster, CONCURRENCY_ANNOTATION);
+    }
+}
+
+/// Checks for the settings that stop the rollout, or skip or shorten a drain.
+fn check_switches(reader: &mut Reader<'_>, object: &Object<'_>) {
+    if object.yaml.is_true_at("spec.paused") || object.annotation(PAUSED_ANNOTATION).is_some() {
+        reader.gap(Field("paused"), object, "is paused, yet its rollout is simulated", "resume it before the upgrade");
+    }
+    if object.yaml.field("spec").is_some_and(|spec| has_field(spec, NO_DRAIN_ANNOTATION)) {
+        reader.unsupported(object, NO_DRAIN_ANNOTATION);
+    }
+    let runs_pods = reader.cluster.control_plane.as_ref().is_some_and(|plane| plane.allocatable.is_some());
+    let is_set = |path: &&str| object.yaml.text_at(path).is_some_and(|text| !matches!(text, "0" | "0s"));
+    if let Some(path) = CONTROL_PLANE_DRAIN_TIMEOUTS.into_iter().find(is_set).filter(|_| runs_pods) {
+        reader.unsupported(object, path);
+    }
+}
+
+fn has_field(yaml: YamlRef<'_>, name: &str) -> bool {
+    yaml.map_entries().any(|(key, value)| key == name || has_field(value, name))
+        || yaml.list_items().any(|item| has_field(item, name))
+}
+
+/// A topology takes its defaults from a ClusterClass, which is not read. The objects that it generated have them.
+fn check_topology(reader: &mut Reader<'_>, cluster: &Object<'_>, objects: &[Object<'_>]) {
+    let Some(topology) = cluster.yaml.get("spec.topology") else { return };
+    if !objects.iter().any(|object| object.kind == Kind::CapiMachineGroup) {
+        let class = topology.text_at("class").or(topology.text_at("classRef.name")).unwrap_or_default();
+        let problem = format!("takes its rollout settings and templates from ClusterClass {class}, which is not read");
+        let fix = "add the control plane and the MachineDeployments that Cluster API generated from it";
+        reader.gap(Field("topology"), cluster, &problem, fix);
     }
 }
 

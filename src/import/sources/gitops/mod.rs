@@ -393,14 +393,16 @@ impl<'a> Follower<'a> {
     }
 }
 
-/// Replaces the namespace of an object, or of the items of a list, that has one.
+/// Replaces the namespace of an object, or of the items of a list, that has one. Like kustomize, also renames a
+/// Namespace.
 fn replace_namespace(node: &mut YamlNode, namespace: &str) {
+    let field_name = if node.root().text_at("kind") == Some("Namespace") { "name" } else { "namespace" };
     let YamlValue::Map(fields) = &mut node.value else { return };
     for (key, field) in fields {
         match (&**key, &mut field.value) {
             ("items", YamlValue::List(items)) => items.iter_mut().for_each(|item| replace_namespace(item, namespace)),
             ("metadata", YamlValue::Map(metadata)) => {
-                for (_, value) in metadata.iter_mut().filter(|(key, _)| &**key == "namespace") {
+                for (_, value) in metadata.iter_mut().filter(|(key, _)| &**key == field_name) {
                     *value = YamlNode::string(namespace, value.line);
                 }
             }
