@@ -9,6 +9,7 @@ use super::state::RecoveryCheckGranularity::{PodsPerNode, WorkloadRedundancy};
 use super::state::{ClusterHealth, HealthEnvelope, RecoveryCheckGranularity};
 use crate::base::{Collect, Span, Time};
 use crate::fault::UpgradeUnitRef;
+use crate::observe::availability;
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
@@ -138,7 +139,7 @@ impl Simulation {
         reference: &FaultFreeReference,
         options: RunOptions<'_>,
     ) -> Result<Option<(FinishedRun, bool)>, RunError> {
-        if self.fault_has_no_effect(scenario, reference)? {
+        if self.fault_has_no_effect(scenario, reference)? && self.is_available() {
             return self.try_stop_early(scenario);
         }
         let (mut since, mut lagging): (Option<StartedPhase>, _) = (None, None);
@@ -158,7 +159,7 @@ impl Simulation {
                     (Some(false), _) => since = None,
                     (Some(true), None) => since = Some(*phase),
                     // The cluster has matched the fault-free run at two upgrade steps in a row, so it has recovered.
-                    (Some(true), Some(first)) if is_later(first, phase) => {
+                    (Some(true), Some(first)) if is_later(first, phase) && self.is_available() => {
                         return self.try_stop_early(scenario);
                     }
                     (Some(true), Some(_)) | (None, _) => {}
@@ -166,6 +167,12 @@ impl Simulation {
             }
         }
         Ok(Some((self.complete(scenario, options)?, false)))
+    }
+
+    /// Whether every workload is available. Availability is judged at the end of a run, so a run cannot stop while a
+    /// drain has left a workload short of pods.
+    pub(super) fn is_available(&self) -> bool {
+        availability::unavailable_workloads(&self.statistics, self.world.spec()).next().is_none()
     }
 
     /// Whether the run's only fault is the next event and changes nothing, for example because its target does not

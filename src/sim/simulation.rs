@@ -274,9 +274,8 @@ impl Simulation {
     /// Returns when to stop the run: at `observation_end`, or later if the upgrade has ended (`upgrade_end`) and an
     /// unavailable workload may still recover or a workload is still scaling. The result does not depend on client traffic.
     fn simulation_stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
-        let is_down = || availability::unavailable_workloads(&self.statistics, self.world.spec()).next().is_some();
         match upgrade_end {
-            Some(at) if is_down() || self.is_scaling() => observation_end.max(at + self.stall_timeout),
+            Some(at) if !self.is_available() || self.is_scaling() => observation_end.max(at + self.stall_timeout),
             Some(_) => observation_end.max(self.statistics.last_ready),
             None => observation_end,
         }
