@@ -271,15 +271,27 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         };
         let (apps, key) = (&constraint.apps, constraint.key);
         let check = self.exclusion_rule(SchedulingConflict::Spread, apps, key, is_eligible);
-        let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
-        let (domains, least) = if constraint.key == TopologyKey::Host {
+        let least = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));
-            hosts.map(|host| self.matching_pods_on_node(&check, host)).fold((0, u32::MAX), smallest)
+            global_minimum(hosts.map(|host| self.matching_pods_on_node(&check, host)), constraint.min_domains)
         } else {
-            check.counts.iter().flatten().copied().fold((0, u32::MAX), smallest)
+            global_minimum(check.counts.iter().flatten().copied(), constraint.min_domains)
         };
-        let least = if domains < constraint.min_domains { 0 } else { least };
         let most = least.saturating_add(constraint.max_skew).saturating_sub(u32::from(constraint.apps.contains(&app)));
         PodsPerTopologyDomainRule { allowed: 0..=most, ..check }
     }
+}
+
+/// The fewest pods in any domain, or 0 if there are fewer than `min_domains`.
+fn global_minimum(pods_per_domain: impl Iterator<Item = u32>, min_domains: u32) -> u32 {
+    let mut domains = 0;
+    let mut least = u32::MAX;
+    for pods in pods_per_domain {
+        if pods == 0 {
+            return 0;
+        }
+        domains += 1;
+        least = least.min(pods);
+    }
+    if domains < min_domains { 0 } else { least }
 }
