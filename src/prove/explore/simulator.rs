@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::base::{Collect, Time};
+use crate::base::{Collect, DynSort, Time};
 use crate::fault::FaultSpec;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::control::InjectedFault;
@@ -40,18 +40,42 @@ impl FaultedRunSimulator<'_> {
         self.finish(run, &faults.iter().map(|(fault, at)| (fault, *at)).collect_vec())
     }
 
+    /// Simulates `seed` once with each of `faults`, like [`Self::run`]. The runs share the time before their faults.
+    pub(super) fn run_each(self, seed: u64, faults: &[(FaultSpec, Time)]) -> Result<Vec<RunSummary>, SearchFailure> {
+        if self.reference.is_none() {
+            return faults.chunks(1).map(|fault| self.run(seed, fault)).collect();
+        }
+        let mut order = (0..faults.len()).collect_vec();
+        order.dyn_sort_by_key(|index| faults[*index].1);
+        let mut prefix = self.prefix(seed, Time::ZERO)?;
+        let mut runs = Vec::new();
+        for index in order {
+            self.advance(&mut prefix, faults[index].1)?;
+            runs.push((index, self.branch(&prefix, &faults[index])?));
+        }
+        runs.dyn_sort_by_key(|(index, _)| *index);
+        Ok(runs.into_iter().map(|(_, run)| run).collect_vec())
+    }
+
     /// Simulates `seed` without faults, up to `until` or the end of the upgrade.
     pub(super) fn prefix(self, seed: u64, until: Time) -> Result<Prefix, SearchFailure> {
-        self.catch(seed, &[], || {
-            let mut run = Simulation::new(self.scenario, seed, false)?.with_totals_only();
-            let initial_events = run.scheduled_event_count();
-            loop {
-                match run.advance(self.scenario, until)? {
+        let mut run = self.catch(seed, &[], || Simulation::new(self.scenario, seed, false))?.with_totals_only();
+        let initial_events = Some(run.scheduled_event_count());
+        let mut prefix = Prefix { run, initial_events };
+        self.advance(&mut prefix, until)?;
+        Ok(prefix)
+    }
+
+    fn advance(self, prefix: &mut Prefix, until: Time) -> Result<(), SearchFailure> {
+        self.catch(prefix.run.seed(), &[], || {
+            while prefix.initial_events.is_some() {
+                match prefix.run.advance(self.scenario, until)? {
                     PauseReason::Phases(_) => {}
-                    PauseReason::Moment => return Ok(Prefix { run, initial_events: Some(initial_events) }),
-                    PauseReason::Ended => return Ok(Prefix { run, initial_events: None }),
+                    PauseReason::Moment => break,
+                    PauseReason::Ended => prefix.initial_events = None,
                 }
             }
+            Ok(())
         })
     }
 

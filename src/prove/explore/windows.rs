@@ -5,20 +5,21 @@
 //! violating runs estimates the vulnerable share of the time.
 
 use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::simulator::FaultedRunSimulator;
 use super::stressed::Stressed;
 use crate::base::{Collect, Name, Span, Time};
 use crate::engine::Draws;
-use crate::fault::{FaultTarget, Trigger};
+use crate::fault::{FaultSpec, FaultTarget, Trigger};
 use crate::prove::assess::risk::{
     FaultCategoryRuns, FaultKindAndNodeRole, FaultVulnerabilityMeasurements, group_by_failure_mechanism,
 };
 use crate::prove::assess::violations::{ViolationGroup, Violations};
 use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
-use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs, none_if_timed_out};
-use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
+use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs, none_if_timed_out};
+use crate::prove::runs::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
 
 /// The name prefix of stored batches of runs that measure for how long during the upgrade a fault does harm.
 pub(crate) const FAULT_TIMING_BATCH_PREFIX: &str = "windows/";
@@ -76,11 +77,11 @@ fn measure_periods(
     let strata = singles.map(|group| FaultKindAndNodeRole::of_violation(&group.key)).collect_set();
     let even_share = options.total_runs / strata.len().max(1) as u64;
     let runs = even_share.max(MIN_RUNS_PER_FAULT_CATEGORY).min(options.max_runs_per_stratum);
-    let total = runs * strata.len() as u64;
-    for (done, stratum) in (0..).step_by(runs as usize).zip(strata) {
-        let sampled =
-            sample(options, &stratum, Round { name: "", runs, done, total }, windows.injection_period, totals, runner)?;
-        windows.runs_by_fault_kind_and_node_role.insert(stratum, sampled);
+    let strata = strata.into_iter().collect_vec();
+    let round = Round { name: "", runs, done: 0, total: runs * strata.len() as u64 };
+    let sampler = Sampler::new(options, &strata, round, windows.injection_period);
+    for (index, stratum) in strata.iter().enumerate() {
+        windows.runs_by_fault_kind_and_node_role.insert(stratum.clone(), sampler.sample(index, totals, runner)?);
     }
     let was_hit = |group: &&ViolationGroup| {
         let sampled = windows.runs_by_fault_kind_and_node_role.get(&FaultKindAndNodeRole::of_violation(&group.key));
@@ -115,52 +116,95 @@ pub(crate) fn remeasure(
     let (mut done, total) = (0, wanted.values().map(capped).sum());
     for (stratum, known) in &mut windows.runs_by_fault_kind_and_node_role {
         let Some(runs) = wanted.get(stratum).map(capped).filter(|runs| *runs > known.runs) else { continue };
-        let (round, period) = (Round { name: "/budget", runs, done, total }, windows.injection_period);
-        *known = sample(options, stratum, round, period, &mut RunAggregator::default(), runner)?;
+        let round = Round { name: "/budget", runs, done, total };
+        let sampler = Sampler::new(options, std::slice::from_ref(stratum), round, windows.injection_period);
+        *known = sampler.sample(0, &mut RunAggregator::default(), runner)?;
         done += runs;
     }
     Ok(())
 }
 
-/// One sample of a fault kind, and its place in the progress of all samples.
+/// One sample of some fault kinds, and its place in the progress of all samples.
 #[derive(Clone, Copy)]
 struct Round {
     /// A suffix for the names of its batches and random draws.
     name: &'static str,
+    /// The runs for each stratum.
     runs: u64,
     done: u64,
     total: u64,
 }
 
-/// Injects the faults of `stratum` at random times, spread evenly over `period`.
-fn sample(
-    options: &VulnerableWindowOptions<'_>,
-    stratum: &FaultKindAndNodeRole,
+/// Injects the faults of several strata at random times, spread evenly over a period. The runs with the same index have
+/// the same seed and nearly the same time, so they branch off one run without faults.
+struct Sampler<'a> {
+    simulator: FaultedRunSimulator<'a>,
+    /// The name and the faults of each stratum.
+    strata: Vec<(String, Vec<TargetedFault>)>,
     round: Round,
     period: Span,
-    totals: &mut RunAggregator,
-    runner: &mut BatchRunner<'_, '_>,
-) -> Result<FaultCategoryRuns, SearchFailure> {
-    let (targets, runs) = (matching_faults(options.targeted_faults, stratum), round.runs);
-    let mut sampled = FaultCategoryRuns { targets: targets.len() as u64, runs, ..FaultCategoryRuns::default() };
-    let role = if stratum.control_plane { "control-plane" } else { "other" };
-    let (name, period_ms) = (format!("{}/{role}{}", stratum.kind, round.name), period.as_nanos() / 1_000_000);
-    let one = |index: &u64| {
-        let mut draw = Draws::new(index + 1, 1).at(0, Name::new(FAULT_TIMING_BATCH_PREFIX).with(Name::new(&name)), 0);
-        let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / runs);
-        let targeted = targets[draw.below(targets.len() as u64) as usize];
-        options.simulator.run(index + 1, &[(targeted.when(Trigger::At(at)), at)])
-    };
-    for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
-        runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, round.done + from, round.total);
-        let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
-        let batch_name = format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}");
-        let batch =
-            runner.run_batch_if_time_left(&batch_name, |runner| aggregate_runs(runner.map_parallel(&indices, one)))?;
-        totals.add_tally(&batch.tally);
-        sampled.violations.add(&batch.violations);
+    /// The runs that were branched before the turn of their stratum, by stratum and index.
+    branched: Mutex<BTreeMap<(usize, u64), RunSummary>>,
+}
+
+impl<'a> Sampler<'a> {
+    fn new(options: &VulnerableWindowOptions<'a>, strata: &[FaultKindAndNodeRole], round: Round, period: Span) -> Self {
+        let describe = |stratum: &FaultKindAndNodeRole| {
+            let role = if stratum.control_plane { "control-plane" } else { "other" };
+            (format!("{}/{role}{}", stratum.kind, round.name), matching_faults(options.targeted_faults, stratum))
+        };
+        let strata = strata.iter().map(describe).collect_vec();
+        Sampler { simulator: options.simulator, strata, round, period, branched: Mutex::default() }
     }
-    Ok(sampled)
+
+    fn sample(
+        &self,
+        stratum: usize,
+        totals: &mut RunAggregator,
+        runner: &mut BatchRunner<'_, '_>,
+    ) -> Result<FaultCategoryRuns, SearchFailure> {
+        let (name, targets) = &self.strata[stratum];
+        let runs = self.round.runs;
+        let done = self.round.done + stratum as u64 * runs;
+        let mut sampled = FaultCategoryRuns { targets: targets.len() as u64, runs, ..FaultCategoryRuns::default() };
+        for from in (0..runs).step_by(FAULT_RUNS_PER_BATCH as usize).filter(|_| !targets.is_empty()) {
+            runner.report_progress(progress::RISK_WINDOWS_PROGRESS_LABEL, done + from, self.round.total);
+            let indices = (from..runs.min(from + FAULT_RUNS_PER_BATCH)).collect_vec();
+            let batch = runner
+                .run_batch_if_time_left(&format!("{FAULT_TIMING_BATCH_PREFIX}{name}/{from}"), |runner| {
+                    aggregate_runs(runner.map_parallel(&indices, |index| self.run(stratum, *index)))
+                })?;
+            totals.add_tally(&batch.tally);
+            sampled.violations.add(&batch.violations);
+        }
+        Ok(sampled)
+    }
+
+    /// The run of a stratum that has faults. Unless it was branched already, also branches those of the later strata.
+    fn run(&self, stratum: usize, index: u64) -> RunSummaryResult {
+        if let Some(run) = self.lock().remove(&(stratum, index)) {
+            return Ok(run);
+        }
+        let pending = (stratum..self.strata.len()).filter(|it| !self.strata[*it].1.is_empty()).collect_vec();
+        let faults = pending.iter().map(|it| self.fault(*it, index)).collect_vec();
+        let mut runs = self.simulator.run_each(index + 1, &faults)?;
+        let own = runs.remove(0);
+        self.lock().extend(pending[1..].iter().map(|it| (*it, index)).zip(runs));
+        Ok(own)
+    }
+
+    fn fault(&self, stratum: usize, index: u64) -> (FaultSpec, Time) {
+        let (name, targets) = &self.strata[stratum];
+        let period_ms = self.period.as_nanos() / 1_000_000;
+        let mut draw = Draws::new(index + 1, 1).at(0, Name::new(FAULT_TIMING_BATCH_PREFIX).with(Name::new(name)), 0);
+        let at = time_from_millis((index * period_ms + draw.below(period_ms.max(1))) / self.round.runs);
+        let targeted = targets[draw.below(targets.len() as u64) as usize];
+        (targeted.when(Trigger::At(at)), at)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<(usize, u64), RunSummary>> {
+        self.branched.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 fn matching_faults(targeted_faults: &[TargetedFault], kind_and_role: &FaultKindAndNodeRole) -> Vec<TargetedFault> {
