@@ -1,4 +1,4 @@
-//! Injects faults where another run leaves a workload with a single Ready pod, and the enumerated run does not.
+//! Injects faults where a run leaves a workload with a single Ready pod.
 //!
 //! Whether drains take several pods of a workload at once depends on their placement and start-up time. A random fault
 //! would rarely hit the last pod at that moment.
@@ -14,7 +14,7 @@ use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::placement::TargetedFault;
 use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs};
 use crate::prove::runs::cases::none_if_unhealthy;
-use crate::prove::runs::tally::{RunAggregator, RunTotals};
+use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::scenario::stress::Stress;
 use crate::world::ids::AppId;
 
@@ -32,10 +32,30 @@ const CONDITIONS: [Stress; 4] = [
 ];
 /// The most pods of one workload that are targeted. An estimate.
 const MAX_PODS: u32 = 8;
+/// The most workloads whose low point in the enumerated run is tried first. An estimate of a second or two.
+const MAX_ENUMERATED_POINTS: usize = 8;
 
-/// Runs the faults at the low points, in one batch for each set of conditions.
+/// Runs the faults at the low points of the enumerated run. The search of all its faults covers them too, but may take
+/// minutes to get there.
+pub(super) fn search_enumerated(
+    context: &SingleFaultSearchContext<'_>,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<RunTotals, SearchFailure> {
+    let simulator = context.inputs.simulator(context.fault_free_health.as_ref());
+    let batch = runner.run_batch_if_time_left("low-points/enumerated", |runner| {
+        let low = low_workloads(simulator, ENUMERATED_SEED)?;
+        let redundant = low.into_iter().filter(|app| simulator.scenario.spec.apps[*app].replicas > 1);
+        let points = redundant.take(MAX_ENUMERATED_POINTS).map(|app| (ENUMERATED_SEED, app)).collect_vec();
+        inject_all(simulator, context, &points, runner)
+    });
+    Ok(batch?.tally)
+}
+
+/// Runs the faults at the low points that only other runs have, in one batch for each set of conditions. With
+/// `fail_fast`, stops after a batch that fails.
 pub(super) fn search(
     context: &SingleFaultSearchContext<'_>,
+    fail_fast: bool,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<RunTotals, SearchFailure> {
     let (plain, mut totals) = (context.inputs.simulator(context.reference_for_any_seed()), RunAggregator::default());
@@ -53,15 +73,27 @@ pub(super) fn search(
             for (seed, low) in seeds.iter().zip(runner.map_parallel(&seeds, |seed| low_workloads(simulator, *seed))) {
                 points.extend(low?.into_iter().filter(|app| seen.insert(*app)).map(|app| (*seed, app)));
             }
-            let runs = runner.map_parallel(&points, |&(seed, app)| {
-                inject(simulator, context.inputs.targeted_faults, seed, app)
-                    .unwrap_or_else(|failure| vec![Err(failure)])
-            });
-            aggregate_runs(runs.into_iter().flatten())
+            inject_all(simulator, context, &points, runner)
         });
         totals.add_tally(&batch?.tally);
+        if fail_fast && totals.so_far().refuted > 0 {
+            break;
+        }
     }
     Ok(totals.finish())
+}
+
+/// Runs the faults at each point, which is a seed and a workload.
+fn inject_all(
+    simulator: FaultedRunSimulator<'_>,
+    context: &SingleFaultSearchContext<'_>,
+    points: &[(u64, AppId)],
+    runner: &BatchRunner<'_, '_>,
+) -> Result<BatchResult, SearchFailure> {
+    let runs = runner.map_parallel(points, |&(seed, app)| {
+        inject(simulator, context.inputs.targeted_faults, seed, app).unwrap_or_else(|failure| vec![Err(failure)])
+    });
+    aggregate_runs(runs.into_iter().flatten())
 }
 
 /// The workloads that have at most one Ready pod at some time. Empty if the pods do not fit with this seed.

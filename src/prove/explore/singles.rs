@@ -3,6 +3,7 @@
 
 use serde::Serialize;
 
+use super::alike::SearchSize;
 use super::batches::{FAULT_INJECTIONS_PER_BATCH, run_injection_batch};
 use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{
@@ -92,6 +93,11 @@ fn run_single_fault_batches(
     let (reference, total) = (context.fault_free_health.as_ref(), context.injection_count());
     let has_faults =
         |pass: &&FaultKindSeverityFilter| context.inputs.targeted_faults.iter().any(|it| pass.includes(it.kind));
+    // Most flaws show at a low point, and those take few runs.
+    let low_points_first = fail_fast && context.size == SearchSize::Large;
+    if low_points_first && fails_at_low_point(context, totals, runner)? {
+        return Ok(false);
+    }
     for pass in FaultKindSeverityFilter::passes(fail_fast).iter().filter(has_faults) {
         let (mut forks, skipped_before) = (PausedRunCopyGenerator::new(context, *pass)?, skipped.left_out);
         runner.report_progress(SINGLE_FAULT_PROGRESS_LABEL, injections_done, total);
@@ -122,9 +128,23 @@ fn run_single_fault_batches(
         skipped.left_out = skipped_before + forks.skipped_injections;
         injections_done += forks.enumerated_injections;
     }
-    totals.add_tally(&low_points::search(context, runner)?);
+    if !low_points_first {
+        totals.add_tally(&low_points::search(context, false, runner)?);
+    }
     totals.add_tally(&stressed::search_busy_proxy(context.inputs, runner)?);
     Ok(true)
+}
+
+fn fails_at_low_point(
+    context: &SingleFaultSearchContext<'_>,
+    totals: &mut RunAggregator,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<bool, SearchFailure> {
+    totals.add_tally(&low_points::search_enumerated(context, runner)?);
+    if totals.so_far().refuted == 0 {
+        totals.add_tally(&low_points::search(context, true, runner)?);
+    }
+    Ok(totals.so_far().refuted > 0)
 }
 
 // Names from earlier releases.
