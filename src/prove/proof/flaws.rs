@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use super::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
+use super::config::{FaultAnalysisDepth, FaultSearchConfig};
+use super::stages::search_for_violation;
 use crate::base::Collect;
 use crate::fault::FaultEntry;
 use crate::observe::harm::WorkloadDowntime;

@@ -1,6 +1,7 @@
 //! Runs the stages of a proof in order, and derives its verdict, causes and fixes.
 
 mod beyond;
+pub(super) mod config;
 pub(super) mod flaws;
 mod record;
 pub mod search;

@@ -4,7 +4,8 @@
 use std::sync::atomic::AtomicBool;
 
 use super::beyond::{self, FurtherJournal};
-use super::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
+use super::config::{FaultAnalysisDepth, FaultSearchConfig};
+use super::stages::search_for_violation;
 use super::summary::verdicts_by_fault_count;
 use super::{flaws, record};
 use crate::prove::ask::ProveOptions;

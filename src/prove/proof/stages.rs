@@ -3,6 +3,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use super::config::{FaultAnalysisDepth, FaultSearchConfig};
 use super::summary::{summary_sentence, unfired_fault_hints};
 use crate::base::{Collect, Time};
 use crate::fault::{FaultEntry, FaultSet};
@@ -38,47 +39,16 @@ use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::sim::{Evidence, MODEL_VERSION};
 use crate::statistics::sequential::{RateTest, TrialCounts};
 
-/// About how many seeds run without faults before the search starts to inject faults. Applies only with `--fail-fast`
-/// or an initial sample of faults; otherwise all fault-free seeds run first.
-const SEEDS_BEFORE_FAULTS: u64 = 32;
+/// About how many seeds run without faults before the search starts to inject faults, and how many with `--fail-fast`
+/// or before an initial sample of faults. The remaining seeds follow the faults. Estimates.
+const SEEDS_BEFORE_FAULTS: u64 = 256;
+const FIRST_SEEDS: u64 = 32;
+/// The number of seeds that `--fail-fast` runs first if the cluster is large. An estimate.
+const FIRST_SEEDS_IF_LARGE: u64 = 8;
 
 /// Limits the cost of measuring for how long a fault is harmful. Those runs get a budget of the simulation events that
 /// the search has used so far, divided by this number.
 const WINDOW_BUDGET_DIVISOR: u64 = 12;
-
-/// How far a search analyzes the failures that it finds. Each level includes the previous ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::prove) enum FaultAnalysisDepth {
-    /// Only find the harm that injected faults do, and classify it as avoidable or unavoidable.
-    ClassifyHarm,
-    /// Classify the harm from faults, and measure for how long during the upgrade a fault can cause each kind of harm.
-    VulnerableWindows,
-    /// Also build a counterexample: a minimal scenario that reproduces the first failing run.
-    Counterexample,
-    /// Do the full analysis, and test which scenario changes prevent the avoidable harm from faults.
-    Fixes,
-}
-
-/// Which fault injections a search simulates, and how far it analyzes the failures that it finds.
-#[derive(Clone, Copy)]
-pub(in crate::prove) struct FaultSearchConfig {
-    pub(in crate::prove) options: SearchOptions,
-    pub(in crate::prove) screening: SampleFaultsBeforeFullSearch,
-    pub(in crate::prove) depth: FaultAnalysisDepth,
-    /// Whether the runs without faults include those of a default `run`. Labs, and searches within another command,
-    /// omit them.
-    pub(in crate::prove) covers_run: bool,
-    /// Whether the search goes on after it has found a flaw, because a gate may let that pass.
-    pub(in crate::prove) past_flaws: bool,
-}
-
-impl FaultSearchConfig {
-    /// A full search with default options, which analyzes the failures that it finds as far as `depth`.
-    pub(in crate::prove) fn full(depth: FaultAnalysisDepth) -> FaultSearchConfig {
-        let screening = SampleFaultsBeforeFullSearch::Disabled;
-        Self { options: SearchOptions::default(), screening, depth, covers_run: false, past_flaws: false }
-    }
-}
 
 /// The scenario with the pass criteria for one number of faults, and the classifier for its failing runs.
 struct ScenarioAndClassifierForFaultCount {
@@ -180,25 +150,11 @@ pub(in crate::prove) fn search_for_violation(
 impl<'a> ProofSearch<'a, '_> {
     fn run(&mut self) -> Result<(), SearchFailure> {
         let has_fault_rate = self.options.faults_per_hour.is_some();
-        let is_fail_fast = self.mode.options.fail_fast && self.options.faults > 0 && !has_fault_rate;
         let mut fault_free = SeedSampler::default();
-        if is_fail_fast {
-            if self.passes_first_seeds(&mut fault_free)? && !self.runner.poll_is_out_of_time() {
-                self.inject_single_faults()?;
-            }
-        } else if self.mode.screening == SampleFaultsBeforeFullSearch::Allowed
-            && self.mode.options == SearchOptions::default()
-            && !self.has_budget()
-            && !has_fault_rate
-        {
-            let is_open = self.passes_first_seeds(&mut fault_free)? && !self.runner.has_timed_out();
-            if is_open && self.options.faults > 0 && screening::is_large_cluster(fault_free.totals()) {
-                self.screen_faults()?;
-            }
-        }
-        if !self.is_refuted() {
-            let passes = self.passes_first_seeds(&mut fault_free)?;
-            if passes && self.options.faults > 0 && !self.runner.poll_is_out_of_time() {
+        if self.options.faults > 0 && !has_fault_rate {
+            self.interleave(&mut fault_free)?;
+        } else {
+            if self.options.faults > 0 && self.passes_seeds(&mut fault_free, FIRST_SEEDS)? {
                 self.find_injection_points()?;
             }
             self.sample_seeds(&mut fault_free, 0, u64::MAX)?;
@@ -207,10 +163,11 @@ impl<'a> ProofSearch<'a, '_> {
         if let Some(cases) = self.failed_cases.take().filter(|_| !self.is_refuted_without_faults()) {
             self.stages.insert(1, cases);
         }
-        if self.is_refuted() && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
+        let is_decided = self.is_refuted_without_faults() || self.is_cut_short();
+        if is_decided && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
-        if !is_fail_fast {
+        if has_fault_rate {
             self.inject_single_faults()?;
         }
         if self.no_injection_reason.is_some() {
@@ -236,10 +193,59 @@ impl<'a> ProofSearch<'a, '_> {
         Ok(())
     }
 
-    /// Samples the first seeds without faults, and returns whether no run without faults has failed so far.
-    fn passes_first_seeds(&mut self, fault_free: &mut SeedSampler) -> Result<bool, SearchFailure> {
-        self.sample_seeds(fault_free, 0, SEEDS_BEFORE_FAULTS)?;
-        Ok(!fault_free.has_failing_seed() && self.failed_cases.as_ref().is_none_or(|cases| cases.tally.refuted == 0))
+    /// Runs some seeds without faults, then the single faults, and then the remaining seeds, so that a flaw shows
+    /// early.
+    fn interleave(&mut self, fault_free: &mut SeedSampler) -> Result<(), SearchFailure> {
+        let is_open = self.run_first_seeds(fault_free)?;
+        let before_faults = self.runner.batches.len();
+        if is_open {
+            self.inject_single_faults()?;
+        }
+        if self.is_cut_short() || self.was_screened && self.is_refuted() {
+            return Ok(());
+        }
+        let fault_batches = before_faults..self.runner.batches.len();
+        self.sample_seeds(fault_free, 0, u64::MAX)?;
+        // Faults say little about a plan that fails without them.
+        if fault_free.has_failing_seed() && !self.mode.options.fail_fast {
+            self.runner.batches.drain(fault_batches);
+            self.stages.clear();
+            self.no_injection_reason = None;
+        }
+        Ok(())
+    }
+
+    /// Runs the seeds that precede the single faults, and the initial sample of faults if there is one. Returns whether
+    /// all passed in time.
+    fn run_first_seeds(&mut self, fault_free: &mut SeedSampler) -> Result<bool, SearchFailure> {
+        let passes = self.passes_seeds(fault_free, FIRST_SEEDS_IF_LARGE)?;
+        let is_large = screening::is_large_cluster(fault_free.totals());
+        if self.mode.options.fail_fast {
+            return Ok(passes && (is_large || self.passes_seeds(fault_free, FIRST_SEEDS)?));
+        }
+        if !self.passes_seeds(fault_free, FIRST_SEEDS)? {
+            return Ok(false);
+        }
+        self.find_injection_points()?;
+        let may_screen = self.mode.screening == SampleFaultsBeforeFullSearch::Allowed
+            && self.mode.options == SearchOptions::default()
+            && !self.has_budget();
+        if may_screen && is_large {
+            self.screen_faults()?;
+        }
+        Ok(!self.stopped_after_screening && self.passes_seeds(fault_free, SEEDS_BEFORE_FAULTS)?)
+    }
+
+    /// Samples seeds without faults up to about `last_seed`. Returns whether none has failed, and time is left.
+    fn passes_seeds(&mut self, fault_free: &mut SeedSampler, last_seed: u64) -> Result<bool, SearchFailure> {
+        self.sample_seeds(fault_free, 0, last_seed)?;
+        let cases_pass = self.failed_cases.as_ref().is_none_or(|cases| cases.tally.refuted == 0);
+        Ok(cases_pass && !fault_free.has_failing_seed() && !self.runner.poll_is_out_of_time())
+    }
+
+    /// Whether a failure has ended the search before it tried all single faults.
+    fn is_cut_short(&self) -> bool {
+        self.stopped_after_screening || self.mode.options.fail_fast && self.is_refuted()
     }
 
     /// Whether a risk budget applies. Chances are measured for single faults, and only after a whole search.
@@ -279,7 +285,6 @@ impl<'a> ProofSearch<'a, '_> {
     /// Injects a sample of the single faults, and keeps the result only if it makes the upgrade plan fail.
     fn screen_faults(&mut self) -> Result<(), SearchFailure> {
         self.was_screened = true;
-        self.find_injection_points()?;
         let Some(context) = &self.context else { return Ok(()) };
         if let Some(found) = screening::screen(context, &mut self.runner)? {
             self.stopped_after_screening = true;
@@ -344,8 +349,9 @@ impl<'a> ProofSearch<'a, '_> {
         let one_fault = self.setups.first().map(|setup| setup.simulator(self.context.as_ref(), stop));
         let scenario = &with_objective_for(self.scenario, self.options, fault_count, &[]);
         let classifier = self.setup_for(fault_count).map(|setup| &setup.classifier);
-        // A shard does not run the same seeds in both stages, so it would waste the branches.
-        let branches = fault_count == 0 && self.mode.options.part.is_none() && last_seed == u64::MAX;
+        // A shard does not run the same seeds in both stages, and a flaw ends the search, so both would waste the
+        // branches.
+        let branches = fault_count == 0 && self.mode.options.part.is_none() && !self.is_refuted();
         let stage_options = RandomFaultSamplingOptions {
             simulator: (one_fault.filter(|_| fault_count == 1)).unwrap_or(FaultedRunSimulator {
                 scenario,
@@ -367,10 +373,9 @@ impl<'a> ProofSearch<'a, '_> {
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
     fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
         let (Some((_, end)), Some(setup)) = (self.upgrade_period(), self.setups.first()) else { return Ok(()) };
-        let is_cut_short = self.stopped_after_screening || self.mode.options.fail_fast && self.is_refuted();
         // Skip this in a shard, which sees only some violations. The harmful periods are measured when shards are
         // merged.
-        if self.mode.options.part.is_some() || is_cut_short || self.is_refuted_without_faults() {
+        if self.mode.options.part.is_some() || self.is_cut_short() || self.is_refuted_without_faults() {
             return Ok(());
         }
         let events = self.stages.iter().fold(0_u64, |events, stage| events.saturating_add(stage.tally.events));

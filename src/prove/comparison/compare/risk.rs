@@ -7,7 +7,8 @@ use crate::base::Span;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk, Risks};
-use crate::prove::proof::stages::{FaultAnalysisDepth, FaultSearchConfig, search_for_violation};
+use crate::prove::proof::config::{FaultAnalysisDepth, FaultSearchConfig};
+use crate::prove::proof::stages::search_for_violation;
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure};
 use crate::sim::outcome::Verdict;
 
