@@ -235,8 +235,10 @@ fn a_karpenter_upgrade_starts_outside_a_window_that_slows_it() {
 #[test]
 fn a_tainted_node_pool_does_not_relieve_the_limits_of_the_other() {
     let limited = object("karpenter.sh/v1", "NodePool", "a", "limits: {cpu: 8}");
-    let tainted = object("karpenter.sh/v1", "NodePool", "b", "template: {spec: {taints: [{key: a, effect: NoSchedule}]}}");
-    let pod = "{metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: c, resources: {requests: {cpu: 2}}}]}}";
+    let tainted =
+        object("karpenter.sh/v1", "NodePool", "b", "template: {spec: {taints: [{key: a, effect: NoSchedule}]}}");
+    let pod =
+        "{metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: c, resources: {requests: {cpu: 2}}}]}}";
     let spec = format!("replicas: 3, selector: {{matchLabels: {{a: b}}}}, template: {pod}");
     let large = object("apps/v1", "Deployment", "large", &spec);
     assert_contains(&gaps(&import(&(limited + &tainted + &large), None)).concat(), "limits");
