@@ -25,8 +25,7 @@ jobs:
     needs: playground
     strategy:
       matrix:
-        # The chroot check of .ci/release needs root or a user namespace that an ordinary user may create.
-        os: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     steps:
@@ -43,6 +42,10 @@ jobs:
           mkdir -p target/dist-archive
           cd target/dist-archive
           apt-get download "glibc-source=$(dpkg-query --show --showformat='${Version}' libc6-dev)"
+      # .ci/release tests the binary in a chroot, with a user namespace, which Ubuntu 24.04 restricts by default.
+      - name: Allow user namespaces
+        if: runner.os == 'Linux'
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - uses: actions/download-artifact@v4
         with:
           name: playground
@@ -71,6 +74,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      # All artifacts, so playground.html is also a file of the release.
       - uses: actions/download-artifact@v4
         with:
           path: archives
