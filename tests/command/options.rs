@@ -86,10 +86,10 @@ fn help_section_lines<'h>(help: &'h str, heading: &str) -> Vec<&'h str> {
 }
 
 fn command_and_subcommands(workspace: &WorkingDir, command: &str) -> Vec<String> {
-    let help = workspace.stdout(&format!("{command} -h"), &[]);
-    let is_list =
-        |line: &&str| line.ends_with(':') && *line != "Examples:" && command.is_empty() || *line == "Commands:";
-    let rows = help.lines().filter(is_list).flat_map(|heading| help_section_lines(&help, heading));
+    let help = workspace.stdout(&format!("{command} --help"), &[]);
+    let headings = help.lines().take_while(|line| *line != "Global options:");
+    let is_list = |line: &&str| line.ends_with(':') && command.is_empty() || *line == "Commands:";
+    let rows = headings.filter(is_list).flat_map(|heading| help_section_lines(&help, heading));
     let rows = rows.filter(|line| !line.starts_with("   "));
     let names = rows.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
     let below = names.flat_map(|name| command_and_subcommands(workspace, format!("{command} {name}").trim()));
@@ -151,6 +151,18 @@ fn the_help_lists_every_command_and_starts_with_the_main_ones() {
     }
     assert_eq!(dir.run("", &[]).assert_code(2).stderr, dir.stdout("-h", &[]));
     assert!(dir.stdout("--help", &[]).contains("--color"));
+}
+
+#[test]
+fn only_the_long_help_lists_the_advanced_commands() {
+    let dir = WorkingDir::new();
+    let short = dir.stdout("-h", &[]);
+    let long = dir.stdout("--help", &[]);
+    for command in ["verify", "merge", "rare", "fidelity", "schema", "man"] {
+        let row = format!("\n  {command} ");
+        assert!(long.contains(&row) && !short.contains(&row), "{command}");
+    }
+    assert!(short.contains("\n  explain ") && short.contains("`rollproof --help`"), "{short}");
 }
 
 #[test]

@@ -6,7 +6,8 @@ pub(super) const ROOT_SHORT_HELP_EXAMPLES: &str = "\
 Examples:
   rollproof run shop --to 1.36 --strategy eks
   rollproof run -h
-  rollproof --help";
+
+Run `rollproof --help` for the advanced commands and the global options.";
 
 pub(super) const ROOT_HELP_EXAMPLES: &str = "\
 Examples:

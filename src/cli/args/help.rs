@@ -1,4 +1,4 @@
-//! The layout of the help: commands in groups, and only the usual options under `-h`.
+//! The layout of the help: commands in groups, and only the usual commands and options under `-h`.
 
 use std::fmt::Write;
 
@@ -6,13 +6,13 @@ use clap::{Arg, Command};
 
 use super::examples;
 
-/// The headings of the command list, each with its commands.
+/// The headings of the command list, each with its commands. `-h` leaves out the last group.
 const COMMAND_GROUPS: [(&str, &[&str]); 5] = [
-    ("Check an upgrade", &["run", "advise", "compare", "prove"]),
+    ("Check an upgrade", &["run", "advise", "compare", "prove", "explain"]),
     ("Describe your cluster", &["import", "measure", "init", "check"]),
-    ("Examine results", &["explain", "verify", "merge", "rare", "fidelity"]),
     ("Learn", &["guide", "lab", "shell", "list", "show"]),
-    ("Set up your tools", &["schema", "completions", "man"]),
+    ("Set up your shell", &["completions"]),
+    ("Advanced", &["verify", "merge", "rare", "fidelity", "schema", "man"]),
 ];
 
 /// The long options that `-h` lists for every command that has them.
@@ -39,7 +39,7 @@ pub(crate) fn long(root: Command) -> Command {
     let options = root.clone().help_template("{options}").render_long_help();
     let heading = root.get_styles().get_header();
     let rest = format!("{heading}Global options:{heading:#}\n{}\n{}", options.ansi(), examples::ROOT_HELP_EXAMPLES);
-    with_grouped_commands(root).after_help(rest)
+    with_grouped_commands(root, &COMMAND_GROUPS).after_help(rest)
 }
 
 /// The command as `-h` prints it. It is good only for printing help.
@@ -47,14 +47,15 @@ pub(crate) fn short(root: Command) -> Command {
     let root = root
         .mut_args(|arg| shorten(arg, &|long| USUAL_GLOBAL_OPTIONS.contains(&long)))
         .mut_subcommands(with_usual_options);
-    with_grouped_commands(root).after_help(examples::ROOT_SHORT_HELP_EXAMPLES)
+    let [usual_groups @ .., _] = COMMAND_GROUPS;
+    with_grouped_commands(root, &usual_groups).after_help(examples::ROOT_SHORT_HELP_EXAMPLES)
 }
 
-fn with_grouped_commands(root: Command) -> Command {
+fn with_grouped_commands(root: Command, groups: &[(&str, &[&str])]) -> Command {
     let (heading, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
     let width = root.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or_default();
     let mut template = "{about}\n\n{usage-heading} {usage}".to_owned();
-    for (title, names) in COMMAND_GROUPS {
+    for (title, names) in groups {
         let _ = write!(template, "\n\n{heading}{title}:{heading:#}");
         for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
             let (name, about) = (command.get_name(), command.get_about().cloned().unwrap_or_default());
