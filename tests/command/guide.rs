@@ -271,8 +271,14 @@ fn link_resolves(from: &Path, link: &str) -> bool {
 
 #[test]
 fn relative_links_resolve() {
-    let others =
-        ["README.md", "CONTRIBUTING.md", "output/README.md", "tests/measured/README.md", "tests/released/README.md"];
+    let others = [
+        "README.md",
+        "CONTRIBUTING.md",
+        "output/README.md",
+        "tests/measured/README.md",
+        "tests/measured/RESULTS.md",
+        "tests/released/README.md",
+    ];
     let mut failures = Vec::new();
     for file in docs_markdown_files().into_iter().chain(others.map(|name| repository_root().join(name))) {
         let text = fs::read_to_string(&file).expect("the page is readable");

@@ -1,6 +1,6 @@
 //! Infers how a container reacts to its stop signal from its command, image and `lifecycle.stopSignal`.
 //!
-//! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `docs/validation.md`.
+//! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `tests/measured/RESULTS.md`.
 
 use super::hooks::{SHELLS, ServerStop, path_base_name, server_stop};
 use crate::base::{Collect, Span};
