@@ -33,7 +33,7 @@ macro_rules! pages {
 }
 
 pages! {
-    first, "docs/" "getting-started", "find, fix and prove a first upgrade";
+    first, "docs/" "getting-started", "find and fix what an EKS upgrade breaks";
     questions, "docs/" "questions", "capacity, cost, windows and outages: a recipe for each";
     installation, "docs/" "installation", "install or upgrade rollproof; what stays compatible";
     playground, "docs/" "playground", "checks, comparisons and labs in a browser";
