@@ -92,8 +92,6 @@ impl ExampleDir {
             .env_clear()
             .env("PATH", path)
             .env("KUBECONFIG", self.0.join("kubeconfig"))
-            // The manual's examples for splitting a proof across jobs read the job index that Slurm or Kubernetes sets.
-            .envs([("SLURM_ARRAY_TASK_ID", "1"), ("JOB_COMPLETION_INDEX", "1")])
             .output()
             .expect("bash runs");
         let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -120,8 +118,7 @@ impl ExampleDir {
         Ok(stdout)
     }
 
-    /// Runs a command from one of the manual's CI or Kubernetes Job examples, and checks that it writes the requested
-    /// report files.
+    /// Runs a command from one of the manual's CI examples, and checks that it writes the requested report files.
     fn run_ci_command(&self, command: &str) -> Result<(), String> {
         self.run(&format!("rm -rf reports && {command}"), 0)?;
         for (format, file) in [("junit", "junit.xml"), ("markdown", "summary.md"), ("sarif", "result.sarif")] {
@@ -278,6 +275,10 @@ fn relative_links_resolve() {
         "tests/measured/README.md",
         "tests/measured/RESULTS.md",
         "tests/released/README.md",
+        "src/import/README.md",
+        "src/measure/README.md",
+        "src/prove/README.md",
+        "src/world/README.md",
     ];
     let mut failures = Vec::new();
     for file in docs_markdown_files().into_iter().chain(others.map(|name| repository_root().join(name))) {

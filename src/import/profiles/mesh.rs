@@ -1,5 +1,5 @@
 //! The `[mesh]` table of a profile: where a service mesh keeps the settings of its proxy, and their values for one
-//! workload. `docs/import-reference.md` describes the keys.
+//! workload. `src/import/README.md` describes the keys.
 
 use super::expression::{ExprValue, ExprVariables, Expression, PathAlias};
 use super::network::{parse_string_list, parse_table, read_optional_string, read_required_string};

@@ -1,5 +1,5 @@
 //! Parses the networking tables of a profile: DNS servers, proxies, Gateway API controllers and layer 2 load balancers
-//! such as MetalLB. `docs/import-reference.md` describes their keys.
+//! such as MetalLB. `src/import/README.md` describes their keys.
 
 use super::matcher::parse_glob_patterns;
 use super::{ProductProfile, ProductProfiles};
