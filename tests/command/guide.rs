@@ -16,10 +16,6 @@ use rollproof::guide::find;
 use crate::common::{TestDir, repository_root};
 use crate::measure::server;
 
-/// The `plans/upgrade.toml` scenario that the manual's examples refer to. It has no workers, so a proof is fast.
-const EXAMPLE_UPGRADE_SCENARIO_TOML: &str =
-    "schema = 1\ncluster.version = { from = '1.14.10', to = '1.15.7' }\nstrategy.name = 'kops-1.15'\n";
-
 /// A stub of kubectl whose cluster contains the objects of `manifests/web.yaml`.
 const KUBECTL_STUB_SCRIPT: &str = r#"#!/bin/sh
 case $1 in
@@ -74,7 +70,6 @@ impl ExampleDir {
         let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
         let manifest = manifest.lines.join("\n") + "\n";
         workspace.0.write("manifests/web.yaml", &manifest);
-        workspace.0.write("plans/upgrade.toml", EXAMPLE_UPGRADE_SCENARIO_TOML);
         // The kubectl stub comes first on PATH, so no example can reach a real cluster.
         let kubectl = workspace.0.write("bin/kubectl", KUBECTL_STUB_SCRIPT);
         fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
