@@ -3,6 +3,7 @@
 //! A session appends each command to a runbook, and simulates that with the same seed from a checkpoint within the
 //! previous command. So a saved session gives the same figures, and can be proved like any other runbook.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, Span};
@@ -41,6 +42,8 @@ pub struct Session {
     runbook_header: String,
     /// The runbook text that this session has added, in the pieces that `undo` removes. Each ends with a newline.
     runbook_entries: Vec<String>,
+    /// The runbook as it was last accepted, so that only new commands are parsed.
+    parsed: Option<Arc<Runbook>>,
     checkpoint: Checkpoint,
     host: Option<String>,
 }
@@ -92,8 +95,15 @@ impl Session {
 
     /// Starts a session on the cluster of a scenario. The scenario's own upgrade strategy does not run.
     pub fn new(cluster: Scenario, seed: u64) -> Session {
-        let (runbook_entries, checkpoint, host) = Default::default();
-        Session { cluster, seed, runbook_header: SAVED_RUNBOOK_HEADER.to_owned(), runbook_entries, checkpoint, host }
+        Session {
+            cluster,
+            seed,
+            runbook_header: SAVED_RUNBOOK_HEADER.to_owned(),
+            runbook_entries: Vec::new(),
+            parsed: None,
+            checkpoint: Checkpoint::default(),
+            host: None,
+        }
     }
 
     /// Replaces the session's commands with those of a runbook called `file`.
@@ -138,7 +148,11 @@ impl Session {
         let (start, first_line) = (text.len(), text.lines().count() + 1);
         // Parse the runbook with all the new statements first, so that none is simulated if any of them is invalid.
         if statements.len() != 1 {
-            self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &format!("{text}{input}"))?;
+            self.cluster.with_verbatim_runbook(
+                RUNBOOK_NAME_IN_ERRORS,
+                &format!("{text}{input}"),
+                self.parsed.as_deref(),
+            )?;
         }
         let (mut last_trial, mut timed_out, mut accepted) = (None, false, None);
         for statement in statements {
@@ -170,7 +184,10 @@ impl Session {
         let SimulatedRunbook { upgrade, status, .. } =
             last_trial.map_or_else(|| self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &text, stop), Ok)?;
         self.runbook_entries.extend((text.len() > start).then(|| text[start..].to_owned()));
-        accepted.iter().for_each(|runbook| self.accept(runbook));
+        if let Some(runbook) = accepted {
+            self.accept(&runbook);
+            self.parsed = Some(runbook);
+        }
         let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect_vec();
         Ok(SessionReply { commands, timed_out, status })
     }
@@ -219,7 +236,7 @@ impl Session {
         text: &str,
         stop: &AtomicBool,
     ) -> Result<SimulatedRunbook, SessionError> {
-        let scenario = self.cluster.with_verbatim_runbook(file, text)?;
+        let scenario = self.cluster.with_verbatim_runbook(file, text, self.parsed.as_deref())?;
         if scenario.runbook().is_some_and(|runbook| runbook.steps.iter().any(|step| step.job_end.is_some())) {
             return Err(SessionError::Background);
         }
@@ -231,7 +248,7 @@ impl Session {
 
 impl SimulatedRunbook {
     fn runbook_step_of(&self, command: &CommandResult) -> Option<&RunbookStep> {
-        self.scenario.runbook()?.steps.get(command.step)
+        self.scenario.runbook()?.steps.get(command.step).map(Arc::as_ref)
     }
 
     /// The command that kept the runbook from reaching its end, because it failed or never returned.

@@ -352,7 +352,7 @@ pub(crate) fn parse_imported(
     };
     let workloads = root.child_table("app").into_iter().flat_map(|apps| &apps.entries);
     sources.mark_generated(file, workloads.filter_map(origin).collect_vec());
-    let sources = ScenarioSources { sources, file, default_name: NAME };
+    let sources = ScenarioSources::new(sources, file, NAME);
     Ok(override_and_build(root, sources, problems, changes, WorkloadSource::Manifests, &Extensions::default())?
         .with_locations(places))
 }
@@ -373,7 +373,7 @@ fn parse_scenario_source(
     custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
     let root = parse_text(&sources, file, &problems);
-    let sources = ScenarioSources { sources, file, default_name };
+    let sources = ScenarioSources::new(sources, file, default_name);
     override_and_build(root, sources, problems, (overrides, strategy), WorkloadSource::Scenario, custom_catalog)
 }
 
@@ -406,13 +406,21 @@ pub(super) struct ScenarioSources<'a> {
     pub(super) file: SourceId,
     /// The name of a scenario that does not set `name`.
     pub(super) default_name: &'a str,
+    /// A parsed runbook for the same cluster, which that of the scenario may continue.
+    pub(super) earlier_runbook: Option<&'a Runbook>,
+}
+
+impl<'a> ScenarioSources<'a> {
+    pub(super) const fn new(sources: Sources, file: SourceId, default_name: &'a str) -> Self {
+        ScenarioSources { sources, file, default_name, earlier_runbook: None }
+    }
 }
 
 /// Validates a table, with all overrides applied, and builds the scenario. `problems` holds the errors and warnings
 /// found so far.
 pub(super) fn build_validated(
     mut root: Table,
-    ScenarioSources { mut sources, file, default_name: stem }: ScenarioSources<'_>,
+    ScenarioSources { mut sources, file, default_name: stem, earlier_runbook }: ScenarioSources<'_>,
     problems: Diagnostics,
     custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
@@ -421,7 +429,7 @@ pub(super) fn build_validated(
     }
     assumed::drop_overridden(&mut root, Some(file));
     let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, &problems);
-    runbook::load_runbook(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
+    runbook::load_runbook(&mut parsed_parts, custom_catalog, earlier_runbook, Some(&mut sources), &problems);
     if problems.has_errors() {
         return Err(ScenarioError::from_errors(sources, problems, &root));
     }
@@ -441,7 +449,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden(&mut root, None);
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, &problems);
-    runbook::load_runbook(&mut parsed_parts, own, None, &problems);
+    runbook::load_runbook(&mut parsed_parts, own, None, None, &problems);
     if problems.has_errors() {
         return Err(ScenarioError { sources, problems });
     }

@@ -69,11 +69,17 @@ impl Scenario {
     /// # Errors
     /// Returns every line that cannot be simulated.
     pub fn with_runbook(&self, file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        self.with_verbatim_runbook(file, &without_unused_values(text.trim_start_matches('\u{feff}')))
+        self.with_verbatim_runbook(file, &without_unused_values(text.trim_start_matches('\u{feff}')), None)
     }
 
     /// Like [`Scenario::with_runbook`], but the offsets of the steps are those in `text`. Do not store the result.
-    pub(crate) fn with_verbatim_runbook(&self, file: &str, text: &str) -> Result<Scenario, ScenarioError> {
+    /// The lines that `text` shares with `earlier_runbook`, a runbook for this cluster, are not parsed again.
+    pub(crate) fn with_verbatim_runbook(
+        &self,
+        file: &str,
+        text: &str,
+        earlier_runbook: Option<&Runbook>,
+    ) -> Result<Scenario, ScenarioError> {
         let (mut sources, problems) = (self.warnings.sources.clone(), Diagnostics::new());
         if sources.get(SourceId(0)).is_none() {
             sources.add("<scenario>", "");
@@ -82,7 +88,7 @@ impl Scenario {
         let overrides = strategy_table_entries(file, text.trim_start_matches('\u{feff}')).map(strategy_override);
         overrides.iter().for_each(|change| _ = change.apply(&mut root, &[], &problems));
         strategy::replace_scenario_strategy(&mut root, RUNBOOK_STRATEGY.entry.name, &self.own, &mut sources, &problems);
-        let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name };
+        let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name, earlier_runbook };
         let mut changed = build_validated(root, origin, problems, &self.own)?;
         changed.input_title.clone_from(&self.input_title);
         changed.manifest_locations.clone_from(&self.manifest_locations);
@@ -107,6 +113,7 @@ impl Scenario {
 pub(in crate::scenario) fn load_runbook(
     parts: &mut ParsedScenarioTables,
     custom_catalog: &Extensions,
+    earlier: Option<&Runbook>,
     sources: Option<&mut Sources>,
     problems: &Diagnostics,
 ) {
@@ -115,7 +122,8 @@ pub(in crate::scenario) fn load_runbook(
     }
     let file = parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
     let text = parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
-    let runbook = Runbook::parse_for(text, (!problems.has_errors()).then_some((&parts.spec, &parts.ext.layout)));
+    let known_cluster = (!problems.has_errors()).then_some((&*parts.spec, &parts.ext.layout));
+    let runbook = Runbook::parse_after(earlier, text, known_cluster);
     let syntax = runbook.errors.iter().map(|error| {
         (error.line, Diagnostic::error(code::VALUE, &error.message, InputLocation::Nowhere).help(&error.help))
     });

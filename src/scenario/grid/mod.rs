@@ -285,7 +285,7 @@ fn build_variant(
     load_factor: Option<f64>,
     sources: &Sources,
 ) -> Result<Scenario, ScenarioError> {
-    let origin = |sources| ScenarioSources { sources, file: SCENARIO_FILE_SOURCE_ID, default_name: &base.name };
+    let origin = |sources| ScenarioSources::new(sources, SCENARIO_FILE_SOURCE_ID, &base.name);
     let scenario = build_validated(root, origin(sources.clone()), problems.clone(), &base.own)?;
     let Some(times) = load_factor else { return Ok(scenario) };
     let (mut root, mut sources) = (scenario.table.clone(), sources.clone());

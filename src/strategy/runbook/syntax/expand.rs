@@ -1,7 +1,9 @@
 //! Expands statements, loops, function calls and `ssh` commands into the steps of a [`Runbook`].
 
-use super::lexer::LINE_CONTINUATION;
-use super::parser::{ForLoop, ShellCommand, Statement, parse_script};
+use std::sync::Arc;
+
+use super::lexer::{LINE_CONTINUATION, tokenize_from};
+use super::parser::{ForLoop, ShellCommand, Statement, parse_script, parse_tokens};
 use super::shell::{Scope, Shell};
 use super::word::{ShellWord, is_variable_name};
 use super::{FaultCommand, MAX_DEPTH, Runbook, RunbookStep, SyntaxError};
@@ -56,12 +58,39 @@ impl Location {
     }
 }
 
-pub(super) fn expand_runbook(text: &str, cluster: Option<(&Spec, &ClusterLayout)>) -> Runbook {
-    let (mut expander, mut shell) = (Expander { cluster, ..Expander::default() }, Shell::default());
-    let statements = parse_script(text, 1, &mut expander.runbook.errors);
+/// The state at the end of a runbook's text, from which the expansion of a longer text can go on.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    text: String,
+    shell: Shell,
+    expanded_bytes: usize,
+    context: Option<String>,
+}
+
+impl Runbook {
+    /// Whether `text` is this runbook's text and further lines.
+    pub(super) fn is_continued_by(&self, text: &str) -> bool {
+        let rest = text.strip_prefix(&self.progress.text).filter(|_| self.errors.is_empty());
+        rest.is_some_and(|rest| rest.starts_with('\n') || self.progress.text.ends_with('\n'))
+    }
+}
+
+/// Expands the part of `text` that follows the text of `start`.
+pub(super) fn expand_runbook(start: &Runbook, text: &str, cluster: Option<(&Spec, &ClusterLayout)>) -> Runbook {
+    let done = &start.progress;
+    let runbook = Runbook { steps: start.steps.clone(), faults: start.faults.clone(), ..Runbook::default() };
+    let context = done.context.clone();
+    let mut expander =
+        Expander { runbook, cluster, expanded_bytes: done.expanded_bytes, context, ..Expander::default() };
+    let mut shell = done.shell.clone();
+    let line = 1 + done.text.bytes().filter(|byte| *byte == b'\n').count();
+    let tokens = tokenize_from(text, done.text.len(), line, &mut expander.runbook.errors);
+    let statements = parse_tokens(tokens, line, &mut expander.runbook.errors);
     expander.expand_statements(&statements, &mut shell, false);
     expander.reject_tested_pipes();
-    let mut runbook = Runbook { open_ssh_host: shell.host, ..expander.runbook };
+    let Expander { mut runbook, expanded_bytes, context, .. } = expander;
+    runbook.open_ssh_host.clone_from(&shell.host);
+    runbook.progress = Progress { text: text.to_owned(), shell, expanded_bytes, context };
     // An error in the body of a `for` loop is found once per iteration, so sort the errors and keep one per line.
     runbook.errors.dyn_sort_by_key(|error| error.line);
     runbook.errors.dedup_by_key(|error| error.line);
@@ -79,7 +108,7 @@ impl Expander<'_> {
     ) {
         let prefix = host.iter().flat_map(|host| ["ssh", host]);
         let text = prefix.chain(words.iter().map(String::as_str)).map(shell_quote).collect_vec().join(" ");
-        self.runbook.steps.push(RunbookStep {
+        self.runbook.steps.push(Arc::new(RunbookStep {
             line: at.first_line,
             end_offset: at.end_byte_offset,
             name,
@@ -90,7 +119,12 @@ impl Expander<'_> {
             next_step_on_failure: None,
             job_end: None,
             failure_ends: None,
-        });
+        }));
+    }
+
+    /// The steps from index `first` on, which must be of the current statement. Earlier ones may be shared.
+    pub(super) fn steps_from(&mut self, first: usize) -> impl Iterator<Item = &mut RunbookStep> {
+        self.runbook.steps[first..].iter_mut().filter_map(Arc::get_mut)
     }
 
     pub(super) fn report_error(&mut self, line: usize, usage: UsageError) {
@@ -110,14 +144,14 @@ impl Expander<'_> {
     }
 
     fn unhandled(&mut self, first: usize) -> impl Iterator<Item = &mut RunbookStep> {
-        self.runbook.steps[first..].iter_mut().filter(|step| is_unhandled(step))
+        self.steps_from(first).filter(|step| is_unhandled(step))
     }
 
     /// Implements `|| true` for the steps from index `first` on: if one of them fails, the runbook skips the rest of
     /// them and continues.
     fn ignore_failures(&mut self, first: usize, shell: &mut Shell) {
         let next = self.runbook.steps.len();
-        if let Some(offset) = self.runbook.steps[first..].iter().position(is_unhandled) {
+        if let Some(offset) = self.runbook.steps[first..].iter().position(|step| is_unhandled(step)) {
             shell.doubt(shell.assignment_after(first + offset));
         }
         self.unhandled(first).for_each(|step| step.next_step_on_failure = Some(next));
@@ -125,7 +159,7 @@ impl Expander<'_> {
 
     /// Ends a function call or a remote shell. A failure that would leave it becomes a failure of the call.
     pub(super) fn close(&mut self, scope: Scope, first: usize) {
-        self.runbook.steps[first..].iter_mut().for_each(|step| _ = step.failure_ends.take_if(|ends| *ends <= scope));
+        self.steps_from(first).for_each(|step| _ = step.failure_ends.take_if(|ends| *ends <= scope));
     }
 
     /// The exit status of a pipe depends on `pipefail` and on columns that are not simulated, so it must not decide
@@ -283,12 +317,13 @@ impl Expander<'_> {
         // Any other filter may close the pipe early, which would kill a command that changes the cluster.
         let only_copies = filters.iter().all(Filter::is_tee);
         let keeps_state = shell.ending.is_none() && host == shell.host;
-        match &mut self.runbook.steps[first..] {
+        let has_new_errors = self.runbook.errors.len() > errors;
+        match &mut self.steps_from(first).collect_vec()[..] {
             [step] if keeps_state && step.filters.is_empty() && (only_copies || harmless::is_reader(&step.name)) => {
                 step.text += &text;
                 step.filters = filters;
             }
-            _ if self.runbook.errors.len() > errors => {}
+            _ if has_new_errors => {}
             _ => {
                 let help = "pipe one command into `tee FILE.log`, or filter one that only reads, such as `kubectl get`";
                 self.report_error(at.first_line, UsageError::new("the output of this command cannot be piped", help));
@@ -408,7 +443,7 @@ impl Expander<'_> {
     fn use_context(&mut self, command: String) -> Result<(), UsageError> {
         let is_same = match self.context.replace(command.clone()) {
             Some(previous) => previous == command,
-            None => self.runbook.steps.iter().all(RunbookStep::only_reads),
+            None => self.runbook.steps.iter().all(|step| step.only_reads()),
         };
         let help = "select one context before the first change, and write one runbook per cluster";
         if is_same { Ok(()) } else { Err(UsageError::new("the runbook switches to another context", help)) }

@@ -1,5 +1,7 @@
 //! Expands shell words into fields: braces, variables and command substitutions.
 
+use std::sync::Arc;
+
 use super::expand::{Expander, Location, OVERHEAD_BYTES};
 use super::lexer::{LINE_CONTINUATION, Token};
 use super::parser::{ShellCommand, Statement, parse_tokens};
@@ -209,7 +211,7 @@ impl Expander<'_> {
         }
         let output = list.expected.clone();
         self.add_step(at, "kubectl get".to_owned(), words, shell.host.clone(), RunbookCommandKind::NodeList(list));
-        self.runbook.steps.last_mut()?.text += &text;
+        Arc::get_mut(self.runbook.steps.last_mut()?)?.text += &text;
         output
     }
 }

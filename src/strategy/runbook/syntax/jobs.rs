@@ -29,7 +29,7 @@ impl Expander<'_> {
             self.report_error(line, error);
         }
         let end = self.runbook.steps.len();
-        if let Some(step) = self.runbook.steps.get_mut(first) {
+        if let Some(step) = self.steps_from(first).next() {
             step.job_end = Some(end);
         }
     }

@@ -33,7 +33,17 @@ const PLAIN_COMMANDS_HELP: &str = "a runbook is simulated, never executed; write
 
 /// Splits runbook `text` into shell tokens, each with its line number, counted from `first_line`.
 pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<(Token, usize)> {
-    let mut lexer = Lexer { text, byte_offset: 0, line: first_line, depth: 0, errors };
+    tokenize_from(text, 0, first_line, errors)
+}
+
+/// Like [`tokenize`], but starts at `byte_offset`, which is in line `line`.
+pub(super) fn tokenize_from(
+    text: &str,
+    byte_offset: usize,
+    line: usize,
+    errors: &mut Vec<SyntaxError>,
+) -> Vec<(Token, usize)> {
+    let mut lexer = Lexer { text, byte_offset, line, depth: 0, errors };
     let mut tokens = Vec::new();
     while lexer.byte_offset < text.len() {
         let line = lexer.line;

@@ -12,6 +12,7 @@ mod shell;
 mod word;
 
 use std::ops::Range;
+use std::sync::Arc;
 
 pub(crate) use redact::without_unused_values;
 
@@ -26,7 +27,7 @@ const MAX_DEPTH: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Runbook {
-    pub(crate) steps: Vec<RunbookStep>,
+    pub(crate) steps: Vec<Arc<RunbookStep>>,
     /// The runbook's `fault` lines, which inject failures, in order. A line's index here is its fault ID in the
     /// scenario.
     pub(crate) faults: Vec<FaultCommand>,
@@ -34,6 +35,7 @@ pub(crate) struct Runbook {
     pub(crate) errors: Vec<SyntaxError>,
     /// The host of an interactive `ssh` session that the runbook opens and never closes with `exit`, if any.
     pub(crate) open_ssh_host: Option<String>,
+    progress: expand::Progress,
 }
 
 /// One command of a runbook, after shell variables are substituted and loops are unrolled.
@@ -106,6 +108,16 @@ impl Runbook {
     }
 
     pub(crate) fn parse_for(text: &str, cluster: Option<(&Spec, &ClusterLayout)>) -> Runbook {
+        Runbook::parse_after(None, text, cluster)
+    }
+
+    /// Like [`Runbook::parse_for`], but parses only the new lines if `text` continues `earlier`, a runbook for the same
+    /// cluster.
+    pub(crate) fn parse_after(
+        earlier: Option<&Runbook>,
+        text: &str,
+        cluster: Option<(&Spec, &ClusterLayout)>,
+    ) -> Runbook {
         if text.len() > MAX_RUNBOOK_BYTES {
             let message = format!("the runbook is larger than {} MiB", MAX_RUNBOOK_BYTES >> 20);
             let errors = vec![SyntaxError::new(1, message, "use `for` loops for repeated commands")];
@@ -116,7 +128,8 @@ impl Runbook {
             let errors = vec![SyntaxError::new(index + 1, message, "save the file with LF line endings")];
             return Runbook { errors, ..Runbook::default() };
         }
-        expand::expand_runbook(text, cluster)
+        let start = earlier.filter(|earlier| earlier.is_continued_by(text));
+        expand::expand_runbook(start.unwrap_or(&Runbook::default()), text, cluster)
     }
 
     /// The keys in the runbook's node selectors.
@@ -139,4 +152,28 @@ pub(crate) fn statement_ranges(text: &str) -> Option<Vec<Range<usize>>> {
     let mut errors = Vec::new();
     let ranges = parser::parse_script(text, 1, &mut errors).into_iter().map(|statement| statement.range);
     errors.iter().all(|error| !error.is_incomplete).then(|| ranges.collect_vec())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_runbook_that_is_parsed_line_by_line_equals_one_that_is_parsed_at_once() {
+        let state = "N=a\nf() {\n  kubectl drain $1 || exit 1\n}\nf $N || true\nssh $N\nsudo reboot\nexit\n\
+                     fault node-power-off b\nsleep 1 &\nwait\nf \\\n  b\necho $M\n";
+        for text in [state, include_str!("../../../../scenarios/runbooks/kubeadm.sh")] {
+            let mut earlier = Runbook::default();
+            for (end, _) in text.match_indices('\n') {
+                for start in [&text[..end], &text[..=end]] {
+                    let continued = Runbook::parse_after(Some(&earlier), start, None);
+                    assert_eq!(format!("{continued:?}"), format!("{:?}", Runbook::parse(start)));
+                    if continued.errors.is_empty() {
+                        earlier = continued;
+                    }
+                }
+            }
+            assert!(earlier.steps.len() > 3);
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::iter::Peekable;
 use std::ops::Range;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::lexer::{Token, tokenize};
 use super::word::{ShellWord, is_variable_name};
@@ -38,7 +38,7 @@ pub(super) enum ShellCommand {
     Function {
         line: usize,
         name: String,
-        body: Rc<[Statement]>,
+        body: Arc<[Statement]>,
     },
 }
 

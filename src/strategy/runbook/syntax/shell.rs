@@ -1,17 +1,17 @@
 //! The state of a shell while a runbook is expanded, and the builtins that change it.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::parser::Statement;
 use super::word::ARGUMENTS;
 use crate::strategy::runbook::tools::UsageError;
 
 /// The operator's shell, or one that `ssh` starts for a command.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Shell {
     pub(super) variables: BTreeMap<String, Variable>,
-    pub(super) functions: BTreeMap<String, Rc<[Statement]>>,
+    pub(super) functions: BTreeMap<String, Arc<[Statement]>>,
     /// For each function call in progress, the variables that its local ones hide.
     calls: Vec<BTreeMap<String, Option<Variable>>>,
     /// Every assignment that is known to run, in order: the number of steps before it, and the variable.
@@ -31,7 +31,7 @@ pub(super) struct Shell {
     pub(super) root_shells: usize,
 }
 
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Variable {
     /// `None` if the assignment had an error, or needs a cluster. Using the variable then reports no further error.
     pub(super) elements: Option<Vec<String>>,
@@ -49,7 +49,7 @@ pub(super) enum Scope {
     Shell,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Ending {
     pub(super) line: usize,
     pub(super) scope: Scope,
