@@ -100,7 +100,7 @@ impl ExampleDir {
     fn run_block(&self, block: &CodeBlock<'_>) -> Result<String, String> {
         let mut stdout = String::new();
         for line in block.lines.join("\n").replace("\\\n", "").lines() {
-            let mut line = line.replace("cargo run --release --", "rollproof");
+            let mut line = line.replace("cargo run --profile quick --", "rollproof");
             if line.contains("--port 8080") {
                 line = line.replace("--port 8080", &format!("--port {}", server::free_port()));
             }
@@ -320,7 +320,7 @@ fn the_readme_is_short_and_its_first_screen_has_the_run_and_test_commands() {
     assert!(screen.iter().all(|line| line.chars().count() <= 80), "{screen:?}");
     let screen = screen.join("\n");
     let commands: Vec<&str> = split_markdown(&screen).0.into_iter().flat_map(|block| block.lines).collect();
-    assert!(commands.iter().any(|command| command.starts_with("cargo run --release -- run ")), "{commands:?}");
+    assert!(commands.iter().any(|command| command.starts_with("cargo run --profile quick -- run ")), "{commands:?}");
     assert!(commands.contains(&"cargo test --all-features"), "{commands:?}");
 }
 
