@@ -428,8 +428,9 @@ pub(super) fn build_validated(
         return Err(ScenarioError { sources, problems });
     }
     assumed::drop_overridden(&mut root, Some(file));
-    let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, &problems);
-    runbook::load_runbook(&mut parsed_parts, custom_catalog, earlier_runbook, Some(&mut sources), &problems);
+    custom_catalog.check_definitions(&problems);
+    let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, earlier_runbook, &problems);
+    runbook::load_runbook(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
     if problems.has_errors() {
         return Err(ScenarioError::from_errors(sources, problems, &root));
     }
@@ -448,8 +449,9 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     }
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden(&mut root, None);
-    let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, &problems);
-    runbook::load_runbook(&mut parsed_parts, own, None, None, &problems);
+    own.check_definitions(&problems);
+    let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, None, &problems);
+    runbook::load_runbook(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
         return Err(ScenarioError { sources, problems });
     }

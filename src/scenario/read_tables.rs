@@ -80,9 +80,9 @@ pub(super) struct InputGapsAndAssumptions {
 }
 
 impl InputGapsAndAssumptions {
-    /// Reads the findings in `accept`, and unblocks the accepted blockers.
+    /// Finds the workloads of the pre-flight problems, reads the findings in `accept`, and unblocks accepted blockers.
     fn accept(
-        &self,
+        &mut self,
         ctx: &ReadContext<'_>,
         accept: &Item<'_>,
         strategy: &SelectedStrategy,
@@ -90,6 +90,7 @@ impl InputGapsAndAssumptions {
         spec: &mut Spec,
         ext: &mut SpecExtension,
     ) -> AcceptList {
+        preflight::link_workloads(&mut self.preflight, objects);
         let drain = crate::strategy::kubectl_drain_settings(&strategy.values);
         let is_blocker = &|app| blockers::always_blocks(spec, drain.as_ref(), app);
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
@@ -138,9 +139,10 @@ impl InputGapsAndAssumptions {
         problems: &Diagnostics,
         cluster: &cluster::ParsedCluster,
         strategy: &SelectedStrategy,
+        runbook: Option<&Runbook>,
         accept: &Item<'_>,
     ) {
-        let is_known = cluster.etcd.states_to || strategy.upgrades_etcd_with_kubeadm();
+        let is_known = cluster.etcd.states_to || strategy.upgrades_etcd_with_kubeadm(runbook);
         let is_guessed = cluster.etcd.states_from && !strategy.descriptor().uses_kubeadm;
         if cluster.control_plane.managed || !is_known && !is_guessed {
             return;
@@ -211,9 +213,9 @@ pub(super) fn read_scenario_tables(
     root: &Table,
     name: &str,
     own: &Extensions,
+    earlier_runbook: Option<&Runbook>,
     problems: &Diagnostics,
 ) -> ParsedScenarioTables {
-    own.check_definitions(problems);
     let root = &*cloud::use_cloud_balancers(root);
     let mut ctx = ReadContext::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
@@ -246,9 +248,9 @@ pub(super) fn read_scenario_tables(
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
     verdict_settings.add_open_settings(&strategy, &concurrent_actors, &cluster, &pools, &spec, &ext);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
-    preflight::link_workloads(&mut verdict_settings.preflight, &objects);
     let accept = reader.get(gaps::ACCEPT);
-    verdict_settings.add_etcd_problems(problems, &cluster, &strategy, &accept);
+    let runbook = strategy.parse_runbook(earlier_runbook, (!problems.has_errors()).then_some((&spec, &ext.layout)));
+    verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
     reader.finish();
     ParsedScenarioTables {
@@ -266,7 +268,7 @@ pub(super) fn read_scenario_tables(
         time_at_risk_limits: collect_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
-        runbook: None,
+        runbook,
         rollouts,
         concurrent_actors,
         faults,

@@ -108,22 +108,17 @@ impl Scenario {
     }
 }
 
-/// Parses the scenario's runbook, if it has one, and adds the faults that it injects to `parts`. If the runbook has
+/// Checks the scenario's runbook, if it has one, and adds the faults that it injects to `parts`. If the runbook has
 /// errors and `sources` is given, adds its text to `sources` so that the errors can quote it.
 pub(in crate::scenario) fn load_runbook(
     parts: &mut ParsedScenarioTables,
     custom_catalog: &Extensions,
-    earlier: Option<&Runbook>,
     sources: Option<&mut Sources>,
     problems: &Diagnostics,
 ) {
-    if !parts.strategy.is_runbook_strategy() {
-        return;
-    }
+    let Some(runbook) = &parts.runbook else { return };
     let file = parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
     let text = parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
-    let known_cluster = (!problems.has_errors()).then_some((&*parts.spec, &parts.ext.layout));
-    let runbook = Runbook::parse_after(earlier, text, known_cluster);
     let syntax = runbook.errors.iter().map(|error| {
         (error.line, Diagnostic::error(code::VALUE, &error.message, InputLocation::Nowhere).help(&error.help))
     });
@@ -144,7 +139,6 @@ pub(in crate::scenario) fn load_runbook(
         });
     }
     parts.faults.prepend(faults);
-    parts.runbook = Some(Arc::new(runbook));
 }
 
 fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {

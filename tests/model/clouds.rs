@@ -6,7 +6,7 @@ use rollproof::prove::review;
 use rollproof::sim::outcome::UpgradeResult;
 use rollproof::sim::{Outcome, RunOptions};
 
-use crate::common::{exec_options, try_parse};
+use crate::common::{assert_contains, exec_options, try_parse};
 
 const CLIENT_NODE_POOL_TOML: &str =
     "{ name = 'clients', count = 1, upgrade = false, runs_apps = false, in_load_balancer = false }";
@@ -189,4 +189,15 @@ fn a_stateful_set_honors_max_unavailable_from_1_37() {
         run_scenario_toml(&text, &[]).pods.min_ready["db"]
     };
     assert_eq!(["1.36.2", "1.37.0"].map(min_ready), [3, 2]);
+}
+
+#[test]
+fn a_runbook_upgrades_etcd_in_a_loop_over_listed_nodes_too() {
+    let text = scenario_toml("kubeadm", "count = 1", "").replace("1.32.9", "1.36.2").replace("1.33.5", "1.37.0");
+    let cluster = try_parse("test.toml", &text, &["cluster.etcd.version.from=3.6.8"]).unwrap();
+    let runbook = "for node in $(kubectl get nodes -l node-role.kubernetes.io/control-plane -o name | cut -d/ -f2); do
+        ssh $node sudo kubeadm upgrade apply v1.37.0 --yes
+    done\n";
+    let warnings = cluster.with_runbook("a.sh", runbook).unwrap().warnings;
+    assert_contains(&format!("{warnings:?}"), "to 3.7.0 is not supported");
 }

@@ -1,5 +1,7 @@
 //! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
+use std::sync::Arc;
+
 use super::intermediate_versions::{self, IntermediateVersions};
 use crate::base::{Collect, Span};
 use crate::config::printed::printed_string;
@@ -11,6 +13,7 @@ use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
 use crate::scenario::infrastructure::keep_implied_provider;
 use crate::scenario::platform::pool::ParsedPool;
+use crate::strategy::actor::Window;
 use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
 use crate::strategy::descriptor::Descriptor;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
@@ -18,7 +21,7 @@ use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, R
 use crate::strategy::start::START;
 use crate::strategy::{Actor, MultiVersionUpgrade, own_plan};
 use crate::world::messages::TargetVersions;
-use crate::world::spec::ControlPlaneSpec;
+use crate::world::spec::{ClusterLayout, ControlPlaneSpec, Spec};
 
 /// A scenario's upgrade strategy and its settings.
 #[derive(Clone, Debug)]
@@ -56,13 +59,27 @@ impl SelectedStrategy {
         plane.from == plane.to && self.entry.replaces_machines()
     }
 
-    /// Whether kubeadm installs its own default version of etcd.
-    pub(crate) fn upgrades_etcd_with_kubeadm(&self) -> bool {
-        if self.is_runbook_strategy() {
-            let runbook = Runbook::parse(self.values.text(RUNBOOK_COMMANDS_SETTING_KEY));
+    /// Whether kubeadm installs its own default version of etcd. `runbook` is the strategy's, if it has one.
+    pub(crate) fn upgrades_etcd_with_kubeadm(&self, runbook: Option<&Runbook>) -> bool {
+        if let Some(runbook) = runbook {
             return runbook.steps.iter().any(|step| step.action.upgrades_etcd());
         }
         self.descriptor().uses_kubeadm && self.values.find("etcd_upgrade") != Some(false)
+    }
+
+    /// Parses the runbook, if that is the strategy. See [`Runbook::parse_after`].
+    pub(in crate::scenario) fn parse_runbook(
+        &self,
+        earlier: Option<&Runbook>,
+        cluster: Option<(&Spec, &ClusterLayout)>,
+    ) -> Option<Arc<Runbook>> {
+        let text = self.is_runbook_strategy().then(|| self.values.text(RUNBOOK_COMMANDS_SETTING_KEY))?;
+        Some(Arc::new(Runbook::parse_after(earlier, text, cluster)))
+    }
+
+    /// The tool's maintenance window. A runbook has none.
+    pub(in crate::scenario) fn maintenance_window(&self) -> Option<Window> {
+        if self.is_runbook_strategy() { None } else { self.actor().maintenance_window() }
     }
 
     pub(crate) fn is_runbook_strategy(&self) -> bool {

@@ -70,8 +70,9 @@ pub(super) struct Progress {
 impl Runbook {
     /// Whether `text` is this runbook's text and further lines.
     pub(super) fn is_continued_by(&self, text: &str) -> bool {
-        let rest = text.strip_prefix(&self.progress.text).filter(|_| self.errors.is_empty());
-        rest.is_some_and(|rest| rest.starts_with('\n') || self.progress.text.ends_with('\n'))
+        let own = &self.progress.text;
+        let is_complete = self.errors.is_empty() && !own.ends_with('\\');
+        is_complete && text.strip_prefix(own).is_some_and(|rest| rest.starts_with('\n') || own.ends_with('\n'))
     }
 }
 

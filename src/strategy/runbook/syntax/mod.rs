@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_runbook_that_is_parsed_line_by_line_equals_one_that_is_parsed_at_once() {
-        let state = "N=a\nf() {\n  kubectl drain $1 || exit 1\n}\nf $N || true\nssh $N\nsudo reboot\nexit\n\
+        let state = "N=a\nf() {\n  kubectl drain $1 || exit 1\n}\nf $N || true\nssh $N\nkubeadm version\nexit\n\
                      fault node-power-off b\nsleep 1 &\nwait\nf \\\n  b\necho $M\n";
         for text in [state, include_str!("../../../../scenarios/runbooks/kubeadm.sh")] {
             let mut earlier = Runbook::default();
