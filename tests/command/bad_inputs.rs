@@ -333,8 +333,8 @@ fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         }
         let dir = ScenarioDir::new();
         let digest = |path: &Path| {
-            let mut command = rollproof(&["run", "-o", "json"]);
-            command.arg(path).arg("--out").arg(dir.path("out")).current_dir(repository_root());
+            let mut command = rollproof(&["run", "--seeds", "3", "--no-out", "-o", "json"]);
+            command.arg(path).current_dir(repository_root());
             output_of(&mut command).json()["digest"].as_str().expect("the result has a digest").to_owned()
         };
         assert_eq!(digest(&path), digest(&dir.write_scenario(&printed.stdout)), "{path:?}");

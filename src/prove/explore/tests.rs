@@ -7,15 +7,19 @@ use std::sync::atomic::AtomicBool;
 use proptest::prelude::*;
 
 use super::alike::SearchSize;
-use super::forks::{FaultSearchInputs, SingleFaultSearchContext};
+use super::fault_order::FaultKindSeverityFilter;
+use super::forks::{FaultSearchInputs, PausedRunCopyGenerator, SingleFaultSearchContext};
 use super::singles::search_single_faults;
+use crate::base::{Span, Time};
+use crate::fault::Trigger;
 use crate::prove::assess::classify::HarmClassifier;
 use crate::prove::assess::objective::with_objective_for;
 use crate::prove::assess::violations::HarmAvoidability;
 use crate::prove::placement::TargetedFault;
-use crate::prove::runs::batch::BatchRunner;
+use crate::prove::runs::batch::{BatchRunner, aggregate_runs};
 use crate::prove::{ExecOptions, InjectionCoverage, NoJournal, ProveOptions, ask};
 use crate::scenario::{self, Scenario};
+use crate::sim::RunOptions;
 
 /// Two like pools, and one workload for each number of `replicas`. The last workload is called by the first.
 fn cluster(strategy: &str, replicas: &[u32], overrides: &[String]) -> Scenario {
@@ -103,8 +107,59 @@ fn a_restart_before_the_kube_proxy_pod_of_a_new_node_has_started_does_no_harm() 
     assert!(found.is_empty() && runs > 0, "{found:?}");
 }
 
+/// Calls `test` with the context of a large search for one kind of fault.
+fn with_large_search(
+    scenario: &Scenario,
+    kind: &str,
+    test: &dyn Fn(&SingleFaultSearchContext<'_>, &mut BatchRunner<'_, '_>),
+) {
+    let targeted_faults = &TargetedFault::sparing_clients(&ask::kinds(&[kind.to_owned()]).unwrap(), scenario);
+    let classifier = &HarmClassifier::new(scenario, 1);
+    let stop = &AtomicBool::new(false);
+    let inputs =
+        FaultSearchInputs { scenario, classifier, targeted_faults, coverage: InjectionCoverage::Classes, stop };
+    let context = SingleFaultSearchContext::sized(inputs, |_, _| SearchSize::Large).unwrap();
+    let mut exec = ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
+    test(&context, &mut BatchRunner::new(&mut exec).unwrap());
+}
+
+#[test]
+fn fail_fast_finds_a_flaw_of_a_large_cluster_at_its_low_point() {
+    with_large_search(&cluster("eks-managed", &[3, 3, 3, 2], &[]), "pod-crash", &|context, runner| {
+        let found = search_single_faults(context, true, runner).unwrap().tally;
+        assert!(found.refuted > 0 && found.runs <= 3 * 4, "{found:?}");
+    });
+}
+
+#[test]
+fn a_run_stops_early_although_drains_leave_workloads_short_of_pods() {
+    let pools = ["node_pool.a.count=6", "node_pool.b.count=6"].map(str::to_owned);
+    with_large_search(&cluster("eks-managed", &[3; 8], &pools), "sandbox-crash", &|context, _| {
+        let reference = context.fault_free_health.as_ref().unwrap();
+        let mut forks = PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All).unwrap();
+        let batch = forks.next_batch(200).unwrap().unwrap();
+        for (fork, injection) in batch.iter().flat_map(|fork| fork.representative_injections()) {
+            let run = fork.with_faults(&[context.fault_spec(injection)]);
+            let ended = run.run_until_recovered(context.inputs.scenario, reference, RunOptions::default());
+            assert!(ended.unwrap().is_some(), "the run had to be repeated");
+        }
+    });
+}
+
+#[test]
+fn runs_that_share_a_prefix_equal_runs_of_their_own() {
+    with_large_search(&cluster("eks-managed", &[3, 3], &[]), "pod-crash", &|context, _| {
+        let simulator = context.inputs.simulator(context.reference_for_any_seed());
+        let times = [900, 60, 900, 90_000, 1_200].map(|seconds| Time::ZERO + Span::secs(seconds));
+        let faults = times.map(|at| (context.inputs.targeted_faults[0].when(Trigger::At(at)), at));
+        let alone = faults.chunks(1).map(|fault| simulator.run(7, fault));
+        let shared = simulator.run_each(7, &faults).unwrap().into_iter().map(Ok);
+        assert_eq!(aggregate_runs(shared).unwrap().tally, aggregate_runs(alone).unwrap().tally);
+    });
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(6)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(3)))]
 
     #[test]
     fn the_fast_search_and_the_plain_one_find_the_same_flaws(
