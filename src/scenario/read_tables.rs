@@ -95,7 +95,10 @@ impl InputGapsAndAssumptions {
         let is_blocker = &|app| blockers::always_blocks(spec, drain.as_ref(), app);
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
         let list = Acceptable { spec, objects, other_ids, is_blocker }.read(ctx, &accept.items());
-        blockers::unblock_accepted(&list.workloads(Severity::Blocks).collect_set(), drain.as_ref(), spec, ext);
+        // Nobody has to move pods that the tool does not wait for, and their deletion is worse than a move.
+        if !strategy.descriptor().skips_blocked_pods {
+            blockers::unblock_accepted(&list.workloads(Severity::Blocks).collect_set(), drain.as_ref(), spec, ext);
+        }
         list
     }
 

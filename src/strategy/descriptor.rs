@@ -25,6 +25,8 @@ pub(crate) struct Descriptor {
     pub(crate) keeps_control_plane_nodes: bool,
     /// Whether the new nodes form a second node pool, which needs another name.
     pub(crate) renames_pools: bool,
+    /// Whether the tool passes over the pods that it cannot evict, and deletes them all together at the end.
+    pub(crate) skips_blocked_pods: bool,
     /// Whether Karpenter drains the nodes.
     pub(crate) is_karpenter: bool,
     /// Whether kubeadm sets up the control plane, and so chooses etcd's version and the kubelets' API server.
@@ -63,6 +65,7 @@ impl Descriptor {
             replaces_nodes: true,
             keeps_control_plane_nodes: false,
             renames_pools: false,
+            skips_blocked_pods: false,
             is_karpenter: false,
             uses_kubeadm: false,
             packaging: |_| Packaging::StaticPods,

@@ -132,3 +132,13 @@ fn each_workload_has_the_status_that_its_evidence_earns() {
     let proof = scenario.prove(&pod_crashes()).expect("a proof");
     assert_eq!(proof.workload("Deployment shop/web").map(|web| web.status), Some(NotTested), "no fault was injected");
 }
+
+#[test]
+fn an_accepted_blocker_does_not_hide_that_gke_deletes_its_pods_with_the_blue_pool() {
+    let yaml = Server::sharing("orders", 2).yaml() + &shared_pdb("minAvailable: 2");
+    let run = |strategy| scenario(&yaml, strategy, &[], &["blocks:shop/orders"]).run(1).expect("the scenario runs");
+    assert_eq!(run("gke-surge").verdict, Verdict::Holds);
+    let deleted = run("gke-blue-green");
+    assert_eq!(deleted.verdict, Verdict::Refuted);
+    assert!(deleted.findings.iter().any(|finding| finding.id == "outage:shop/orders" && !finding.accepted));
+}

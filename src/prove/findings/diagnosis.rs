@@ -107,7 +107,8 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
     for (&app, evidence) in &outcome.problems {
         let blocker = is_stopped.then(|| blocking_cause(index, outcome, app, pdbs_block)).flatten();
         let is_bypassed = evidence.pdb_violation.is_some() && (violates(laws::BUDGET) || is_pdb_violation_accepted);
-        let overridden = is_bypassed.then(|| permanent_pdb_block_cause(index, app)).flatten();
+        let is_exempt = || index.policy.exempt_blockers().any(|exempt| exempt == app);
+        let overridden = (is_bypassed && !is_exempt()).then(|| permanent_pdb_block_cause(index, app)).flatten();
         explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(laws::BUDGET)));
         let traffic = traffic_problem(index, outcome, app, evidence, &violates);
         let unaccepted = traffic.as_ref().filter(|problem| !problem.accepted);

@@ -23,6 +23,7 @@ pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
 
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Gke,
+    skips_blocked_pods: true,
     roles: &[
         (Role::Workers, BATCH.key),
         (Role::Evicts, BATCH.key),
