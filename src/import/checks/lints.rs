@@ -50,7 +50,7 @@ pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &FileNames, versi
                 gone.minor - 1
             );
             let message = Message::warning(code::DOUBTFUL, object.yaml.location().format(file_names), text);
-            found.push(message.with_help(format!("migrate the manifest to {}", gone.instead)));
+            found.push(message.with_help(format!("migrate the manifest to {}", gone.replacement())));
         }
     }
     found

@@ -20,7 +20,8 @@ pub(super) fn check(object: &Object<'_>) -> Option<Problem> {
     let version = api.name.rsplit_once('/')?.0;
     let effect = if object.kind_name == "PodSecurityPolicy" { UNENFORCED_POLICY } else { "" };
     let text = format!("{verb} {version}, which Kubernetes 1.{} removes{effect}", api.minor);
-    let problem = Problem::of_object(PreflightRule::RemovedApi, object, text, &format!("migrate to {}", api.instead));
+    let fix = format!("migrate to {}", api.replacement());
+    let problem = Problem::of_object(PreflightRule::RemovedApi, object, text, &fix);
     Some(Problem { since: Some(api.minor), ..problem.about(object.kind_name) })
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn warn_about_removed_apis(app: &ParsedWorkload<'_>, from: Version, t
             ),
             (true, false) => continue,
         };
-        let help = format!("migrate the workload to {} before the upgrade", api.instead);
+        let help = format!("migrate the workload to {} before the upgrade", api.replacement());
         problems.report(Diagnostic::warning(code::VALUE, message, app.place).help(help));
     }
 }

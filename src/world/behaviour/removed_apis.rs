@@ -19,6 +19,18 @@ pub struct RemovedApi {
     pub instead: &'static str,
 }
 
+impl RemovedApi {
+    /// What to migrate to. Only flow control was removed before its stable version existed.
+    pub(crate) fn replacement(&self) -> String {
+        let interim = match (self.instead, self.minor) {
+            ("flowcontrol.apiserver.k8s.io/v1", ..29) => " (v1beta3 before 1.29, and v1beta2 before 1.26)",
+            ("flowcontrol.apiserver.k8s.io/v1", 29) => " (v1beta3 before 1.29)",
+            _ => "",
+        };
+        format!("{}{interim}", self.instead)
+    }
+}
+
 const fn removed_api_entry(
     group_version_kind: &'static str,
     removed_in_minor: u16,
@@ -97,6 +109,13 @@ mod tests {
         assert!(REMOVED_APIS.iter().all(|api| removed_api(api.name) == Some(api)));
         let policy = removed_api("admissionregistration.k8s.io/v1beta1/ValidatingAdmissionPolicy").unwrap();
         assert_eq!((policy.minor, policy.instead), (34, "admissionregistration.k8s.io/v1"));
+    }
+
+    #[test]
+    fn a_replacement_that_came_later_names_the_version_for_the_meantime() {
+        let replacement = |name| removed_api(name).unwrap().replacement();
+        assert!(replacement("flowcontrol.apiserver.k8s.io/v1beta1/FlowSchema").contains("v1beta2 before 1.26"));
+        assert_eq!(replacement("flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema"), "flowcontrol.apiserver.k8s.io/v1");
     }
 
     #[test]
