@@ -192,10 +192,18 @@ impl ScenarioIndex<'_> {
         if self.cannot_spare_a_pod(app) {
             return self.cannot_scale_remedy(app, "relax the PodDisruptionBudget for a planned outage");
         }
-        if !self.pdbs(app).iter().all(|budget| self.scenario.spec.pdb_has_expected_pod_count(budget)) {
+        let has_pod_count = self.pdbs(app).iter().all(|budget| self.scenario.spec.pdb_has_expected_pod_count(budget));
+        if !has_pod_count && self.app(app).keeper == PodController::Job {
+            return Remedy::with_only_manual_steps(
+                "suspend new Jobs, and let the running ones finish before the upgrade. If their work may be lost, set \
+                 minAvailable to an integer below the number of pods; maxUnavailable and percentages do not work for \
+                 Jobs, which have no scale subresource",
+            );
+        }
+        if !has_pod_count {
             return Remedy::with_only_manual_steps(
                 "set minAvailable to an integer below the number of pods. maxUnavailable and percentages do not work \
-                 for bare pods, Jobs or DaemonSets, which have no scale subresource",
+                 for bare pods or DaemonSets, which have no scale subresource",
             );
         }
         let words = match self.app(app).replicas {
