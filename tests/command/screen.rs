@@ -155,3 +155,10 @@ fn a_proof_fits_one_screen_and_names_each_flaw_with_its_fix() {
     short.assert_says("etcd loses quorum").assert_says("fix: 5 control-plane nodes");
     assert_ends_with_verdict(&dir.run(&format!("{line} --full")).assert_stdout_has("\nSEARCH"));
 }
+
+#[test]
+fn the_headline_names_a_lost_quorum_before_the_workloads() {
+    let fault = "fault=[{kind='zone-outage',target='zone-1',at='50%'}]";
+    let command = format!("run book-ch18 --seed 1 --no-out --set cluster.control_plane.zones=1 --set {fault}");
+    TestDir::new().run(&command).assert_code(1).assert_says("REFUTED: etcd loses quorum, and 1 workload");
+}

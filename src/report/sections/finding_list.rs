@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::Collect;
+use crate::observe::laws::ETCD_QUORUM;
 use crate::report::figures::{counted, format_count, listed};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::columns;
@@ -62,7 +63,9 @@ pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
         let subject = if index == 0 { counted(number as u64, "workload") } else { format_count(number as u64) };
         format!("{subject} {}", if number == 1 { one } else { many })
     };
-    Some(parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect_vec().join(", "))
+    let counts = parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect_vec().join(", ");
+    let loses_quorum = outcome.reasons.iter().any(|reason| reason.law == ETCD_QUORUM);
+    Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
 }
 
 /// Prints the findings, which must be sorted worst first.
