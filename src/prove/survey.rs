@@ -24,6 +24,7 @@ use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, Replay};
 use crate::sim::outcome::Verdict;
 use crate::sim::result::measured::{Measured, PlaneLows};
+use crate::sim::result::scene;
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunOptions};
 
 /// The number of runs in a batch, which keeps memory from growing with their total. An estimate.
@@ -350,12 +351,11 @@ impl Runs<'_> {
         }
         shown.findings.drain(..).for_each(|finding| table.quote(finding));
         for case in cases {
-            let (run, _) = self.in_full(case.seed, options)?;
-            for finding in run.outcome.findings {
-                if missing.remove(&Key::of_finding(&finding)) {
-                    table.quote(Finding { at_s: None, ..finding });
-                }
-            }
+            let (mut run, _) = self.in_full(case.seed, options)?;
+            let mut findings = std::mem::take(&mut run.outcome.findings);
+            findings.retain(|finding| missing.remove(&Key::of_finding(finding)));
+            scene::attach(&mut findings, run.outcome, run.trace);
+            findings.into_iter().for_each(|finding| table.quote(finding));
         }
         Ok(())
     }

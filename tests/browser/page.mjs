@@ -64,13 +64,17 @@ so("the filter hides the others", (await workloads()).length === 0);
 await page.fill("#workload-filter", "");
 const moment = (await page.textContent(".jump")).replace("replay at ", "");
 await page.click(".jump");
-so("a finding jumps to its moment", (await page.textContent("#clock")).startsWith(moment));
+const seconds = (time) => time.split(":").reduce((sum, part) => sum * 60 + Math.floor(part), 0);
+so("a finding pauses a second before its moment", seconds(await page.textContent("#clock")) === seconds(moment) - 1);
+so("its chain of causes is beside the cluster", (await page.locator("#scene li").count()) >= 4);
+await page.click("#harm");
+so("the harm is at the finding's moment", (await page.textContent("#clock")).startsWith(moment) && (await page.isVisible("#traffic .harmed")));
 
 const cluster = () => page.evaluate(() => document.querySelector("#masters").textContent + document.querySelector("#pools").innerHTML);
 const before = await cluster();
 await page.$eval("#scrub", (scrub) => { scrub.value = "600"; scrub.dispatchEvent(new Event("input")); });
 so("moving the time slider updates the cluster view", (await cluster()) !== before);
-so("the URL records the current time", /#t=\d/.test(page.url()));
+so("the URL records the current time", /[#&]t=\d/.test(page.url()));
 await page.screenshot({ path: shots + "/middle.png" });
 
 await page.keyboard.press("Escape");
@@ -99,6 +103,13 @@ so("etcd members show their term and log index", /term \d+ · log index \d+/.tes
 so("node cards show their zone", /zone-\d/.test(await page.textContent("#pools")));
 so("the nodes of simulated clients have no cards", !/clients/.test(await page.textContent("#pools")));
 so("the legend explains the upgrade phases", /(transition|gate|surge-wait) \([a-z ]+\)/.test(await page.textContent("#phases")));
+
+const listed = async () => parseInt((await page.textContent("#shown")).replaceAll(",", ""));
+await page.fill("#find", "kube-proxy on clients");
+so("the events of simulated clients are hidden by default", (await listed()) === 0);
+await page.selectOption("#kind", "");
+so("all events include them", (await listed()) > 0);
+await page.fill("#find", "");
 
 const losses = await page.evaluate(() => !document.querySelector("#loss").hidden);
 if (losses) {

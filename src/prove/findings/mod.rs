@@ -23,6 +23,7 @@ use crate::observe::laws;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{DURATION, UpgradeResult};
+use crate::sim::result::scene;
 use crate::sim::{self, FinishedRun, Outcome, RunError, RunOptions};
 use crate::world::ids::AppId;
 
@@ -94,8 +95,10 @@ pub(super) fn add_findings(
         problems.retain(|problem| !problem.subject.workload().is_some_and(lost_pdb));
         is_blocked = blockers.extend(&problems);
         problems.retain(|problem| !report.reported.contains(&topic(problem)));
+        let known = report.findings.len();
         report.add_problems(&problems, &again, true);
         safe = report.unharmed_workloads(&again).or(safe);
+        scene::attach(&mut report.findings[known..], again.outcome, again.trace);
     }
     finished.outcome.findings = report.findings;
     finished.outcome.findings.dyn_sort_by_key(finding_sort_key);
@@ -178,9 +181,8 @@ impl FindingCollector<'_> {
     fn add_problems(&mut self, problems: &[DiagnosedProblem], run: &FinishedRun, after_unblocking: bool) {
         for problem in problems {
             let found = describe_problem(self.index, self.original_scenario, problem, run.trace.as_ref());
-            let at_s = found.at_s.filter(|_| !after_unblocking);
             let size_s = size_of(&found, &run.outcome);
-            self.findings.push(Finding { at_s, size_s, after_unblocking, ..found });
+            self.findings.push(Finding { size_s, after_unblocking, ..found });
             self.reported.insert(topic(problem));
         }
     }

@@ -50,6 +50,7 @@ pub(super) fn describe(
         lost: 0,
         at_s: None,
         chain: Vec::new(),
+        scene: None,
         after_unblocking: false,
         accepted: diagnosed.accepted,
         is_tolerated: !problem.certain && !problem.accepted,

@@ -79,6 +79,7 @@ pub(crate) fn describe_problem(
             (Some((trace, began)), _) => describe_chain(trace, began, problem),
             (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
         },
+        scene: None,
         after_unblocking: false,
         accepted: problem.accepted,
         is_tolerated: problem.is_tolerated_dns_delay(),

@@ -164,20 +164,35 @@ pub(crate) fn lost_request_batches(trace: &Trace) -> Vec<LostRequestBatch> {
 
 /// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
 pub(crate) fn risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
+    merge_spans(risk_spans(trace).into_values().flatten().collect_vec())
+}
+
+/// Like [`risk_intervals`], for each client group that has any.
+pub(crate) fn risk_intervals_by_group(trace: &Trace) -> BTreeMap<GroupId, Vec<(f64, f64)>> {
+    risk_spans(trace).into_iter().map(|(group, spans)| (group, merge_spans(spans))).collect_map()
+}
+
+fn risk_spans(trace: &Trace) -> BTreeMap<GroupId, Vec<(Time, Time)>> {
     let mut open: BTreeMap<(GroupId, Option<PodId>, LossCause), Time> = BTreeMap::new();
-    let mut spans: Vec<(Time, Time)> = Vec::new();
+    let mut spans: BTreeMap<GroupId, Vec<(Time, Time)>> = BTreeMap::new();
     for record in &trace.records {
-        if let Fact::Exposed { lasting, .. } = record.fact {
-            spans.push((record.at - lasting, record.at));
+        if let Fact::Exposed { group, lasting, .. } = record.fact {
+            spans.entry(group).or_default().push((record.at - lasting, record.at));
         } else if let Fact::ExposureBegan { group, pod, loss } = record.fact {
             open.entry((group, pod, loss)).or_insert(record.at);
         } else if let Fact::ExposureEnded { group, pod, loss } = record.fact
             && let Some(from) = open.remove(&(group, pod, loss))
         {
-            spans.push((from, record.at));
+            spans.entry(group).or_default().push((from, record.at));
         }
     }
-    spans.extend(open.into_values().map(|from| (from, trace.end.max(from))));
+    for ((group, ..), from) in open {
+        spans.entry(group).or_default().push((from, trace.end.max(from)));
+    }
+    spans
+}
+
+fn merge_spans(mut spans: Vec<(Time, Time)>) -> Vec<(f64, f64)> {
     spans.dyn_sort();
     let mut merged: Vec<(Time, Time)> = Vec::new();
     for (from, to) in spans {

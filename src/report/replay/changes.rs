@@ -188,6 +188,9 @@ fn pod_state_change(at: f64, fact: &Fact) -> Option<Json> {
         Fact::PodTerminating { pod } => (pod, POD_STATE_SIGTERM_RECEIVED),
         Fact::PodExited { pod } | Fact::PodKilled { pod } | Fact::PodSilent { pod } => (pod, POD_STATE_STOPPED),
         Fact::PodGone { pod } => (pod, POD_STATE_REMOVED),
+        Fact::EvictionRefused { pod, .. } | Fact::EvictionDenied { pod, .. } => {
+            return Some(json!([at, "refused", pod.0]));
+        }
         Fact::EndpointSet { pod, endpoint } => {
             let state = match endpoint {
                 Endpoint::Absent => 0,

@@ -38,6 +38,16 @@ pub(super) struct HtmlReplayPageData {
     findings: Vec<findings::FindingRow>,
     next: Vec<String>,
     tables: Vec<HtmlReplaySummaryTable>,
+    #[serde(flatten)]
+    reported: RunData,
+    /// The runs of the findings that the reported run does not show.
+    others: Vec<RunData>,
+}
+
+/// What the player needs to replay one run.
+#[derive(Serialize)]
+struct RunData {
+    seed: u64,
     phases: Vec<&'static str>,
     #[serde(rename = "phaseColors")]
     phase_colors: Vec<String>,
@@ -60,7 +70,8 @@ pub(super) struct HtmlReplayPageData {
     /// The row of the timeline strip that each lane belongs to.
     #[serde(rename = "laneGroups")]
     lane_groups: Vec<String>,
-    exposures: Vec<(f64, f64)>,
+    /// The intervals in which each client group was at risk, in seconds.
+    exposures: BTreeMap<usize, Vec<(f64, f64)>>,
     #[serde(rename = "lossTimes")]
     loss_times: Vec<(f64, u64)>,
     changes: Vec<Json>,
@@ -124,23 +135,31 @@ struct ReplayWorkload {
 }
 
 pub(super) fn replay_data(outcome: &Outcome, trace: &Trace) -> HtmlReplayPageData {
+    let mut others = findings::OtherRuns::default();
+    let rows = Rows::of_run(outcome);
+    let findings = rows.findings().map(|(row, it)| findings::finding_row(row, it, outcome, &mut others)).collect_vec();
+    HtmlReplayPageData {
+        reasons: outcome.reasons.iter().map(replay_reason).collect_vec(),
+        findings,
+        next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
+        tables: summary_tables(outcome),
+        reported: run_data(outcome, trace),
+        others: others.iter().map(|run| run_data(&run.outcome, &run.trace)).collect_vec(),
+    }
+}
+
+fn run_data(outcome: &Outcome, trace: &Trace) -> RunData {
     let detail = trace.names.pods.len() <= MAX_PODS_SHOWN_INDIVIDUALLY;
     let lanes = build_timeline_lanes(outcome, trace);
     let etcd = outcome.etcd.is_some();
-    let listed = events::event_list(trace, detail, etcd);
+    let listed = events::event_list(trace, &outcome.backdrop, detail, etcd);
     let color = |phase| {
         let (r, g, b) = palette::phase_color(phase).rgb;
         format!("#{r:02x}{g:02x}{b:02x}")
     };
-    let (at_risk, losses) = (series::risk_intervals(trace), series::lost_request_batches(trace));
-    HtmlReplayPageData {
-        reasons: outcome.reasons.iter().map(replay_reason).collect_vec(),
-        findings: Rows::of_run(outcome)
-            .findings()
-            .map(|(row, it)| findings::finding_row(row, it, outcome))
-            .collect_vec(),
-        next: suggested_next_steps(outcome).iter().map(|hint| escape_control_chars(hint)).collect_vec(),
-        tables: summary_tables(outcome),
+    let losses = series::lost_request_batches(trace);
+    RunData {
+        seed: outcome.seed,
         phases: StepPhase::ALL.iter().map(|phase| phase.name()).collect_vec(),
         phase_colors: StepPhase::ALL.iter().map(|phase| color(*phase)).collect_vec(),
         phase_legend: StepPhase::ALL.iter().map(|phase| upgrade_phase_legend_label(phase.name())).collect_vec(),
@@ -158,7 +177,7 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace) -> HtmlReplayPageDat
         faults: trace.names.faults.iter().map(|name| escape_control_chars(name)).collect_vec(),
         lanes: lanes.iter().map(phases_for_replay).collect_vec(),
         lane_groups: lanes.iter().map(lane_group).collect_vec(),
-        exposures: at_risk.iter().map(|&(a, b)| (round_to_microseconds(a), round_to_microseconds(b))).collect_vec(),
+        exposures: exposures(trace),
         loss_times: losses.iter().map(|mark| (round_to_microseconds(mark.to), mark.count)).collect_vec(),
         changes: changes::replay_state_changes(trace, detail, etcd),
         events: listed.events,
@@ -167,9 +186,15 @@ pub(super) fn replay_data(outcome: &Outcome, trace: &Trace) -> HtmlReplayPageDat
     }
 }
 
+fn exposures(trace: &Trace) -> BTreeMap<usize, Vec<(f64, f64)>> {
+    let rounded = |(from, to)| (round_to_microseconds(from), round_to_microseconds(to));
+    let groups = series::risk_intervals_by_group(trace).into_iter();
+    groups.map(|(group, spans)| (group.index(), spans.into_iter().map(rounded).collect_vec())).collect_map()
+}
+
 fn lane_group(lane: &TimelineLane) -> String {
     match &lane.kind {
-        LaneKind::UpgradeSteps => "whole pools".to_owned(),
+        LaneKind::UpgradeSteps => "node pools".to_owned(),
         LaneKind::ControlPlane => "control plane".to_owned(),
         LaneKind::Pool(name) => escape_control_chars(name),
     }

@@ -1,6 +1,5 @@
 //! The replay page's event list: a description of each event and a link to its cause.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
@@ -9,7 +8,8 @@ use super::super::safe::escaped;
 use super::changes::round_to_microseconds;
 use crate::base::Collect;
 use crate::observe::tell;
-use crate::observe::trace::{DisplayNames, Record, Trace};
+use crate::observe::trace::{Record, Trace};
+use crate::sim::result::backdrop::Backdrop;
 use crate::world::ids::NodeId;
 use crate::world::messages::{Fact, UpgradeUnit};
 
@@ -113,18 +113,53 @@ fn is_hidden_by_provider(fact: &Fact) -> bool {
         )
 }
 
-/// Renames the nodes of a managed control plane, so that a reader does not look for them in the cluster.
-fn with_provider_names(names: &DisplayNames) -> DisplayNames {
-    let mut renamed = names.clone();
-    for (node, _) in names.master_of.entries().filter(|(_, master)| master.is_some()) {
-        renamed.nodes[node] = format!("the provider's {}", names.nodes[node]);
+/// Whether an event is a usual consequence of another, so that the page lists it only on request.
+fn is_routine(fact: &Fact) -> bool {
+    matches!(
+        fact,
+        Fact::RulesProgrammed { .. }
+            | Fact::RouterFollows { .. }
+            | Fact::StepEnded { .. }
+            | Fact::MachineUp { .. }
+            | Fact::MachineOff { .. }
+            | Fact::NodeRegistered { .. }
+            | Fact::ClientServed { .. }
+            | Fact::ServerInRotation { .. }
+            | Fact::LeaseTaken { .. }
+            | Fact::PodCreated { .. }
+            | Fact::PodStarted { .. }
+            | Fact::PodListens { .. }
+            | Fact::PodDeleting { .. }
+            | Fact::PodExited { .. }
+            | Fact::PodSilent { .. }
+            | Fact::PodGone { .. }
+            | Fact::Exposed { .. }
+            | Fact::ExposureEnded { .. }
+            | Fact::EndpointSet { .. }
+    )
+}
+
+/// Describes an event. Empty if it has no description, or only the provider could observe it.
+fn describe(fact: &Fact, trace: &Trace, backdrop: &Backdrop, is_managed: bool) -> String {
+    if is_managed && is_hidden_by_provider(fact) {
+        return String::new();
     }
-    renamed
+    let text = tell::fact(fact, &trace.names);
+    if let Fact::StepBegan { unit: UpgradeUnit::Pool(pool), .. } | Fact::StepEnded { unit: UpgradeUnit::Pool(pool), .. } =
+        *fact
+        && let Some(name) = backdrop.pool_name(pool)
+    {
+        return text.replacen(&format!("node pool {}", pool.0 + 1), &format!("node pool {name}"), 1);
+    }
+    let is_on_master = node_of_trace_event(fact).is_some_and(|node| trace.names.master_of[node].is_some());
+    // A reader would otherwise look for the node in the cluster.
+    if is_managed && is_on_master { format!("{text} (managed by the provider)") } else { text }
 }
 
 /// The events that the HTML replay page lists, their causal chains, and the number of omitted events.
 pub(super) struct HtmlReplayEventList {
-    /// One JSON array for each listed event: `[time, category, description, index of the event that caused it or -1]`.
+    /// One JSON array for each listed event: `[time, category, description, index of the event that caused it or -1,
+    /// 1 if it is routine or else 0]`.
     pub(super) events: Vec<Json>,
     /// Maps an event's index to the indices of all events that led to it.
     pub(super) causal_chains: BTreeMap<usize, Vec<usize>>,
@@ -132,12 +167,13 @@ pub(super) struct HtmlReplayEventList {
 }
 
 /// Builds the event list of a run. `include_pods` includes the events of individual pods.
-pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) -> HtmlReplayEventList {
-    let names = if include_etcd { Cow::Borrowed(&trace.names) } else { Cow::Owned(with_provider_names(&trace.names)) };
-    let describe = |record: &Record| match include_etcd || !is_hidden_by_provider(&record.fact) {
-        true => tell::fact(&record.fact, &names),
-        false => String::new(),
-    };
+pub(super) fn event_list(
+    trace: &Trace,
+    backdrop: &Backdrop,
+    include_pods: bool,
+    include_etcd: bool,
+) -> HtmlReplayEventList {
+    let describe = |record: &Record| describe(&record.fact, trace, backdrop, !include_etcd);
     // Note only whether each trace record has a description, without keeping the text. A trace can have millions of
     // records, and only a few thousand are listed.
     let has_description = trace.records.iter().map(|record| !describe(record).is_empty()).collect_vec();
@@ -152,7 +188,10 @@ pub(super) fn event_list(trace: &Trace, include_pods: bool, include_etcd: bool) 
             place => i64::from(place),
         };
         let category = ReplayEventCategory::from_trace_event(&of.fact).name();
-        json!([round_to_microseconds(of.at.secs_f64()), category, escaped(&describe(of)), cause])
+        let is_foreign = node_of_trace_event(&of.fact).is_some_and(|node| !backdrop.is_users(node));
+        let is_providers = !include_etcd && matches!(of.fact, Fact::ApiServes { .. });
+        let routine = u8::from(is_foreign || is_providers || is_routine(&of.fact));
+        json!([round_to_microseconds(of.at.secs_f64()), category, escaped(&describe(of)), cause, routine])
     };
     let listed_chain = |(record, chain): (usize, Vec<usize>)| {
         let chain = chain.iter().filter_map(|record| list_index_by_record.get(record).copied()).collect_vec();

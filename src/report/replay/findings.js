@@ -1,10 +1,4 @@
 // The parts that only a run's page has.
-// Like `make`, but sets what the text has in backticks as code.
-const prose = (tag, className, text) => {
-  const element = make(tag, className), parts = text.split("`");
-  element.append(...(parts.length % 2 ? parts.map((part, place) => (place % 2 ? make("code", "", part) : part)) : [text]));
-  return element;
-};
 // Like `make`, but lets a line end after each slash.
 const path = (tag, className, text) => {
   const element = make(tag, className);
@@ -18,7 +12,7 @@ for (const reason of data.reasons) {
   const line = make("p");
   line.append(make("b", "", reason.law), " at " + clock(reason.at) + ": " + reason.message);
   block.append(line);
-  if (reason.chain.length) block.append(chainList(reason.chain));
+  if (reason.chain.length) block.append(chainList(reason.chain, () => openScene(-1)));
   $("reasons").append(block);
 }
 for (const next of data.next) $("next-steps").append(prose("p", "next", "→ " + next));
@@ -56,25 +50,23 @@ for (const table of data.tables) {
     return element;
   };
   const rowOf = (finding) => {
-    const label = finding.accepted && finding.severity !== "warning" ? "accepted" : finding.severity;
-    const severity = make("span", "severity " + label, label);
     const problem = [prose("div", "", finding.problem)];
     if (finding.at !== null) {
       const jump = make("button", "jump", "replay at " + clock(finding.at).replace(/\.\d+$/, ""));
       jump.type = "button";
-      jump.addEventListener("click", () => { pause(); seek(finding.at); reveal(); });
+      jump.addEventListener("click", () => { openScene(finding.order); reveal(); $("harm").focus({ preventScroll: true }); });
       problem.push(jump);
-    } else if (finding.afterUnblocking) problem.push(make("div", "soft", "once nothing blocks the drains"));
+    }
     const cause = [prose("div", "", finding.description)];
     if (finding.chain.length) {
       const events = make("details");
       events.append(make("summary", "soft", "events"));
-      events.addEventListener("toggle", () => events.append(chainList(finding.chain)), { once: true });
+      events.addEventListener("toggle", () => events.append(chainList(finding.chain, () => openScene(finding.order))), { once: true });
       cause.push(events);
     }
     const element = make("tr");
     element.append(
-      cell("Severity", severity),
+      cell("Severity", severityBadge(finding)),
       cell("Workload", path("b", "", finding.name), path("div", "soft", [finding.kind, finding.location].filter(Boolean).join(" · "))),
       cell("Problem", ...problem), cell("Cause", ...cause), cell("Fix", prose("div", "", finding.fix)),
     );
@@ -101,11 +93,7 @@ for (const table of data.tables) {
     $("finding-head").append(head);
   });
   const namespaces = [...new Set(rows.map((item) => item.namespace).filter(Boolean))].sort(compareText);
-  for (const namespace of namespaces) {
-    const option = make("option", "", namespace);
-    option.value = namespace;
-    $("namespace").append(option);
-  }
+  $("namespace").append(...namespaces.map((namespace) => choice(namespace, namespace)));
   $("namespace").hidden = namespaces.length < 2;
   $("namespace").addEventListener("change", drawFindings);
   drawFindings();

@@ -21,7 +21,16 @@ use crate::sim::outcome::FiredFault;
 const FINDINGS_HTML: &str = include_str!("findings.html");
 const FINDINGS_SCRIPT: &str = include_str!("findings.js");
 const PLAYER_HTML: &str = include_str!("player.html");
-const PLAYER_SCRIPT: &str = include_str!("page.js");
+/// The parts share one scope, and each may use those before it.
+const PLAYER_SCRIPT: &str = concat!(
+    include_str!("text.js"),
+    include_str!("state.js"),
+    include_str!("nodes.js"),
+    include_str!("traffic.js"),
+    include_str!("strip.js"),
+    include_str!("events.js"),
+    include_str!("player.js"),
+);
 /// The most injected faults that the header names. The replay lists all.
 const MAX_HEADER_FAULTS: usize = 8;
 
@@ -44,7 +53,7 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
     let title = format!("{}: {}", outcome.title(), workload_summary(outcome).unwrap_or_else(|| finding(outcome)));
     let shown = match outcome.runs {
         1 => format!("One run, with seed {seed}"),
-        runs => format!("{}; the figures and the replay show seed {seed}", counted(runs, "run")),
+        runs => format!("{}; the figures are those of seed {seed}", counted(runs, "run")),
     };
     let with =
         if outcome.overrides.is_empty() { String::new() } else { format!(" with {}", outcome.overrides.join(", ")) };

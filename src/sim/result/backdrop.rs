@@ -58,7 +58,11 @@ impl Backdrop {
 
     /// The name of a worker's node pool.
     pub(crate) fn pool(&self, node: NodeId) -> Option<&str> {
-        Some(&self.pools[self.nodes.get(node)?.pool?])
+        self.pool_name(self.nodes.get(node)?.pool?)
+    }
+
+    pub(crate) fn pool_name(&self, pool: PoolId) -> Option<&str> {
+        self.pools.get(pool).map(String::as_str)
     }
 
     /// The node's zone as a fault's `target` names it, after its name in the input if that differs.

@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::commands::RunbookLine;
 use super::outcome::PREFLIGHT;
 pub use super::replay::Replay;
+use super::scene::Scene;
 use crate::base::Collect;
 use crate::base::words::counted;
 use crate::scenario::stress::Stress;
@@ -15,7 +16,7 @@ pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "plan for the outage and accept th
 
 /// A problem of one workload, or of the cluster as a whole, with its cause and its fix.
 ///
-/// Equality ignores `location`, because the layout of the input is not part of a result.
+/// Equality ignores `location`, because the layout of the input is not part of a result, and what only a replay needs.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -67,6 +68,9 @@ pub struct Finding {
     pub lost: u64,
     /// When the problem began, in seconds since the start of the run. Null if it has no moment in this run.
     pub at_s: Option<f64>,
+    /// Set instead of `at_s` if the problem comes from another run, and that was traced.
+    #[serde(skip)]
+    pub(crate) scene: Option<Scene>,
     /// The events that led to the problem, root cause first, one per line. Empty if the run kept no trace.
     pub chain: Vec<String>,
     /// Whether the problem appears only after the drain blockers are removed. It then comes from an additional
@@ -146,7 +150,7 @@ impl PartialEq for Finding {
         macro_rules! equal {
             ($($field:ident)*) => {{
                 // The pattern stops compiling if a new field is not listed.
-                let Finding { location: _, $($field),* } = self;
+                let Finding { location: _, scene: _, $($field),* } = self;
                 $(*$field == other.$field)&&*
             }};
         }

@@ -8,6 +8,7 @@ pub(crate) mod gate;
 pub(crate) mod measured;
 pub mod outcome;
 pub(crate) mod replay;
+pub(crate) mod scene;
 pub(crate) mod status;
 pub(crate) mod verdict;
 pub(crate) mod workloads;
