@@ -1,4 +1,4 @@
-//! Evaluates a lab's `[[check]]` tables against a traced run and against the student's files.
+//! Evaluates a lab's `[[check]]` and `[[goal]]` tables against a traced run and against the student's files.
 
 use super::answers::unquoted_toml_value;
 use super::definition::{LabCheckCondition, LabDefinition};
@@ -27,26 +27,34 @@ struct ClusterEventOrRunbookCommand<'a> {
 /// Checks that the actions that the lab requires, such as an etcd snapshot, occur in the simulated run. Returns the
 /// message of the first check that fails.
 pub(super) fn check_events(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
-    let occurrences = run_events(run);
+    let events = run_events(run);
+    lab.checks.iter().find(|check| !occurs(&check.condition, &events)).map(|check| check.message.clone())
+}
+
+/// Whether a condition holds. `run` is `None` if the submission cannot be simulated.
+pub(super) fn is_met(condition: &LabCheckCondition, submission: &LabSubmission, run: Option<&FinishedRun>) -> bool {
+    let events = run.map(run_events).unwrap_or_default();
+    occurs(condition, &events) && has_value(condition, submission) == Ok(true)
+}
+
+/// True for a condition that is not about events.
+fn occurs(condition: &LabCheckCondition, events: &[ClusterEventOrRunbookCommand<'_>]) -> bool {
+    let LabCheckCondition::EventOccurs { event, min_count, nodes, before_event } = condition else {
+        return true;
+    };
     let times_of = |name: &str, node: Option<&String>| -> Vec<f64> {
         let is_wanted = |it: &&ClusterEventOrRunbookCommand<'_>| {
             it.name == name && node.is_none_or(|node| it.nodes.contains(&node.as_str()))
         };
-        occurrences.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
+        events.iter().filter(is_wanted).map(|it| it.at_s).collect_vec()
     };
-    let is_met = |condition: &LabCheckCondition| {
-        let LabCheckCondition::EventOccurs { event, min_count, nodes, before_event } = condition else {
-            return true;
-        };
-        let holds_on = |node: Option<&String>| {
-            let event_times = times_of(event, node);
-            let precedes =
-                |other: &String| event_times.first().zip(times_of(other, node).first()).is_some_and(|(a, b)| a <= b);
-            event_times.len() >= *min_count as usize && before_event.as_ref().is_none_or(precedes)
-        };
-        if nodes.is_empty() { holds_on(None) } else { nodes.iter().all(|node| holds_on(Some(node))) }
+    let holds_on = |node: Option<&String>| {
+        let event_times = times_of(event, node);
+        let precedes =
+            |other: &String| event_times.first().zip(times_of(other, node).first()).is_some_and(|(a, b)| a <= b);
+        event_times.len() >= *min_count as usize && before_event.as_ref().is_none_or(precedes)
     };
-    lab.checks.iter().find(|check| !is_met(&check.condition)).map(|check| check.message.clone())
+    if nodes.is_empty() { holds_on(None) } else { nodes.iter().all(|node| holds_on(Some(node))) }
 }
 
 /// Checks that the student's files have the field values that the lab requires. Returns the message of the first check
@@ -56,13 +64,18 @@ pub(super) fn check_events(lab: &LabDefinition, run: &FinishedRun) -> Option<Str
 /// Returns the formatted syntax errors of a checked file.
 pub(super) fn check_files(lab: &LabDefinition, submission: &LabSubmission) -> Result<Option<String>, String> {
     for check in &lab.checks {
-        let LabCheckCondition::FieldHasValue { file, key, one_of } = &check.condition else { continue };
-        let values = submission.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
-        if values.is_empty() || values.iter().any(|value| !one_of.contains(value)) {
+        if !has_value(&check.condition, submission)? {
             return Ok(Some(check.message.clone()));
         }
     }
     Ok(None)
+}
+
+/// True for a condition that is not about a file.
+fn has_value(condition: &LabCheckCondition, submission: &LabSubmission) -> Result<bool, String> {
+    let LabCheckCondition::FieldHasValue { file, key, one_of } = condition else { return Ok(true) };
+    let values = submission.parse_file_fields(file)?.values_at(key).map(unquoted_toml_value).collect_vec();
+    Ok(!values.is_empty() && values.iter().all(|value| one_of.contains(value)))
 }
 
 /// Lists a run's successful runbook commands, then its evictions, etcd snapshots and node upgrades. Entries with the

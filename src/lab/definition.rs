@@ -60,6 +60,8 @@ pub(crate) struct LabDefinition {
     pub(crate) editable: BTreeMap<String, StudentEditableKeys>,
     pub(crate) limits: Vec<SettingLimit>,
     pub(crate) checks: Vec<SolutionCheck>,
+    /// Steps on the way to a solution, which show progress and do not affect the grade.
+    pub(crate) goals: Vec<SolutionCheck>,
     pub(crate) hints: Vec<LabHint>,
     pub(crate) questions: Vec<LabQuestion>,
 }

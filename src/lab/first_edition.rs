@@ -78,6 +78,7 @@ impl Lab {
             solution_files: scenario(self.solution),
             editable: editable.into_iter().collect_map(),
             checks: self.solution_checks(),
+            goals: Vec::new(),
             hints: self.hints.iter().map(|text| LabHint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
             questions: self.questions.iter().map(with_synonyms).collect_vec(),
             limits: current.limits,

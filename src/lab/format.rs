@@ -111,7 +111,8 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
     lab.limits = root.optional("limit").tables().into_iter().map(read_setting_limit).collect_vec();
     let start = &lab.starting_files;
-    lab.checks = root.optional("check").tables().into_iter().map(|it| read_solution_check(it, start)).collect_vec();
+    lab.checks = root.optional("check").tables().into_iter().map(|it| read_check(it, "message", start)).collect_vec();
+    lab.goals = root.optional("goal").tables().into_iter().map(|it| read_check(it, "text", start)).collect_vec();
     lab.hints = root.optional("hint").tables().into_iter().map(|it| read_lab_hint(it, start)).collect_vec();
     let mut keys = BTreeSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
@@ -165,8 +166,9 @@ fn read_setting_limit(mut table: Reader<'_>) -> SettingLimit {
     SettingLimit { key, max: max.unwrap_or(CountOrDuration::Count(0)), label, reason }
 }
 
-fn read_solution_check(mut table: Reader<'_>, start: &FileSet) -> SolutionCheck {
-    let message = trimmed_string(&table.required("message"));
+/// Reads a `[[check]]` or a `[[goal]]`, whose text for the student is under `text_key`.
+fn read_check(mut table: Reader<'_>, text_key: &'static str, start: &FileSet) -> SolutionCheck {
+    let message = trimmed_string(&table.required(text_key));
     let condition = match table.one_of(&["event", "file"]) {
         Some(("file", file)) => {
             if let Some(name) = file.string()

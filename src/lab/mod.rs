@@ -17,6 +17,7 @@ pub mod exercises;
 mod fields;
 mod first_edition;
 mod format;
+pub(crate) mod goals;
 mod grade;
 mod limits;
 mod progress;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabWithDefects, builtin, review};
+use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabWithDefects, builtin, goals, review};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_text};
 
@@ -106,17 +106,27 @@ fn grade_student_dir(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let LabExerciseToGrade { lab, different_lab_in_student_dir } = select_lab_to_grade(dir, lab_argument)?;
+    let mut goals = Vec::new();
     let grade = match different_lab_in_student_dir {
         Some(other) => LabGrade::GoalMissed(format!("this directory holds lab {other}, not lab {}", lab.id()).into()),
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let submission = student_dir::read_submission(dir, &lab)?;
-            LabGrader::new_explaining_failures(terminal.ctrl_c_flag().flag()).grade(&lab, &submission)?
+            let stop = terminal.ctrl_c_flag().flag();
+            let grade = LabGrader::new_explaining_failures(stop).grade(&lab, &submission)?;
+            if format == OutputFormat::Json {
+                goals = goals::assess(&lab, &submission, grade.passed(), stop);
+            }
+            grade
         }
     };
     terminal.print(&match format {
         OutputFormat::Text => lab_text::render_lab_grade(&lab, &grade, dir, terminal.color_and_width()),
-        OutputFormat::Json => json::render(&lab_json::lab_grade_json(&lab, &grade)),
+        OutputFormat::Json => {
+            let mut result = lab_json::lab_grade_json(&lab, &grade);
+            result["goals"] = serde_json::json!(goals);
+            json::render(&result)
+        }
     })?;
     Ok(if grade.passed() { Exit::Success } else { Exit::CheckFailed })
 }

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value as Json, json};
 
 use crate::base::Collect;
-use crate::lab::{AskedQuestion, Lab, LabCheck, LabDefinition, LabGrade, LabWithDefects, builtin, changes};
+use crate::lab::{AskedQuestion, Lab, LabCheck, LabDefinition, LabGrade, LabWithDefects, builtin, changes, goals};
 
 /// Lists all training labs as JSON.
 pub fn list() -> Json {
@@ -18,6 +18,7 @@ fn lab_list_entry_json(lab: &LabDefinition) -> Json {
         "chapter": lab.chapter,
         "minutes": lab.estimated_minutes,
         "text": lab.instructions,
+        "goals": goals::texts(lab),
         "real": lab.real_cluster_commands,
         "may_change": lab.editable_names(),
         "questions": lab_questions_json(&lab.questions),

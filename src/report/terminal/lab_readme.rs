@@ -18,6 +18,7 @@ pub(crate) fn render_lab_readme(lab: &LabDefinition) -> String {
         "{}{book}Run all commands in this directory. Everything is simulated, so you need no cluster.",
         time.unwrap_or_default()
     )));
+    parts.extend(shell_section(lab));
     parts.push(lab.instructions.trim_end().to_owned());
     parts.push(format!("## What you may change\n\n{}", editable_files_markdown(lab)));
     parts.push(format!("## Check your work\n\n{}", commands_section_markdown(lab)));
@@ -25,6 +26,18 @@ pub(crate) fn render_lab_readme(lab: &LabDefinition) -> String {
         parts.push(format!("## On a real cluster\n\n{}", code_block(&lab.real_cluster_commands)));
     }
     parts.join("\n\n") + "\n"
+}
+
+/// How to open the lab's shell. A task leaves that out, because the playground shows it beside an open one.
+fn shell_section(lab: &LabDefinition) -> Option<String> {
+    let save = match lab.has_runbook() {
+        true => format!(" `save` writes your commands to {RUNBOOK_FILE}, and `exit` leaves the shell."),
+        false if lab.is_diagnosed_in_shell() => String::new(),
+        false => return None,
+    };
+    let open = wrap_paragraph("Except for `rollproof` itself, type the task's commands into the lab's shell:");
+    let more = wrap_paragraph(&format!("There, `check` tests your solution and `hint` helps.{save}"));
+    Some([open, code_block("rollproof shell"), more].join("\n\n"))
 }
 
 fn wrap_paragraph(text: &str) -> String {
