@@ -95,15 +95,18 @@ const drawMasters = (s) => {
     drawPods(element.pods, s, n);
   }
   const words = [];
+  let hasQuorum = true;
   if (run.etcd) {
     const up = s.quorum ? s.quorum[0] : run.masters, voters = s.quorum ? s.quorum[1] : run.masters;
     const spare = up - (Math.floor(voters / 2) + 1);
-    words.push((run.external ? "external etcd: " : "etcd: ") + up + " of " + voters + " voting members up, " + (spare < 0 ? "NO QUORUM" : "failure tolerance " + spare));
+    hasQuorum = spare >= 0;
+    words.push((run.external ? "external etcd: " : "etcd: ") + up + " of " + voters + " voting members up, " + (hasQuorum ? "failure tolerance " + spare : "NO QUORUM"));
   } else words.push("managed by the provider");
   if (s.api && run.etcd) words.push("API: " + s.api[0] + " of " + s.api[1] + " servers in rotation are responding");
   else if (s.api) words.push(s.api[0] === 0 ? "API unavailable" : s.api[0] < s.api[1] ? "some API requests fail" : "API available");
   for (const [kind, [served, all]] of Object.entries(s.clients)) if (served < all) words.push(count(all - served) + " of " + count(all) + " " + kind + " cannot reach the API");
   for (const f of s.faults) words.push("active fault: " + run.faults[f]);
+  set(parent.status, "className", hasQuorum && s.api?.[0] !== 0 ? "soft" : "harmed");
   set(parent.status, "textContent", words.join(" · "));
 };
 const drawPools = (s) => {

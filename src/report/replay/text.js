@@ -10,18 +10,22 @@ const make = (tag, className, text) => {
 };
 const count = (n) => n.toLocaleString("en-US");
 const counted = (n, noun) => count(n) + " " + noun + (n === 1 ? "" : "s");
+const two = (n) => String(n).padStart(2, "0");
 // Drops what is below a millisecond, as the times in a report's chains do.
 const clock = (moment) => {
   const millis = Math.floor(Math.round(moment * 1e6) / 1000);
   const whole = Math.floor(millis / 1000), h = Math.floor(whole / 3600), m = Math.floor(whole / 60) % 60, s = whole % 60;
-  const two = (n) => String(n).padStart(2, "0");
   return (h ? h + ":" + two(m) : m) + ":" + two(s) + "." + String(millis % 1000).padStart(3, "0");
 };
-// Rounds short times as `format_duration` does.
+// Rounds as `format_duration` does.
 const duration = (seconds) => {
   const millis = Math.round(seconds * 1000);
   if (millis < 100) return millis ? millis + " ms" : "under 1 ms";
-  return (millis < 9950 ? (millis / 1000).toFixed(1) : count(Math.round(seconds))) + " s";
+  if (millis < 9950) return (millis / 1000).toFixed(1) + " s";
+  const whole = Math.round(seconds), minutes = Math.floor(whole / 60), rest = whole % 60;
+  if (!minutes) return rest + " s";
+  if (minutes < 60) return minutes + " min" + (rest ? " " + two(rest) + " s" : "");
+  return Math.floor(minutes / 60) + " h " + two(minutes % 60) + " min";
 };
 const set = (element, key, value) => { if (element[key] !== value) element[key] = value; };
 const choice = (value, words) => Object.assign(make("option", "", words), { value });
