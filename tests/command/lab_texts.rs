@@ -65,3 +65,28 @@ fn every_section_that_a_lab_names_is_printed_by_its_command() {
     }
     assert!(checked >= 10, "only {checked} sections were found in the labs");
 }
+
+/// The playground shows a task beside an open shell, so only the README may say how to open one.
+#[test]
+fn no_task_opens_or_leaves_the_shell() {
+    for lab in fs::read_dir(repository_root().join("src/lab/builtin")).unwrap().map(|entry| entry.unwrap().path()) {
+        let task = fs::read_to_string(lab.join("task.md")).unwrap();
+        assert!(["rollproof shell", "`save`", "`exit`"].iter().all(|words| !task.contains(words)), "{task}");
+        assert!(task.contains("\n## 1. ") && task.contains("\n\nGoal: "), "{task}");
+    }
+}
+
+#[test]
+fn goals_are_met_one_by_one() {
+    let met = |lab: &str, file: &str, text: &str| -> Vec<bool> {
+        let home = TestDir::new();
+        home.run_args(&["lab", "start", lab, "lab"]).assert_code(0);
+        fs::write(home.join("lab").join(file), text).unwrap();
+        let output = home.run("lab check lab -o json").assert_code(1).stdout.clone();
+        let result: serde_json::Value = serde_json::from_str(&output).unwrap();
+        result["goals"].as_array().unwrap().iter().map(|goal| goal["met"] == true).collect()
+    };
+    let runbook = "kubectl drain workers-2 --ignore-daemonsets\nssh workers-2 sudo reboot\nssh workers-3 sudo reboot\n";
+    assert_eq!(met("3", "runbook.sh", runbook), [false, true, false, false]);
+    assert_eq!(met("5", "answers.toml", "first = 'master-2'\nvoters = 2\n"), [false, true, false, false, false]);
+}

@@ -2,10 +2,12 @@
 //!
 //! `tests/browser/page.mjs`, which `.ci/browser` runs, tests its behaviour in a browser.
 
-use rollproof::report::replay;
-use serde_json::Value as Json;
+use std::fs;
 
-use crate::common::{load, run_traced};
+use rollproof::report::replay;
+use serde_json::{Value as Json, json};
+
+use crate::common::{TestDir, load, run_traced};
 
 const REQUEST_DROPPING_OVERRIDES: [&str; 2] = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
 
@@ -93,5 +95,27 @@ fn replay_page_omits_etcd_for_a_managed_control_plane() {
     let shown = render_html_replay_page("book-ch18", &[], 1);
     for word in ["etcd on master-", "etcd voting members are up", ",\"logs\",["] {
         assert_eq!((hidden.contains(word), shown.contains(word)), (false, true), "{word}");
+    }
+}
+
+/// In `shop`, the blocked drain hides cart's outage, which only a second run without the blocker shows.
+#[test]
+fn a_finding_of_another_run_comes_with_that_run() {
+    let dir = TestDir::new();
+    dir.run("run shop --to 1.36 --strategy eks --seed 1 --write html --out out").assert_code(1);
+    let runs = fs::read_dir(dir.join("out/imported")).expect("the result is written");
+    let folder = runs.flatten().next().expect("there is one result").path();
+    let page = fs::read_to_string(folder.join("report.html")).expect("the page is written");
+    let data = json_embedded_in_html(&page);
+    let findings = data["findings"].as_array().expect("a list");
+    assert!(findings.iter().all(|finding| finding["at"].is_number() && finding["chain"] != json!([])));
+    let cart = findings.iter().find(|finding| finding["workload"] == "cart").expect("cart has a finding");
+    assert_eq!((&cart["run"], &data["lossTimes"]), (&json!(0), &json!([])));
+    let events = data["others"][0]["events"].as_array().expect("a list");
+    assert!(events.iter().any(|event| event[1] == "loss" && event[0].as_f64() > cart["at"].as_f64()));
+    for event in events {
+        let text = event[2].as_str().expect("a description");
+        assert!(!text.contains("the provider's") && !text.contains("node pool 1"), "{text}");
+        assert!(event[4] == 1 || !(text.contains("clients-") || text.contains("master-")), "{text}");
     }
 }
