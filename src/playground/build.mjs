@@ -13,16 +13,22 @@ const here = dirname(fileURLToPath(import.meta.url));
 const root = resolve(here, "../..");
 const read = (...path) => readFileSync(resolve(...path), "utf8");
 
-const scenario = (name, title) => ({ title, folder: "example", files: { [`${name}.toml`]: read(root, `scenarios/${name}.toml`) } });
+function scenario(id, title) {
+  // The opening comment would fill the editor.
+  const text = read(root, `scenarios/${id}.toml`).replace(/^(#.*\n|\n)+/, "");
+  return { id, title, folder: "example", files: [[`${id}.toml`, text]] };
+}
+
 const shop = readdirSync(join(root, "scenarios/shop")).sort().map((name) => [name, read(root, "scenarios/shop", name)]);
 const examples = [
-  { title: "A shop with three flaws", folder: "shop", files: Object.fromEntries(shop), to: "1.36", strategy: "eks-managed" },
+  { id: "shop", title: "A shop with three flaws", folder: "shop", files: shop, to: "1.36", strategy: "eks-managed" },
   scenario("book-ch18", "The book's upgrade with kOps"),
   scenario("single-master", "One control-plane node"),
   scenario("stateful-zones", "A StatefulSet with zonal volumes"),
   scenario("webhook-deadlock", "A webhook that blocks its own pods"),
 ];
 
+const embed = (content) => gzipSync(content, { level: 9 }).toString("base64");
 const packages = new Set();
 
 function bundle(entry, define = {}) {
@@ -53,8 +59,8 @@ const parts = {
   // In a script element, this would change how the browser finds the end tag.
   SCRIPT: SCRIPT.replaceAll("<!--", "\\x3C!--"),
   STYLE: bundle("page.css"),
-  PROGRAM: gzipSync(readFileSync(program.replace(/\.cjs$/, ".wasm")), { level: 9 }).toString("base64"),
-  LICENCES: notices.join("\n").replaceAll("&", "&amp;").replaceAll("<", "&lt;"),
+  PROGRAM: embed(readFileSync(program.replace(/\.cjs$/, ".wasm"))),
+  LICENCES: embed(notices.join("\n")),
   VERSION: /^version = "(.*)"$/m.exec(read(root, "Cargo.toml"))[1],
 };
 writeFileSync(`${out}.tmp`, read(here, "page.html").replace(/@([A-Z]+)@/g, (_, name) => parts[name]));

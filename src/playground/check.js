@@ -1,9 +1,11 @@
 // The Check tab: `rollproof run` whenever the input changes, and `rollproof advise` on request.
 import { join } from "shlex";
 import { $, element, styled, unstyled } from "./dom.js";
-import { below, download, downloadZip, findText, text } from "./files.js";
+import { below, download, downloadZip, text } from "./files.js";
+import { cards, readReport, verdict } from "./findings.js";
 import { PARTS, showReport } from "./frame.js";
 import { Inputs } from "./inputs.js";
+import { Marks } from "./marks.js";
 import { Runner, describeFailure } from "./runner.js";
 
 /** How long after the last key a check starts, in milliseconds. */
@@ -11,6 +13,7 @@ const TYPING_PAUSE = 500;
 const REFUTED = 1;
 const BAD_INPUT = 2;
 const PATCH_FOLDER = "fixes";
+const REPLAY = { title: "Replay", part: PARTS.replay };
 
 export class Check {
   #runner = new Runner($("check-status"));
@@ -28,9 +31,9 @@ export class Check {
       this.#schedule(isTyping ? TYPING_PAUSE : 0);
     });
     $("rerun").onclick = () => this.#schedule(0);
-    $("apply").onclick = () => this.#attempt(() => this.#advise()).then(onChange);
+    $("apply").onclick = () => this.#attempt(() => this.#advise());
     $("save-patch").onclick = () => downloadZip(`${PATCH_FOLDER}.zip`, this.#patch);
-    $("save-report").onclick = () => download("report.html", this.#report);
+    $("save-report").onclick = () => download("report.html", this.#report.html);
     this.inputs.start();
   }
 
@@ -53,14 +56,17 @@ export class Check {
 
   #setState(state) {
     $("check").dataset.state = state;
-    $("result").ariaBusy = String(state === "stale" || state === "preview");
+    $("answer").ariaBusy = String(state === "stale" || state === "preview");
     $("rerun").hidden = state !== "failed";
     $("apply").hidden = $("save-report").hidden = true;
   }
 
   #showText(message, state) {
     $("command").textContent = "";
-    $("result").textContent = message;
+    $("result").textContent = "";
+    $("verdict").replaceChildren(element("p", { className: "message" }, message));
+    $("findings").replaceChildren();
+    $("terminal-report").hidden = $("replay").hidden = true;
     $("check-replay").replaceChildren();
     this.inputs.editor.annotate([]);
     this.#setState(state);
@@ -77,42 +83,65 @@ export class Check {
     }
     $("command").textContent = join(["rollproof", ...args]);
     // One failing run already refutes the plan. One that holds says little, so only the whole search may show that.
-    const preview = await this.#runner.run([...args, "--color=always", "--seed=1", "--no-out"], inputs.files);
-    if (preview.code === REFUTED) this.#showOutput(preview, "preview");
-
-    const result = await this.#runner.run([...args, "--color=always", "--write=html"], inputs.files);
-    this.#showOutput(result, "done");
-    const written = new Map([...result.files].filter(([path]) => !inputs.fileAt(path)));
-    const outcome = JSON.parse(findText(written, "result.json") ?? "null");
-    inputs.editor.annotate([...findingNotes(outcome), ...messageNotes(result.stderr)].map((note) => this.#place(note)));
-    this.#report = findText(written, "report.html");
-    if (this.#report) showReport($("check-replay"), this.#report, { title: "Replay", part: PARTS.replay });
-    else $("check-replay").replaceChildren();
-    $("save-report").hidden = !this.#report;
-    $("apply").hidden = result.code !== REFUTED;
+    args.push("--color=always", "--write=html");
+    const preview = await this.#runner.run([...args, "--seed=1"], inputs.files);
+    if (preview.code === REFUTED) this.#show(preview, "preview");
+    this.#show(await this.#runner.run(args, inputs.files), "done");
   }
 
-  #showOutput({ stdout, stderr }, state) {
+  #show(result, state) {
+    const { inputs } = this;
+    const report = (this.#report = readReport(new Map([...result.files].filter(([path]) => !inputs.fileAt(path)))));
+    const marks = new Marks(inputs.editor.files);
+    for (const problem of report?.problems ?? []) {
+      const finding = report.outcome.findings[problem.index] ?? {};
+      Object.assign(problem, marks.find(finding, this.#place(problem.location)));
+    }
+    const reveal = ({ file, line }) => inputs.editor.reveal(file, line);
+    const replay = state === "done" ? (problem) => this.#replay(problem) : undefined;
+    $("verdict").replaceChildren(...(report ? verdict(report) : []));
+    $("findings").replaceChildren(...(report ? cards(report, { reveal, replay }) : []));
+    this.#showOutput(result, !report);
+    const messages = messageNotes(result.stderr).map((note) => ({ ...note, ...this.#place(note.location) }));
+    inputs.editor.annotate([...(report?.problems ?? []).map(problemNote), ...messages]);
+    this.#setState(state);
+    if (state !== "done") return;
+    $("replay").hidden = $("save-report").hidden = !report;
+    $("apply").hidden = result.code !== REFUTED;
+    if (report) showReport($("check-replay"), report.html, REPLAY);
+    else $("check-replay").replaceChildren();
+  }
+
+  #replay({ index }) {
+    showReport($("check-replay"), this.#report.html, { ...REPLAY, hash: `#finding=${index + 1}`, focus: true });
+    $("replay").scrollIntoView();
+  }
+
+  #showOutput({ stdout, stderr }, isAll) {
     // The page has buttons for the files that the command wrote.
     const notes = stderr.replace(/^written: .*\n/gm, "");
     const linked = (piece) => this.#link(piece);
+    const warnings = unstyled(notes).match(/\bwarning(\[\w+\])?: /g)?.length;
     $("result").replaceChildren(...styled(stdout, linked), ...styled(stdout && notes ? `\n${notes}` : notes, linked));
-    this.#setState(state);
+    $("terminal-summary").textContent = `The command's output${warnings ? `, with ${warnings} ${warnings > 1 ? "warnings" : "warning"}` : ""}`;
+    Object.assign($("terminal-report"), { hidden: false, open: isAll });
   }
 
   /** Turns each `FILE:LINE` of the input into a button that shows that line. */
   #link(piece) {
     const { inputs } = this;
     return piece.split(/([^\s(]+:\d+)(?=$|[\s:,.)])/).map((part) => {
-      const { file, line } = this.#place({ location: part });
-      if (!inputs.editor.has(file)) return part;
+      const { file, line } = this.#place(part);
+      if (!file) return part;
       return element("button", { type: "button", className: "link", onclick: () => inputs.editor.reveal(file, line) }, part);
     });
   }
 
-  #place(note) {
-    const [, path = "", line = 1] = /^(.*?)(?::(\d+))?(?::\d+)?$/s.exec(note.location ?? "");
-    return { ...note, file: this.inputs.fileAt(path), line: Number(line) };
+  /** The `file` and `line` in the editor of a `FILE:LINE`. The file is `undefined` if the editor does not have it. */
+  #place(location) {
+    const [, path = "", line = 1] = /^(.*?)(?::(\d+))?(?::\d+)?$/s.exec(location ?? "");
+    const file = this.inputs.fileAt(path);
+    return { file: this.inputs.editor.has(file) ? file : undefined, line: Number(line) };
   }
 
   async #advise() {
@@ -130,9 +159,9 @@ export class Check {
     $("advice-text").replaceChildren(...styled(result.stdout || result.stderr));
     $("advice-details").open = result.code !== 0 || !complete;
     $("save-patch").hidden = below(PATCH_FOLDER, this.#patch).size === 0;
+    inputs.changed(false);
     $("advice").hidden = false;
     $("advice-summary").focus();
-    this.#schedule(0);
   }
 
   #editedFiles(written) {
@@ -149,14 +178,8 @@ export class Check {
   }
 }
 
-function findingNotes(outcome) {
-  const finding = ({ location, severity, accepted, problem, explanation, fix }) => ({
-    location,
-    label: accepted ? "accepted" : severity,
-    message: `${problem}. ${explanation}${fix ? ` Fix: ${fix}.` : ""}`,
-  });
-  const gap = ({ location, accepted, message }) => ({ location, label: accepted ? "accepted" : "gap", message });
-  return [...(outcome?.findings ?? []).map(finding), ...(outcome?.gaps ?? []).map(gap)];
+function problemNote({ file, line, label, problem, fix }) {
+  return { file, line, label, message: `${problem}.${fix ? ` Fix: ${fix}` : ""}` };
 }
 
 /** The errors and warnings that have the form of a compiler's: `FILE:LINE:COLUMN: error[CODE]: MESSAGE`. */

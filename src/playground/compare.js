@@ -4,6 +4,7 @@ import { $, element, styled } from "./dom.js";
 import { download, findText } from "./files.js";
 import { showReport } from "./frame.js";
 import { Runner, describeFailure } from "./runner.js";
+import { grouped } from "./strategies.js";
 
 const SUGGESTED = ["eks-managed", "gke-surge"];
 
@@ -26,7 +27,8 @@ export class Compare {
       const box = element("input", { type: "checkbox", value: name, checked: SUGGESTED.includes(name) });
       return element("label", { title: about }, box, name);
     };
-    $("strategies").append(...strategies.map(choice));
+    const group = ([title, members]) => element("fieldset", {}, element("legend", {}, title), ...members.map(choice));
+    $("strategies").append(...grouped(strategies).map(group));
   }
 
   /** Removes the result, which no longer describes the input. */

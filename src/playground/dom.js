@@ -9,6 +9,14 @@ export function element(tag, properties = {}, ...children) {
   return created;
 }
 
+/** The contents of a compressed script element of the page, as a response of this media type. */
+export function embedded(id, type) {
+  const base64 = $(id).textContent;
+  const gzipped = Uint8Array.fromBase64?.(base64) ?? Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+  const stream = new Blob([gzipped]).stream().pipeThrough(new DecompressionStream("gzip"));
+  return new Response(stream, { headers: { "Content-Type": type } });
+}
+
 export const option = (value, label = value) => element("option", { value }, label);
 
 /** The nodes for text with ANSI styles. `decorate` may turn each piece of text into several nodes. */
@@ -16,6 +24,12 @@ export function styled(text, decorate = (piece) => [piece]) {
   return Anser.ansiToJson(text, { use_classes: true, remove_empty: true }).map(({ content, fg, decorations }) =>
     element("span", { className: [fg ?? "", ...decorations].join(" ") }, ...decorate(content)),
   );
+}
+
+/** The nodes for one of the command's messages, with what it has in backticks as code. */
+export function prose(text) {
+  const parts = text.split("`");
+  return parts.length % 2 ? parts.map((part, index) => (index % 2 ? element("code", {}, part) : part)) : [text];
 }
 
 export const unstyled = (text) => Anser.ansiToText(text);

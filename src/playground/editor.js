@@ -33,7 +33,8 @@ const notesField = StateField.define({
     if (!notes) return decorations.map(changes);
     const end = (note) => newDoc.line(Math.max(1, Math.min(note.line, newDoc.lines))).to;
     const widget = (note) => Decoration.widget({ widget: new Note(note), block: true, side: 1 }).range(end(note));
-    return Decoration.set(notes.map(widget), true);
+    const mark = (note) => Decoration.line({ class: `marked ${note.label}` }).range(newDoc.lineAt(end(note)).from);
+    return Decoration.set([...notes.map(mark), ...notes.map(widget)], true);
   },
   provide: (field) => EditorView.decorations.from(field),
 });
@@ -50,10 +51,10 @@ export class Editor {
   /** `onEdit` is called when the user changes a file. */
   constructor(parent, onEdit) {
     this.#onEdit = onEdit;
-    parent.append(this.#tabs);
+    parent.prepend(this.#tabs);
     arrowKeys(this.#tabs);
-    this.#view = new EditorView({ parent });
-    parent.append(element("p", { className: "note" }, "Tab indents. To leave the editor, press Escape, then Tab."));
+    this.#view = new EditorView();
+    this.#tabs.after(this.#view.dom);
   }
 
   get files() {
@@ -83,6 +84,12 @@ export class Editor {
       const changes = { from, to: old.length, insert: content.slice(from) };
       this.#dispatch(name, { changes, annotations: byPage.of(true), selection: { anchor: from }, scrollIntoView: true });
     }
+  }
+
+  /** At least one other file must remain. */
+  remove(name) {
+    this.#states.delete(name);
+    this.show(name === this.current ? this.#states.keys().next().value : this.current);
   }
 
   show(name) {
@@ -125,7 +132,7 @@ export class Editor {
       notesField,
       placeholder("Paste text here, or drop files."),
       EditorView.lineWrapping,
-      EditorView.contentAttributes.of({ "aria-label": name }),
+      EditorView.contentAttributes.of({ "aria-label": name, tabindex: "0" }),
       // The page opens dropped files, instead of inserting their text.
       EditorView.domEventHandlers({ drop: (event) => event.dataTransfer.files.length > 0 }),
       EditorView.updateListener.of(({ state, docChanged, transactions }) => {

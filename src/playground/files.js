@@ -2,6 +2,13 @@
 import { zipSync } from "fflate";
 import { element } from "./dom.js";
 
+export const FACTS_FILE = "rollproof-facts.toml";
+/** The most that the editor opens at once, in bytes. An estimate of what a browser can edit and simulate. */
+const MAX_BYTES = 16 << 20;
+
+/** Whether `name` stays inside its folder. File systems allow 255 characters. */
+export const isFileName = (name) => /^(?!\.\.?$)[^/\p{Cc}]{1,255}$/u.test(name);
+
 export const text = (content) => (typeof content === "string" ? content : new TextDecoder().decode(content));
 const bytes = (content) => (typeof content === "string" ? new TextEncoder().encode(content) : content);
 
@@ -27,4 +34,30 @@ export function download(name, content) {
 
 export function downloadZip(name, files) {
   download(name, zipSync(Object.fromEntries([...files].map(([path, content]) => [path, bytes(content)]))));
+}
+
+/** Reads the files that the user picked or dropped, as text. Throws if that fails for any. */
+export async function readFiles(picked) {
+  if (picked.reduce((sum, file) => sum + file.size, 0) > MAX_BYTES) {
+    fail(`they are larger than ${MAX_BYTES >> 20} MiB; use the installed command`);
+  }
+  const files = new Map(await Promise.all(picked.map(async (file) => [file.name, await readText(file)])));
+  if (files.size < picked.length) fail("two have the same name; rename one");
+  if (![...files.keys()].every(isFileName)) fail("a name has a control character; rename that file");
+  return files;
+}
+
+async function readText(file) {
+  const content = new Uint8Array(await file.arrayBuffer().catch(() => fail(`${file.name} is a folder; open its files`)));
+  // Windows PowerShell writes redirected output as UTF-16.
+  const encoding = content[0] === 0xff && content[1] === 0xfe ? "utf-16le" : "utf-8";
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(content);
+  } catch {
+    return fail(`${file.name} is not text; save it as UTF-8`);
+  }
+}
+
+function fail(message) {
+  throw new Error(message);
 }

@@ -1,12 +1,12 @@
 // The Labs tab: the directory of `rollproof lab start`, with an editor and the lab's shell.
-import { marked } from "marked";
 import { split } from "shlex";
 import { $, element, option, styled } from "./dom.js";
 import { Editor } from "./editor.js";
-import { below, download, downloadZip, moveInto, text } from "./files.js";
+import { below, download, downloadZip, findText, moveInto, text } from "./files.js";
 import { PARTS, showReport } from "./frame.js";
 import * as progress from "./progress.js";
 import { Runner, describeFailure } from "./runner.js";
+import { Task } from "./task.js";
 import { Terminal } from "./terminal.js";
 
 /** How long after the last key the cluster is drawn again, in milliseconds. */
@@ -17,6 +17,8 @@ const SESSION = `${STEP}/commands.sh`;
 
 const folderOf = (number) => `lab-${String(number).padStart(2, "0")}`;
 const isEditable = (name) => /^[^/]+\.(ya?ml|toml|sh)$/.test(name);
+/** Whether the lab is about an upgrade that its scenario plans, as opposed to one that the student types. */
+const isPlanned = ({ files }) => files.has("plan.toml") && !files.has("runbook.sh");
 
 export class Labs {
   #runner = new Runner($("lab-status"));
@@ -25,6 +27,17 @@ export class Labs {
     enter: (line) => this.#queue(() => this.#enter(line)),
     complete: (line) => this.#queue(() => this.#complete(line)).then((lines) => lines ?? []),
     interrupt: () => this.#interrupt(),
+  });
+  /** Grades in the background, to tick the goals. */
+  #grader = new Runner();
+  /** The files that the ticks are about, as JSON. */
+  #graded;
+  #task = new Task({
+    run: (command) => this.#terminal.run(command),
+    onStep: (step) => {
+      this.#lab.step = step;
+      this.#save();
+    },
   });
   #catalog = [];
   #tasks = Promise.resolve();
@@ -41,8 +54,12 @@ export class Labs {
 
   constructor() {
     $("lab").onchange = () => (location.hash = `#labs/${$("lab").value}`);
-    $("lab-check").onclick = () => this.#queue(() => this.#ask("check"));
-    $("lab-hint").onclick = () => this.#queue(() => this.#ask("hint"));
+    $("lab-check").onclick = () => this.#terminal.run("check");
+    $("lab-hint").onclick = () => this.#terminal.run("hint");
+    $("lab-next").onclick = () => {
+      location.hash = `#labs/${this.#number + 1}`;
+      $("lab-title").focus();
+    };
     $("lab-reset").onclick = () => confirm("Discard your work on this lab?") && this.open(this.#number, { reset: true });
     $("export-form").onsubmit = (event) => {
       event.preventDefault();
@@ -65,7 +82,11 @@ export class Labs {
       this.#written = new Map();
       if (reset) this.#save();
       history.replaceState(null, "", `#labs/${entry.lab}`);
-      this.#describe(entry);
+      $("labs").classList.toggle("planned", isPlanned(this.#lab));
+      $("cluster").replaceChildren();
+      this.#graded = undefined;
+      this.#list();
+      this.#task.show(entry, this.#lab.step);
       const first = JSON.parse(started.stdout).file.slice("lab/".length);
       const shown = [...this.#lab.files].filter(([name]) => isEditable(name));
       this.#editor.open(new Map([[first, this.#lab.files.get(first)], ...shown]));
@@ -75,24 +96,29 @@ export class Labs {
     });
   }
 
-  #describe({ lab, title, minutes, chapter, text: task, may_change: open }) {
-    $("lab-title").textContent = `Lab ${lab}: ${title}`;
-    $("lab-about").textContent = `About ${minutes} minutes. The Kubernetes Workshop, chapter 18: ${chapter}.`;
-    // Only built-in labs are shown, so this is never a user's text.
-    $("task").innerHTML = marked.parse(task);
-    $("may-change").replaceChildren(...open.map((key) => element("li", {}, element("code", {}, key))));
-    $("may-change").parentElement.hidden = open.length === 0;
-    $("grade").replaceChildren();
-    $("cluster").replaceChildren();
-    this.#list();
-  }
-
   #list() {
     const passed = this.#catalog.filter(({ lab }) => progress.load(lab)?.passed);
     const entry = (it) => option(it.lab, `${it.lab}. ${it.title}${passed.includes(it) ? " ✓" : ""}`);
     $("lab").replaceChildren(...this.#catalog.map(entry));
     $("lab").value = this.#number;
     $("passed").textContent = `${passed.length} of ${this.#catalog.length} passed`;
+    const next = this.#catalog.find(({ lab }) => lab === this.#number + 1);
+    $("lab-passed").hidden = !this.#lab.passed;
+    $("lab-next").hidden = !next;
+    $("lab-next").textContent = `Next: lab ${next?.lab}`;
+  }
+
+  async #tick() {
+    const files = JSON.stringify([...this.#lab.files]);
+    if (files === this.#graded) return;
+    this.#graded = files;
+    $("goals").ariaBusy = "true";
+    const grading = this.#grader.run(["lab", "check", "lab", "-o", "json"], moveInto("lab", this.#lab.files));
+    const result = await grading.catch(() => undefined);
+    if (files !== this.#graded) return;
+    // Invalid files meet no goal, and Check says why.
+    this.#task.tick(result?.stdout ? (JSON.parse(result.stdout).goals ?? []) : []);
+    $("goals").ariaBusy = "false";
   }
 
   /** Runs `task` after the earlier ones, so that typing ahead works. */
@@ -108,6 +134,7 @@ export class Labs {
         if (epoch === this.#epoch) this.#epoch += 1;
         return this.#terminal.print(describeFailure(error));
       } finally {
+        if (this.#lab) this.#tick();
         $("labs").ariaBusy = "false";
       }
     };
@@ -129,9 +156,7 @@ export class Labs {
 
   #setFile(name, content) {
     this.#lab.files.set(name, content);
-    if (!isEditable(name)) return;
-    this.#lab.passed = false;
-    $("grade").replaceChildren();
+    if (isEditable(name)) this.#lab.passed = false;
   }
 
   #edited(name) {
@@ -180,11 +205,14 @@ export class Labs {
   async #enter(line) {
     this.#terminal.echo(line);
     const command = this.#unfinished + line;
-    const [name] = command.trim().split(/\s+/);
+    const [name, file] = command.trim().split(/\s+/);
     this.#unfinished = "";
     if (command.trim() === "clear") this.#terminal.clear();
     else if (command.trim() === "reload") await this.#reload();
-    else if (/^(rollproof +lab +)?(check|hint)$/.test(command.trim())) await this.#ask(command.trim().split(" ").pop(), true);
+    else if (/^(rollproof +lab +)?(check|hint)$/.test(command.trim())) await this.#ask(command.trim().split(" ").pop());
+    else if (command.trim() === "ls") this.#terminal.print([...this.#editor.files.keys()].join("  "));
+    else if (name === "cat" && this.#editor.has(file)) this.#terminal.print(this.#editor.files.get(file));
+    else if (/^(vim?|nano|less)$/.test(name) && this.#editor.has(file)) this.#editor.reveal(file, 1);
     else if (name === "rollproof") await this.#rollproof(command);
     else if (name) await this.#step({ command });
   }
@@ -207,6 +235,7 @@ export class Labs {
     }
     if (args[0] === "shell") this.#terminal.print("This terminal is already the lab's shell, and saves as you type.");
     else if (args[0] === "lab" && args[1] === "watch") this.#terminal.print("Here, type `check` after you edit a file.");
+    else if (args[0] === "lab" && args[1] === "start" && /^\d+$/.test(args[2])) location.hash = `#labs/${args[2]}`;
     else this.#print(await this.#run(args));
   }
 
@@ -216,10 +245,10 @@ export class Labs {
   }
 
   /** Runs `lab check` or `lab hint`. */
-  async #ask(action, inTerminal = false) {
+  async #ask(action) {
     const { code, output, isCurrent } = await this.#run(["lab", action]);
-    if (inTerminal) this.#terminal.print(output);
-    else $("grade").replaceChildren(...styled(output));
+    // The page has a button for the next lab, and `hint` is the shorter form here.
+    this.#terminal.print(output.replace(/\n +rollproof lab start .*/, "").replace("run: rollproof lab hint", "run: hint"));
     if (action === "check" && isCurrent) {
       this.#lab.passed = code === 0;
       this.#save();
@@ -237,8 +266,21 @@ export class Labs {
     if (reply?.is_incomplete) return this.#continue(request.command);
     if (!isQuiet) this.#print(result);
     this.#terminal.prompt = `${reply?.host ?? ""}$ `;
-    if (reply?.replay) showReport($("cluster"), reply.replay, { title: "The cluster", part: PARTS.cluster, at: reply.at_s });
-    else if (!reply) $("cluster").replaceChildren(element("pre", { className: "output" }, ...styled(result.output)));
+    const part = isPlanned(this.#lab) ? PARTS.timeline : PARTS.cluster;
+    if (!reply) this.#showError(result);
+    else if (isPlanned(this.#lab) && this.#lab.session === undefined) await this.#showPlan();
+    else if (reply.replay) showReport($("cluster"), reply.replay, { title: "The cluster", part, hash: `#t=${reply.at_s}` });
+  }
+
+  async #showPlan() {
+    const result = await this.#runner.run(["run", "plan.toml", "--seed=1", "--write=html"], this.#lab.files);
+    const report = findText(result.files, "report.html");
+    if (report) showReport($("cluster"), report, { title: "Replay of the upgrade", part: PARTS.timeline });
+    else this.#showError(result);
+  }
+
+  #showError({ output }) {
+    $("cluster").replaceChildren(element("pre", { className: "output screen", tabIndex: 0 }, ...styled(output)));
   }
 
   async #complete(line) {
@@ -251,6 +293,6 @@ export class Labs {
     const own = ({ lab }) => [...moveInto(`${name}/${folderOf(lab)}`, progress.load(lab)?.files ?? [])];
     const files = new Map(this.#catalog.flatMap(own));
     if (files.size > 0) downloadZip(`${name}.zip`, files);
-    else $("grade").textContent = "There is nothing to export yet.";
+    else this.#terminal.print("There is nothing to export yet.");
   }
 }

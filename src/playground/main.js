@@ -1,7 +1,7 @@
 // The playground: the `rollproof` command, compiled to WebAssembly, behind three tabs.
 import { Check } from "./check.js";
 import { Compare } from "./compare.js";
-import { $, arrowKeys, markSelected } from "./dom.js";
+import { $, arrowKeys, embedded, markSelected } from "./dom.js";
 import { Labs } from "./labs.js";
 import { Runner } from "./runner.js";
 
@@ -11,21 +11,30 @@ const compare = new Compare(() => check.inputs);
 const check = new Check(() => compare.clear());
 const labs = new Labs();
 
-/** Shows the tab that the URL names, as in `#labs/3`. */
+/** Shows the tab that the URL names, as in `#labs/3`. After `#check/` may follow a packed input. */
 function route() {
-  const [name, lab] = location.hash.slice(1).split("/");
+  const [name, rest] = location.hash.slice(1).split("/");
   const shown = TABS.includes(name) ? name : TABS[0];
   for (const tab of TABS) {
     $(tab).hidden = tab !== shown;
     markSelected($(`${tab}-tab`), tab === shown);
   }
-  if (shown === "labs") labs.open(lab ? Number(lab) : undefined);
+  if (shown === "labs") labs.open(rest ? Number(rest) : undefined);
+  if (name === "check" && rest) {
+    // A reload must not replace the user's later edits.
+    history.replaceState(null, "", "#check/");
+    check.inputs.follow(rest);
+  }
 }
 
 for (const tab of TABS) $(`${tab}-tab`).onclick = () => (location.hash = `#${tab}/`);
 arrowKeys($("tabs"));
 addEventListener("hashchange", route);
 route();
+
+$("licences").ontoggle = async () => {
+  $("licences").lastChild.textContent = await embedded("licence-texts", "text/plain").text();
+};
 
 const runner = new Runner();
 runner.json(["list", "strategies"]).then(({ strategies }) => {

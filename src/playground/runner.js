@@ -1,17 +1,11 @@
 // Starts `rollproof` commands in a worker, shows their progress, and cancels them.
-import { element } from "./dom.js";
+import { element, embedded } from "./dom.js";
 
 /** How long a command runs before its progress is shown, in milliseconds. */
 const PROGRESS_DELAY = 300;
 
 const script = URL.createObjectURL(new Blob([WORKER_SOURCE], { type: "text/javascript" }));
-const module = compile(document.getElementById("program").textContent);
-
-async function compile(base64) {
-  const gzipped = Uint8Array.fromBase64?.(base64) ?? Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
-  const stream = new Blob([gzipped]).stream().pipeThrough(new DecompressionStream("gzip"));
-  return WebAssembly.compileStreaming(new Response(stream, { headers: { "Content-Type": "application/wasm" } }));
-}
+const module = WebAssembly.compileStreaming(embedded("program", "application/wasm"));
 
 /** The reason of a command that the user cancelled, or that a newer one replaced. */
 export class Cancelled extends Error {}

@@ -3,17 +3,20 @@ import { $, element, styled } from "./dom.js";
 
 /** The most entries that the log keeps. */
 const SCROLLBACK = 400;
+const PLACEHOLDER = /\b(NODE|VERSION)\b/;
 
 export class Terminal {
   #history = [];
   #position = 0;
+  #enter;
 
   /** `enter` takes a line. `complete` takes a line, and returns its possible continuations. */
   constructor({ enter, complete, interrupt }) {
     const line = $("line");
+    this.#enter = enter;
     $("terminal").onsubmit = (event) => {
       event.preventDefault();
-      this.#submit(line.value, enter);
+      this.#submit(line.value);
       line.value = "";
     };
     $("terminal").onclick = (event) => {
@@ -25,7 +28,7 @@ export class Terminal {
       event.preventDefault();
       lines[0] = line.value + lines[0];
       line.value = lines.pop();
-      lines.forEach((pasted) => this.#submit(pasted, enter));
+      lines.forEach((pasted) => this.#submit(pasted));
     };
     line.onkeydown = (event) => {
       if (event.key === "ArrowUp" || event.key === "ArrowDown") this.#recall(event.key === "ArrowUp" ? -1 : 1);
@@ -66,10 +69,20 @@ export class Terminal {
     $("log").replaceChildren();
   }
 
-  #submit(line, enter) {
+  /** Enters a command. If it has a placeholder, only types it, and selects that for the student to replace. */
+  run(command) {
+    const found = PLACEHOLDER.exec(command);
+    $("terminal").scrollIntoView({ block: "nearest" });
+    if (!found) return this.#submit(command);
+    $("line").value = command;
+    $("line").focus();
+    return $("line").setSelectionRange(found.index, found.index + found[0].length);
+  }
+
+  #submit(line) {
     if (line.trim() && line !== this.#history.at(-1)) this.#history.push(line);
     this.#position = this.#history.length;
-    enter(line);
+    this.#enter(line);
   }
 
   #recall(step) {

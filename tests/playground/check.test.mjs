@@ -2,15 +2,10 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { frame, native, open, overflow, paste, shot, tempDir, unzip } from "./harness.mjs";
+import { file, frame, longShot, native, open, paste, result, shot, tempDir, unzip } from "./harness.mjs";
 
 const WEB = readFileSync("scenarios/shop/web.yaml", "utf8");
 const SHOP = ["shop", "--to", "1.36", "--strategy", "eks-managed"];
-
-async function result(page) {
-  await page.waitForSelector('#check[data-state="done"]');
-  return page.textContent("#result");
-}
 
 async function judge(page, text) {
   await page.selectOption("#example", "own");
@@ -18,21 +13,28 @@ async function judge(page, text) {
   return result(page);
 }
 
-const file = (name, text) => ({ name, mimeType: "text/plain", buffer: Buffer.from(text) });
-
 test("the page is smaller than 8 MB, and names no path of the machine that built it", () => {
   assert.ok(statSync(process.env.PAGE).size < 8e6);
   assert.ok(!readFileSync(process.env.PAGE, "utf8").includes(process.cwd()));
+});
+
+test("the page shows its licences", async (t) => {
+  const page = await open(t);
+  await page.click("#licences summary");
+  await page.getByText("==== @codemirror/view").waitFor();
 });
 
 test("shop is refuted as by the command, and holds with the advice", async (t) => {
   const [page, dir] = [await open(t), tempDir(t)];
   cpSync("scenarios/shop", join(dir, "shop"), { recursive: true });
   assert.ok((await result(page)).startsWith(native(["run", ...SHOP], dir).stdout));
-  await page.getByRole("button", { name: "shop/search.yaml:2" }).click();
-  assert.match(await page.textContent(".line-note"), /^blocks .*PodDisruptionBudget/);
-  await (await frame(page, "check-replay")).waitForSelector("#pools .card");
-  await shot(page, "check");
+  const { findings } = JSON.parse(native(["run", ...SHOP, "--no-out", "-o", "json"], dir).stdout);
+  const titles = findings.map(({ severity, object, problem }) => `${severity} shop/${object.name}: ${problem}`);
+  assert.deepEqual(await page.locator("#findings .title").allTextContents(), titles);
+  for (const [name, field] of [["search", "minAvailable: 2"], ["cart", "replicas: 1"], ["web", "containers:"]]) {
+    await page.locator("#findings").getByRole("button", { name: `${name}.yaml:` }).click();
+    assert.equal((await page.textContent(".marked")).trim(), field);
+  }
 
   await page.getByRole("button", { name: "Apply the advice" }).click();
   await page.waitForSelector("#advice:visible");
@@ -47,6 +49,55 @@ test("shop is refuted as by the command, and holds with the advice", async (t) =
   native(["advise", ...SHOP, "--patch", "fixes"], dir);
   const contents = (root) => readdirSync(join(root, "fixes")).map((name) => [name, readFileSync(join(root, "fixes", name), "utf8")]);
   assert.deepEqual(contents(downloaded), contents(dir));
+});
+
+test("the replay of each finding of shop pauses before its harm, and then shows it", async (t) => {
+  const [page, dir] = [await open(t), tempDir(t)];
+  cpSync("scenarios/shop", join(dir, "shop"), { recursive: true });
+  const { findings } = JSON.parse(native(["run", ...SHOP, "--no-out", "-o", "json"], dir).stdout);
+  const harms = {
+    blocks: ["#services", /eviction of search-\d+ rejected/],
+    outage: ["#services", /no ready pod/],
+    errors: ["#traffic", /at risk for/],
+  };
+  assert.deepEqual(findings.map(({ severity }) => severity), Object.keys(harms));
+  await result(page);
+  await frame(page, "check-replay");
+  for (const { severity, object, problem, chain, lost } of findings) {
+    await page.getByRole("button", { name: `Replay shop/${object.name}` }).press("Enter");
+    const replay = await frame(page, "check-replay");
+    assert.equal(await replay.textContent("#scene-title"), `${severity} shop/${object.name}: ${problem}`);
+    assert.deepEqual(await replay.locator("#scene li span").allTextContents(), chain.map((line) => line.split(" s ").slice(1).join(" s ")));
+    const [group, harm] = harms[severity];
+    const row = replay.locator(`${group} .row`).filter({ hasText: new RegExp(`^${object.name}`) });
+    assert.doesNotMatch(await row.textContent(), harm);
+    await replay.click("#harm");
+    assert.match(await row.textContent(), harm);
+    await shot(page, `replay-${severity}`);
+
+    await replay.locator("#scrub").press("End");
+    const traffic = await replay.locator("#traffic .row").filter({ hasText: new RegExp(`^${object.name}/`) }).textContent();
+    assert.ok(traffic.includes(`${lost.toLocaleString("en-US")} request`), traffic);
+    if (severity === "errors") assert.ok(traffic.endsWith(problem.replace(/.* for /, "at risk for ")), traffic);
+    assert.doesNotMatch(await replay.textContent(".stage"), /the provider's/);
+  }
+});
+
+test("strategies are grouped by provider, with the unsafe examples apart", async (t) => {
+  const page = await open(t);
+  const names = (label) => page.locator(`#strategy optgroup${label} option`).allTextContents();
+  await page.waitForSelector("#strategy optgroup", { state: "attached" });
+  const { strategies } = JSON.parse(native(["list", "strategies", "-o", "json"]).stdout);
+  assert.deepEqual((await names("")).sort(), strategies.map(({ name }) => name).sort());
+  assert.ok((await names('[label="Amazon EKS"]')).includes("eks-managed"));
+  assert.ok((await names(':last-child[label="Unsafe examples"]')).includes("big-bang"));
+});
+
+test("a finding about the control plane marks the key that its fix changes", async (t) => {
+  const page = await open(t);
+  await page.selectOption("#example", "single-master");
+  await result(page);
+  assert.equal(await page.textContent(".marked"), "replicas = 1");
 });
 
 test("the advice for a scenario is written into its file", async (t) => {
@@ -83,7 +134,7 @@ test("bad input shows the command's errors at their lines", async (t) => {
   await page.getByText("chart.tgz is not text").waitFor();
 });
 
-test("dropped files replace the example", async (t) => {
+test("dropped files are checked instead of the example", async (t) => {
   const page = await open(t);
   const dataTransfer = await page.evaluateHandle((text) => {
     const transfer = new DataTransfer();
@@ -122,29 +173,8 @@ test("two strategies are compared, and a long comparison can be cancelled", asyn
   await page.getByRole("button", { name: "Compare" }).click();
   const report = await (await frame(page, "comparison")).textContent("main");
   assert.ok(report.includes("eks-managed") && report.includes("gke-surge"));
-  await shot(page, "compare");
+  await longShot(page, "compare");
   await page.getByRole("tab", { name: "Check" }).click();
   await page.fill("#version", "1.34");
   assert.equal(await page.locator("#comparison iframe").count(), 0);
-});
-
-test("the page works by keyboard on a narrow, dark screen", async (t) => {
-  const page = await open(t, "", { viewport: { width: 375, height: 700 }, colorScheme: "dark" });
-  await result(page);
-  await frame(page, "check-replay");
-  assert.equal(await overflow(page), 0);
-  await shot(page, "check-narrow");
-  const focused = () => page.evaluate(() => document.activeElement.id);
-  for (let presses = 0; presses < 30 && (await focused()) !== "apply"; presses += 1) {
-    await page.keyboard.press("Escape");
-    await page.keyboard.press("Tab");
-  }
-  await page.keyboard.press("Enter");
-  await page.waitForSelector("#advice:visible");
-  assert.match(await result(page), /^✓ HOLDS/);
-  await page.focus("#check-tab");
-  await page.keyboard.press("ArrowLeft");
-  await frame(page, "cluster");
-  assert.equal(await overflow(page), 0);
-  await shot(page, "labs-narrow");
 });

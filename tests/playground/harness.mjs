@@ -10,21 +10,28 @@ import { pathToFileURL } from "node:url";
 const require = createRequire(join(process.env.PLAYWRIGHT, "x.js"));
 const QUIET = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-sync"];
 /** Ends a test that hangs, in milliseconds. It is no limit on speed. */
-const PATIENCE = 600_000;
+const PATIENCE = Number(process.env.PATIENCE ?? 600_000);
+
+export const LAPTOP = { width: 1366, height: 768 };
+export const DESKTOP = { width: 1920, height: 1080 };
+export const PHONE = { width: 390, height: 844 };
 
 export const url = pathToFileURL(process.env.PAGE).href;
 export const launch = () => require("playwright-core").chromium.launch({ executablePath: process.env.CHROMIUM, args: QUIET });
 
-/** Opens the page for the test `t`, which fails if the page reports an error, opens a dialog or uses the network. */
+/** Opens the page for the test `t`, which fails if the page reports an error, shows an alert or uses the network. */
 export async function open(t, hash = "", options = {}) {
   const browser = await launch();
-  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, offline: true, ...options });
+  const context = await browser.newContext({ viewport: LAPTOP, offline: true, ...options });
   const page = await context.newPage();
   page.setDefaultTimeout(PATIENCE);
   const problems = [];
   page.on("pageerror", (error) => problems.push(error.message));
   page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
-  page.on("dialog", (dialog) => (dialog.type() === "confirm" ? dialog.accept() : problems.push(dialog.message()) && dialog.dismiss()));
+  page.on("dialog", (dialog) => {
+    if (dialog.type() === "alert") problems.push(dialog.message());
+    return dialog.accept(dialog.defaultValue());
+  });
   context.on("request", (request) => /^(file|blob|data):/.test(request.url()) || problems.push(request.url()));
   t.after(async () => {
     await browser.close();
@@ -42,19 +49,81 @@ export function tempDir(t) {
 
 export const native = (args, cwd) => spawnSync(process.env.PROGRAM, args, { cwd, encoding: "utf8", maxBuffer: 1 << 28 });
 
-/** Saves a picture of the whole page. Chromium does not paint frames outside the window, so that is enlarged. */
+/** Saves a picture of the window. */
 export async function shot(page, name) {
+  await page.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
+}
+
+/** Saves a picture of the whole page. Chromium does not paint frames outside the window, so that is enlarged. */
+export async function longShot(page, name) {
   const size = page.viewportSize();
   await page.setViewportSize({ ...size, height: await page.evaluate(() => document.documentElement.scrollHeight) });
   // A hidden frame is never painted.
   for (const iframe of await page.$$("iframe:visible")) {
     await (await iframe.contentFrame()).evaluate(() => new Promise(requestAnimationFrame));
   }
-  await page.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
+  await shot(page, name);
   await page.setViewportSize(size);
 }
 
-export const overflow = (page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+/** The page and its visible frames. */
+const documents = async (page) => [page, ...(await Promise.all((await page.$$("iframe:visible")).map((it) => it.contentFrame())))];
+
+/** Fails if anything is wider than the window, or scrolls sideways. */
+export async function assertNothingCutOff(page) {
+  const cutOff = () => {
+    const scrolls = (it) => it.scrollWidth > it.clientWidth + 1 && /auto|scroll/.test(getComputedStyle(it).overflowX);
+    const shown = [...document.body.querySelectorAll("*")].filter((it) => it.checkVisibility());
+    const wide = shown.filter((it) => scrolls(it) || (it.getBoundingClientRect().right > innerWidth + 1 && !it.closest(".event")));
+    return wide.map((it) => it.id || it.className || it.tagName);
+  };
+  for (const document of await documents(page)) assert.deepEqual(await document.evaluate(cutOff), []);
+}
+
+/** Fails unless all of the element is in the window and in each of its scrolling ancestors, with the page at its top. */
+export async function assertInView(locator, message) {
+  const share = (element) => new Promise((resolve) => {
+    new IntersectionObserver(([entry]) => resolve(scrollY === 0 ? entry.intersectionRatio : 0)).observe(element);
+  });
+  assert.ok((await locator.evaluate(share)) > 0.99, `${message}: ${locator} is not in view`);
+}
+
+/** Fails if axe-core finds a serious or critical violation in the page or its frames. */
+export async function assertAccessible(page) {
+  for (const document of await documents(page)) {
+    await document.evaluate(require("axe-core").source);
+    const { violations } = await document.evaluate(() => axe.run({ iframes: false }));
+    const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
+    assert.deepEqual(serious.flatMap(({ id, nodes }) => nodes.map(({ target }) => `${id}: ${target}`)), []);
+  }
+}
+
+/** Presses Tab until the element has the focus. Escape lets Tab leave an editor. */
+export async function tabTo(page, locator) {
+  const MAX_PRESSES = 80;
+  for (let presses = 0; presses < MAX_PRESSES; presses += 1) {
+    if (await locator.evaluate((element) => element === document.activeElement)) return;
+    await page.keyboard.press("Escape");
+    await page.keyboard.press("Tab");
+  }
+  assert.fail(`Tab does not reach ${locator}`);
+}
+
+/** Waits for the check to end, and returns the command's output. */
+export async function result(page) {
+  await page.waitForSelector('#check[data-state="done"]');
+  return page.textContent("#result");
+}
+
+export const idle = (page) => page.waitForSelector('#labs[aria-busy="false"]');
+
+export async function chooseLab(page, number) {
+  await page.selectOption("#lab", String(number));
+  await page.getByRole("heading", { name: `Lab ${number}:` }).waitFor();
+  await idle(page);
+}
+
+export const file = (name, text) => ({ name, mimeType: "text/plain", buffer: Buffer.from(text) });
 
 /** The report in the element with this id, once the latest has loaded. */
 export async function frame(page, id) {

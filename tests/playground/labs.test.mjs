@@ -1,16 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
-import { frame, native, open, paste, shot, tempDir, unzip } from "./harness.mjs";
+import { chooseLab as choose, frame, idle, native, open, paste, shot, tempDir, unzip } from "./harness.mjs";
 
 const solution = (lab, name) => readFileSync(`src/lab/builtin/${lab}/solution/${name}`, "utf8");
-const idle = (page) => page.waitForSelector('#labs[aria-busy="false"]');
-
-async function choose(page, number) {
-  await page.selectOption("#lab", String(number));
-  await page.getByRole("heading", { name: `Lab ${number}:` }).waitFor();
-  await idle(page);
-}
 
 /** Types a line into the terminal, and returns what it printed. */
 async function type(page, line) {
@@ -24,8 +17,96 @@ async function type(page, line) {
 async function press(page, button) {
   await page.locator("#labs").getByRole("button", { name: button, exact: true }).click();
   await idle(page);
-  return page.textContent("#grade");
+  return page.textContent("#log > div:last-child");
 }
+
+/** Clicks each command of the open step, and types `node` over a placeholder. */
+async function clickCommands(page, node) {
+  for (const button of await page.locator(".step[open] .commands button").all()) {
+    await button.click();
+    if ((await button.textContent()).includes("NODE")) await page.keyboard.type(`${node}\n`);
+    await idle(page);
+  }
+}
+
+async function ticks(page) {
+  await page.waitForSelector('#goals[aria-busy="false"]');
+  return page.locator("#goals li").evaluateAll((items) => items.map((item) => item.className === "met"));
+}
+
+async function passAndContinue(page, next) {
+  assert.ok(await page.isHidden("#lab-next"));
+  assert.match(await press(page, "Check"), /^✓/);
+  assert.ok((await ticks(page)).every(Boolean));
+  await shot(page, `lab-${next - 1}-passed`);
+  await page.getByRole("button", { name: `Next: lab ${next}` }).click();
+  await page.getByRole("heading", { name: `Lab ${next}:` }).waitFor();
+  await idle(page);
+}
+
+test("labs 1 to 3 are solved by clicking and typing what their tasks say", async (t) => {
+  const page = await open(t, "#labs/1");
+  await idle(page);
+  await clickCommands(page);
+  assert.match(await page.textContent("#log"), /ETCD/);
+  await press(page, "Next step");
+  for (const [count, isEnough] of [[2, false], [3, true]]) {
+    for (const key of ["replicas", "zones"]) {
+      await page.locator("#labs .cm-line").filter({ hasText: new RegExp(`^${key} = `) }).first().click();
+      await page.keyboard.press("End");
+      await page.keyboard.press("Backspace");
+      await page.keyboard.type(String(count));
+    }
+    await clickCommands(page);
+    assert.deepEqual(await ticks(page), [isEnough]);
+  }
+  await passAndContinue(page, 2);
+
+  for (const expected of [[false, false, false, false], [true, true, false, false]]) {
+    await clickCommands(page, "master-3");
+    assert.deepEqual(await ticks(page), expected);
+    await press(page, "Next step");
+  }
+  await clickCommands(page, "master-3");
+  await passAndContinue(page, 3);
+
+  const [, node] = /web-0 .* (workers-\d)/.exec(await type(page, "kubectl get pods -o wide"));
+  await clickCommands(page, node);
+  assert.match(await page.textContent("#log"), /\| [1-9][\d,]* requests lost/);
+  await press(page, "Next step");
+  await clickCommands(page);
+  assert.deepEqual(await ticks(page), [true, false, false, false]);
+  await shot(page, "lab-3");
+  await press(page, "Next step");
+  await clickCommands(page, "workers-2");
+  await clickCommands(page, "workers-3");
+  await passAndContinue(page, 4);
+});
+
+test("progress that release 0.3.8 saved opens", async (t) => {
+  const page = await open(t);
+  const saved = Object.entries(JSON.parse(readFileSync("tests/playground/progress-0.3.json", "utf8")));
+  await page.evaluate((saved) => saved.forEach(([key, value]) => localStorage.setItem(key, JSON.stringify(value))), saved);
+  await page.getByRole("tab", { name: "Labs" }).click();
+  await page.getByRole("heading", { name: "Lab 2:" }).waitFor();
+  assert.equal(await page.textContent("#passed"), "1 of 18 passed");
+  await choose(page, 1);
+  assert.match(await press(page, "Check"), /^✓/);
+  await choose(page, 3);
+  assert.deepEqual(await ticks(page), [true, false, false, false]);
+  assert.match(await press(page, "Hint"), /2 of/);
+  await choose(page, 13);
+  assert.match(await type(page, "kubectl get nodes"), /workers-1 .*SchedulingDisabled/);
+});
+
+test("a lab about a timeline shows its replay", async (t) => {
+  const page = await open(t, "#labs/5");
+  await idle(page);
+  const replay = await frame(page, "cluster");
+  assert.ok(await replay.isVisible("#strip"));
+  await replay.locator("#scrub").press("End");
+  assert.equal(await replay.locator("#masters .card", { hasText: "1.15.7" }).count(), 3);
+});
 
 test("labs are solved, survive a reload, and are graded from the export", async (t) => {
   const page = await open(t, "#labs/1");
@@ -37,7 +118,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
 
   await choose(page, 2);
   await type(page, "kubectl cordon workers-1");
-  await (await frame(page, "cluster")).getByLabel("Nodes").getByText("cordoned").waitFor();
+  await (await frame(page, "cluster")).getByLabel("Nodes").getByText("Ready, cordoned").waitFor();
   assert.match(await type(page, "undo"), /Undone/);
   await type(page, "ssh master-3");
   assert.equal(await page.textContent("#prompt"), "master-3$ ");
@@ -63,7 +144,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
   assert.match(await type(page, "kubectl drain workers-3 --ignore-daemonsets --timeout=20s"), /disruption budget/);
   assert.match(await type(page, "kubectl get pdb"), /ALLOWED DISRUPTIONS/);
   await frame(page, "cluster");
-  await shot(page, "labs");
+  await shot(page, "lab-13");
   await paste(page, solution("budget", "web.yaml"));
   assert.match(await press(page, "Check"), /^✓/);
 
@@ -115,6 +196,7 @@ test("the terminal completes, continues lines, and runs the commands of a task",
   assert.match(await type(page, "kubectl get nodes"), /SchedulingDisabled/);
   await type(page, "reload");
   assert.doesNotMatch(await type(page, "kubectl get nodes"), /SchedulingDisabled/);
+  assert.match(await type(page, "ls"), /plan.toml/);
   assert.match(await type(page, "rm -rf /"), /^error: /);
   await type(page, "rollproof prove plan.toml \\");
   assert.match(await type(page, "--faults 0"), /REFUTED/);

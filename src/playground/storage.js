@@ -1,0 +1,26 @@
+// Keeps JSON values in the browser's local storage.
+import { $ } from "./dom.js";
+
+const PREFIX = "rollproof.";
+/** Stands in for the storage where the browser refuses it. */
+const unsaved = new Map();
+
+/** `undefined` if nothing readable is stored. */
+export function read(key) {
+  try {
+    return JSON.parse(unsaved.get(key) ?? localStorage.getItem(PREFIX + key)) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function write(key, value) {
+  const json = JSON.stringify(value ?? null);
+  try {
+    localStorage.setItem(PREFIX + key, json);
+    unsaved.delete(key);
+  } catch {
+    unsaved.set(key, json);
+  }
+  $("storage-error").hidden = unsaved.size === 0;
+}

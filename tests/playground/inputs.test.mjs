@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { deflateRawSync } from "node:zlib";
+import { file, open, paste, result, url } from "./harness.mjs";
+
+const WEB = readFileSync("scenarios/shop/web.yaml", "utf8");
+const MINE = `# mine\n${WEB}`;
+
+const tabs = (page) => page.locator("#check .files button").evaluateAll((all) => all.map((tab) => tab.firstChild.textContent));
+const firstLine = (page) => page.textContent("#check .cm-line");
+const pack = (input) => deflateRawSync(JSON.stringify({ to: "", strategy: "", options: "", ...input })).toString("base64url");
+
+async function follow(page, fragment) {
+  await page.goto(`${url}#check/${fragment}`);
+  await page.waitForURL(`${url}#check/`);
+}
+
+test("pasted files survive examples, further files and a reload", async (t) => {
+  const page = await open(t);
+  await page.selectOption("#example", "own");
+  await paste(page, MINE);
+  await page.fill("#version", "1.34");
+  await page.selectOption("#example", "shop");
+  await paste(page, "# pasted into the example");
+  await page.selectOption("#example", "own");
+  assert.equal(await firstLine(page), "# mine");
+
+  await page.setInputFiles("#picker", [file("rollproof-facts.toml", "[pool.workers]\ncount = 5\n")]);
+  await page.getByRole("tab", { name: "rollproof-facts.toml" }).waitFor();
+  await page.selectOption("#example", "book-ch18");
+  await page.setInputFiles("#picker", [file("cart.yaml", readFileSync("scenarios/shop/cart.yaml"))]);
+  await page.getByRole("tab", { name: "cart.yaml" }).waitFor();
+  await page.reload();
+  assert.deepEqual(await tabs(page), ["manifests.yaml", "rollproof-facts.toml", "cart.yaml"]);
+  assert.equal(await firstLine(page), "# mine");
+  assert.match(await result(page), /to 1\.34.*on 5 nodes/s);
+
+  await page.selectOption("#example", "shop");
+  assert.equal(await firstLine(page), "# pasted into the example");
+  await page.getByRole("button", { name: "Restore the example" }).click();
+  assert.match(await firstLine(page), /^# Flaw/);
+});
+
+test("files are created and removed", async (t) => {
+  const page = await open(t);
+  await page.getByRole("button", { name: "Remove file" }).click();
+  await page.getByRole("button", { name: "New file" }).click();
+  assert.deepEqual(await tabs(page), ["search.yaml", "web.yaml", "rollproof-facts.toml"]);
+});
+
+test("a link restores its input, and keeps the reader's own files", async (t) => {
+  const sender = await open(t);
+  await sender.selectOption("#example", "own");
+  await paste(sender, `# grüße ✓\n${WEB}`);
+  await sender.fill("#version", "1.34");
+  await sender.selectOption("#strategy", "gke-surge");
+  await sender.fill("#options", "--seeds 3");
+  const sent = await result(sender);
+  await sender.getByRole("button", { name: "Share" }).click();
+  const [, fragment] = (await sender.inputValue("#share-link")).split("#check/");
+
+  const page = await open(t, `#check/${fragment}`);
+  assert.equal(await result(page), sent);
+  assert.equal(await firstLine(page), "# grüße ✓");
+  await page.selectOption("#example", "own");
+  await paste(page, MINE);
+  await follow(page, fragment);
+  await page.reload();
+  assert.equal(await firstLine(page), "# grüße ✓");
+  await page.selectOption("#example", "own");
+  assert.equal(await firstLine(page), "# mine");
+});
+
+test("a damaged or oversized link is refused, and changes nothing", async (t) => {
+  const page = await open(t);
+  await page.selectOption("#example", "own");
+  await paste(page, MINE);
+  const refusals = [
+    ["not%20base64!", /damaged/],
+    [pack({ files: [["web.yaml", WEB]] }).slice(0, -40), /damaged/],
+    [deflateRawSync("null").toString("base64url"), /damaged/],
+    [pack({ files: [] }), /damaged/],
+    [pack({ files: [["../lab/lab.id", ""]] }), /damaged/],
+    [pack({ files: [["web.yaml", { length: 1 }]] }), /damaged/],
+    [pack({ files: [["web.yaml", WEB]], options: ["--full"] }), /damaged/],
+    ["A".repeat(500_000), /too large/],
+    [pack({ files: [["web.yaml", " ".repeat(50 << 20)]] }), /too large/],
+    [pack({ files: Array.from({ length: 5000 }, (_, index) => [`${index}.yaml`, ""]) }), /too large/],
+  ];
+  for (const [fragment, reason] of refusals) {
+    await page.locator("#open-error").evaluate((message) => message.replaceChildren());
+    await follow(page, fragment);
+    assert.match(await page.textContent("#open-error"), reason);
+    assert.equal(await firstLine(page), "# mine");
+  }
+  assert.match(await result(page), /REFUTED/);
+});
+
+test("markup in a link stays text, and its options can be cancelled", async (t) => {
+  const page = await open(t);
+  const markup = '"><img src=x onerror=alert(1)>';
+  await follow(page, pack({ files: [[`${markup}.yaml`, markup], ["__proto__", ""]], to: markup, strategy: markup, options: `'${markup}'` }));
+  assert.match(await result(page), /error/);
+  assert.deepEqual(await tabs(page), [`${markup}.yaml`, "__proto__"]);
+  assert.equal(await page.locator("img[src=x]").count(), 0);
+
+  await follow(page, pack({ files: [["web.yaml", WEB]], options: "--seeds 1000000" }));
+  await page.waitForSelector("#check-status progress[value]");
+  await page.getByRole("button", { name: "Cancel" }).click();
+  await page.getByText("Cancelled.").waitFor();
+});
