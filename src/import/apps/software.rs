@@ -29,7 +29,8 @@ pub(super) fn is_named(container: YamlRef<'_>, words: &str) -> bool {
 
 /// A word of the workload's name does not count: in `metrics-api`, it describes the application.
 pub(super) fn is_bystander(container: YamlRef<'_>, workload: &str) -> bool {
-    BYSTANDERS.split_whitespace().any(|word| is_named(container, word) && !name_contains_listed_word(workload, word))
+    let is_own = |word: &str| is_named(container, word) && !name_contains_listed_word(workload, word);
+    is_named(container, BYSTANDERS) && BYSTANDERS.split_whitespace().any(is_own)
 }
 
 /// Whether a container is a bystander, a mesh proxy or a proxy to a database, and so not an application of its own.
@@ -83,6 +84,6 @@ pub(super) fn lowercase_words_of_name(name: &str) -> impl Iterator<Item = String
 pub(super) fn name_contains_listed_word(name: &str, word_list: &str) -> bool {
     lowercase_words_of_name(name).any(|word| {
         let plain = word.trim_end_matches(|c: char| c.is_ascii_digit());
-        word_list.split_whitespace().any(|known| known == word || known == plain)
+        word_list.split_ascii_whitespace().any(|known| known == word || known == plain)
     })
 }
