@@ -2,5 +2,6 @@
 
 mod controller_limits;
 mod initial_nodes;
+mod large_clusters;
 mod optimizations;
 mod wakeups;

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use crate::base::{CopyOnWrite, Name, Time, Version};
 use crate::engine::Draws;
 use crate::world::cluster::etcd_members::PendingEtcdMemberChanges;
+use crate::world::cluster::proxies::LastReplay;
 use crate::world::cluster::restore::EtcdBackups;
 use crate::world::cluster::{ControlPlaneReplica, World, ctx};
 use crate::world::components::api::{Api, Route};
-use crate::world::components::balancer::Balancers;
+use crate::world::components::balancer::{Balancers, TargetAggregate};
 use crate::world::components::cloud::Cloud;
 use crate::world::components::controllers::Controllers;
 use crate::world::components::etcd::Etcd;
@@ -26,7 +27,7 @@ use crate::world::spec::{AppSpec, ClientPlacement, NodeState, ServiceKind, Spec,
 use crate::world::store::{Change, Component, NodeObject, NodeReady, Phase, Revision, Store};
 use crate::world::tables::pulse::{Heartbeats, LEASE_RENEW};
 use crate::world::tables::{ClientKind, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches};
-use crate::world::traffic::Traffic;
+use crate::world::traffic::{Traffic, aggregated_balancers};
 
 /// Error: some pods cannot be scheduled even before the upgrade starts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -78,6 +79,7 @@ impl World {
         seed: u64,
     ) -> Result<World, UnschedulableAtStart> {
         let mut world = World::new_without_nodes(spec, ext, seed);
+        world.choose_followed();
         world.add_control_plane_nodes();
         world.add_node_pools();
         world.register_nodes();
@@ -96,7 +98,6 @@ impl World {
     /// Creates a cluster with its shared state and components, but without nodes or pods.
     fn new_without_nodes(spec: Arc<Spec>, ext: Arc<SpecExtension>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
-        let rule_users = RuleUsers::new(&spec, &ext);
         let store = Store::extended(&spec, ext);
         let (watches, net, serving) = (Watches::default(), Network::default(), ServingTable::default());
         let (pulses, rules, targets) = (Heartbeats::default(), ProxyRules::default(), LbTargets::new(spec.apps.len()));
@@ -129,8 +130,10 @@ impl World {
             schedulers: Schedulers::new(Vec::new()),
             kubelets: Kubelets::new(),
             proxies: Proxies::default(),
-            rule_users,
-            endpoint_writes: 0,
+            has_proxy_pods: spec.apps.iter().any(|app| app.is_kube_proxy),
+            rule_users: RuleUsers::default(),
+            aggregate: None,
+            last_replay: LastReplay::default(),
             ingress_controllers: Routers::default(),
             control_plane: CopyOnWrite::default(),
             kubelet_clients: CopyOnWrite::default(),
@@ -161,6 +164,20 @@ impl World {
             traffic,
             probes: Probes::default(),
             operators: None,
+        }
+    }
+
+    /// Decides which kube-proxies follow which Services.
+    fn choose_followed(&mut self) {
+        let ext = self.store.ext();
+        if ext.is_large(&self.spec) {
+            self.api.start_log(self.spec.longest_propagation());
+        }
+        let aggregated = aggregated_balancers(&self.spec, ext);
+        self.rule_users = RuleUsers::new(&self.spec, ext, &aggregated);
+        if !aggregated.is_empty() {
+            self.balancers.aggregate(&aggregated);
+            self.aggregate = Some(Box::new(TargetAggregate::new(aggregated, &self.spec)));
         }
     }
 
@@ -261,6 +278,9 @@ impl World {
         self.proxies.add(name, proxy);
         pool.into_iter().for_each(|pool| self.add_caller(node, Caller::Pool(pool)));
         self.balancers.add(node, name, pool);
+        if let Some(aggregate) = &mut self.aggregate {
+            aggregate.add_node(node, self.random_source.at(Purpose::Balancer as u16, name, 0).bits());
+        }
         let ZoneId(zone) = self.cloud.instances()[node].zone;
         self.schedulers.add_node(node, name, pool, zone, &mut ctx!(self));
         self.controllers.add_node(node, name, pool, zone, &mut ctx!(self));
@@ -394,13 +414,10 @@ impl World {
         self.controllers.begin(manager, &mut ctx!(self));
         self.schedulers.begin(scheduler, &mut ctx!(self));
         self.balancers.begin(from, self.control_plane[manager].leader_election_clients[0], &mut ctx!(self));
-        for app in self.spec.apps.ids() {
-            self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
-        }
         // During setup the cluster had no pods or load balancer targets yet. Discard the resulting trace events, which
         // say that client requests were at risk of being lost.
         self.effects.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
-        self.traffic = Traffic::begin(&mut ctx!(self));
+        self.begin_traffic();
         for node in self.cloud.instances().ids() {
             let (name, pool) = (self.cloud.name(node), self.cloud.instances()[node].pool);
             self.traffic.name_node(node, name, pool, &mut ctx!(self));

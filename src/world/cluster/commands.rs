@@ -151,7 +151,7 @@ impl World {
             }
             Command::MoveLeader { from, to } => self.etcd.move_leader(from, to, &mut ctx!(self)),
             Command::DeregisterServer(master) => self.api.deregister(master, &mut ctx!(self)),
-            Command::DeregisterNode(node) => self.balancers.deregister(node, &mut ctx!(self)),
+            Command::DeregisterNode(node) => self.deregister_target(node),
             Command::Terminate(node) => self.cloud.terminate(node, &mut ctx!(self)),
             Command::Detach(node) => self.cloud.detach(node, &mut ctx!(self)),
             Command::SetTemplate { pool, version } => self.cloud.set_template(pool, version),

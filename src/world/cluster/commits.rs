@@ -97,11 +97,11 @@ impl World {
 
     /// Passes the latest committed write on to the consumers that have no watch: load balancers and polling tools.
     fn notify_pollers(&mut self) {
-        let (mut nodes, mut endpoints) = (false, None);
+        let (mut nodes, mut endpoints) = (Vec::new(), None);
         for touched in self.store.objects_in_last_write() {
             match touched {
                 ModifiedObject::Node(node) => {
-                    nodes = true;
+                    nodes.push(node);
                     self.balancers.recheck_l2_announcements(node, &mut ctx!(self));
                     (self.changes.any, self.changes.machines) = (true, true);
                 }
@@ -110,7 +110,7 @@ impl World {
                     let object = self.store.pods().now(pod);
                     if object.gone {
                         self.changes.ended.push(pod);
-                        self.balancers.on_pod_removed(object.app, &ctx!(self));
+                        self.balancers.on_pod_removed(object.app);
                     }
                     if self.spec.apps[object.app].balancer.as_ref().is_some_and(|balancer| balancer.readiness_gate) {
                         endpoints = Some(object.app);
@@ -123,8 +123,9 @@ impl World {
                 ModifiedObject::Set(_) | ModifiedObject::Lease(_) => {}
             }
         }
-        if nodes {
+        for node in nodes {
             self.balancers.nodes_changed(&mut ctx!(self));
+            self.update_target_version(node);
         }
         if let Some(app) = endpoints {
             self.balancers.endpoints_changed(app, &mut ctx!(self));

@@ -130,6 +130,7 @@ impl World {
         let version = self.cloud.instances()[node].version;
         self.replay_proxy(node);
         self.proxies.restart(node, version, &mut ctx!(self));
+        self.disturb_target(node);
     }
 
     fn delete_pod(&mut self, pod: PodId) {

@@ -57,6 +57,7 @@ impl World {
 
     /// Powers a node off. Its remaining processes stop without closing their connections.
     pub(super) fn on_power_off(&mut self, node: NodeId) {
+        self.disturb_target(node);
         self.net.host_mut(node).powered = false;
         self.replay_proxy(node);
         // kube-proxy's kernel rules do not survive a power-off.
@@ -135,7 +136,7 @@ impl World {
         self.kubelets.machine_up(node, version, &mut ctx!(self));
         // Start kube-proxy with the node, unless it is modelled as a workload and therefore starts with its pod.
         if let Some(client) = self.proxies.client(node)
-            && !self.spec.apps.iter().any(|app| app.is_kube_proxy)
+            && !self.has_proxy_pods
         {
             self.api.client_starts(client, version, &mut ctx!(self));
             self.proxies.starts(node, version, &mut ctx!(self));

@@ -17,15 +17,17 @@ mod proxies;
 mod restore;
 mod routing;
 mod synthetic_probes;
+mod targets;
 
 use std::sync::Arc;
 
 use crate::base::{CopyOnWrite, IdVec, Time};
 use crate::engine::{Draws, PoppedEvent};
 use crate::world::cluster::etcd_members::PendingEtcdMemberChanges;
+use crate::world::cluster::proxies::LastReplay;
 use crate::world::cluster::restore::EtcdBackups;
 use crate::world::components::api::{Api, ApiEvent};
-use crate::world::components::balancer::Balancers;
+use crate::world::components::balancer::{Balancers, TargetAggregate};
 use crate::world::components::cloud::Cloud;
 use crate::world::components::controllers::{Controllers, ControllersEvent};
 use crate::world::components::etcd::Etcd;
@@ -79,11 +81,14 @@ pub struct World {
     schedulers: Schedulers,
     kubelets: Kubelets,
     proxies: Proxies,
+    /// Whether kube-proxy is modelled as a workload.
+    has_proxy_pods: bool,
     rule_users: RuleUsers,
-    /// The number of writes that changed endpoints.
-    endpoint_writes: u32,
+    last_replay: LastReplay,
     ingress_controllers: Routers,
     balancers: Balancers,
+    /// `None` unless the cluster is large and has a load balancer whose node targets can be aggregated.
+    aggregate: Option<Box<TargetAggregate>>,
     cloud: CopyOnWrite<Cloud>,
     static_pods: CopyOnWrite<StaticPods>,
     control_plane_joins: Joins,
@@ -184,7 +189,10 @@ impl World {
             Event::Kubelet(event) => self.kubelets.step(event, &mut ctx!(self)),
             Event::Proxy(event) => self.step_proxy(event.node()),
             Event::Router(event) => self.ingress_controllers.step(event, &mut ctx!(self)),
-            Event::Balancer(event) => self.balancers.step(event, &mut ctx!(self)),
+            Event::Balancer(event) => {
+                self.balancers.step(event, &mut ctx!(self));
+                self.apply_node_changes();
+            }
             Event::Cloud(event) => {
                 self.changes.all();
                 self.cloud.step(event, &mut ctx!(self));

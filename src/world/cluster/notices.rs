@@ -30,7 +30,7 @@ impl World {
                 let splice = self.balancers.publish_targets(app, self.balancer_targets.of_mut(app));
                 self.traffic.on_targets_spliced(app, &splice, &mut ctx!(self));
             }
-            Notice::Severed(app, target) => self.traffic.severed(app, target, &mut ctx!(self)),
+            Notice::Severed(app, target) => self.sever(app, target),
             Notice::Leads(component, master, leads) => self.on_leadership_changed(component, master, leads),
             Notice::HostChanged(node) => self.on_host_changed(node),
             Notice::StaticPod(notice) => match notice {
@@ -131,6 +131,9 @@ impl World {
         self.kubelets.serving_changed(pod, &mut ctx!(self));
         let app = self.store.pods().app(pod);
         self.balancers.pod_changed(pod, app, &mut ctx!(self));
+        if !self.serving.answers(pod) {
+            self.follow_stale_nodes(pod, app);
+        }
         self.reconcile_app_of(app);
     }
 
@@ -175,6 +178,7 @@ impl World {
     }
 
     pub(super) fn on_host_changed(&mut self, node: NodeId) {
+        self.disturb_target(node);
         if let Some(member) = self.etcd_member_on(node) {
             let linked = self.net.reaches(node) && self.net.host(node).peers;
             self.etcd.linked(member, linked, &mut ctx!(self));
@@ -185,6 +189,7 @@ impl World {
         self.api.host_changed(node, &mut ctx!(self));
         self.traffic.host_changed(node, &mut ctx!(self));
         self.balancers.node_changed(node, &mut ctx!(self));
+        self.admit_target(node);
         self.reconcile_all_apps();
         self.changes.all();
     }

@@ -8,6 +8,17 @@ use crate::world::store::{Endpoint, ModifiedObject, Revision};
 /// All kube-proxies replay their syncs after this many endpoint changes, which bounds their buffers. An estimate of the
 /// best balance between that work and the cost of copying a run.
 const CHANGES_PER_REPLAY: u32 = 32;
+/// In a large cluster they replay after this many store revisions instead, so that the store still has the pods as of
+/// each node's rules. An estimate: a quarter of the versions that the store keeps.
+const REVISIONS_PER_REPLAY: u64 = 4_096;
+
+/// When all kube-proxies last replayed their syncs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LastReplay {
+    revision: Revision,
+    /// The number of writes that have changed endpoints since.
+    later_writes: u32,
+}
 
 impl World {
     /// Handles a kube-proxy's event, or prepares it for a watch event.
@@ -21,6 +32,7 @@ impl World {
     /// Brings a kube-proxy up to date. Call it before its process or its node's rules are changed from outside.
     pub(super) fn replay_proxy(&mut self, node: NodeId) {
         let Some(client) = self.proxies.client(node) else { return };
+        self.api.read_log(client, &ctx!(self));
         if let Some(revision) = self.proxies.replay(node, self.api.buffered(client), &ctx!(self)) {
             self.proxy_rules.set(node, revision);
         }
@@ -38,9 +50,14 @@ impl World {
 
     /// Records that `caller` runs on `node`, which must therefore follow the Services that it calls.
     pub(super) fn add_caller(&mut self, node: NodeId, caller: Caller) {
-        if let Some(client) = self.proxies.client(node)
-            && self.rule_users.add(node, caller)
-        {
+        if self.proxies.client(node).is_some() && self.rule_users.add(node, caller) {
+            self.await_all_rules(node);
+        }
+    }
+
+    /// Makes an event of every sync that is on its way, because the node starts to use more of its rules.
+    pub(super) fn await_all_rules(&mut self, node: NodeId) {
+        if let Some(client) = self.proxies.client(node) {
             self.replay_proxy(node);
             self.proxies.awaits_all(node, self.api.buffered(client));
             self.schedule_proxy(node);
@@ -54,7 +71,8 @@ impl World {
         let callers = here.filter(|pod| pod.is_healthy()).map(|pod| Caller::Pod(pod.app));
         let clients = self.cloud.instances()[node].pool.map(Caller::Pool);
         self.proxies.is_running(node)
-            && self.rule_users.reach(callers.chain(clients), pods.app(pod))
+            && (self.rule_users.reach(callers.chain(clients), pods.app(pod))
+                || self.is_followed_by(node, pods.app(pod)))
             && (!self.store.reaches_back(revision) || pods.endpoint_at(pod, revision) == Endpoint::Ready)
     }
 
@@ -75,21 +93,32 @@ impl World {
             return;
         }
         apps.dedup();
-        let (revision, all) = (self.store.revision(), self.cloud.instances().ids());
+        let revision = self.store.revision();
         for app in apps {
+            self.followed_for_write(app).into_iter().for_each(|node| self.wake_proxy(node, revision));
             match self.rule_users.of(app).map(<[NodeId]>::to_vec) {
                 Some(users) => users.into_iter().for_each(|node| self.wake_proxy(node, revision)),
                 None => self.cloud.instances().ids().for_each(|node| self.wake_proxy(node, revision)),
             }
         }
-        self.endpoint_writes += 1;
-        if self.endpoint_writes.is_multiple_of(CHANGES_PER_REPLAY) {
-            for node in all {
-                if self.proxies.is_running(node) {
-                    self.replay_proxy(node);
-                }
+        self.last_replay.later_writes += 1;
+        let is_due = match self.api.has_log() {
+            true => revision.0 >= self.last_replay.revision.0 + REVISIONS_PER_REPLAY,
+            false => self.last_replay.later_writes >= CHANGES_PER_REPLAY,
+        };
+        if is_due {
+            self.replay_all_proxies();
+        }
+    }
+
+    fn replay_all_proxies(&mut self) {
+        for node in self.cloud.instances().ids() {
+            if self.proxies.is_running(node) {
+                self.replay_proxy(node);
             }
         }
+        self.api.clear_log();
+        self.last_replay = LastReplay { revision: self.store.revision(), later_writes: 0 };
     }
 
     fn wake_proxy(&mut self, node: NodeId, revision: Revision) {

@@ -24,6 +24,9 @@ impl World {
         }
         self.traffic.rules_changed(node, from, to, &mut ctx!(self));
         self.balancers.on_proxy_rules_changed(node, from, to, &mut ctx!(self));
+        if from == Revision(0) {
+            self.admit_target(node);
+        }
     }
 
     /// Whether clients, a load balancer or an API server reach `app` through the node's rules.

@@ -421,6 +421,13 @@ pub(crate) fn slowest(delay: &Dist) -> Span {
     delay.max().unwrap_or_else(|| delay.quantile(WORST_CASE_QUANTILE))
 }
 
+/// The quantile that limits a delay which every node of a large cluster draws many times. An estimate.
+const UPPER_BOUND_QUANTILE: Ratio = Ratio::from_ppm(999_999);
+
+pub(crate) fn upper_bound(delay: &Dist) -> Span {
+    delay.max().unwrap_or_else(|| delay.quantile(UPPER_BOUND_QUANTILE))
+}
+
 impl AppSpec {
     pub(crate) fn slow_request(&self) -> Span {
         slowest(&self.latency)

@@ -8,6 +8,10 @@ use super::{
 use crate::base::{IdVec, Span};
 use crate::world::ids::AppId;
 
+/// From this many nodes on, a run follows only some of the kube-proxies and load balancer targets. An estimate of the
+/// size at which that saves time.
+const LARGE_CLUSTER_NODES: u64 = 50;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SpecExtension {
     pub(crate) layout: ClusterLayout,
@@ -20,6 +24,12 @@ pub(crate) struct SpecExtension {
 }
 
 impl SpecExtension {
+    pub(crate) fn is_large(&self, spec: &Spec) -> bool {
+        let pools = spec.pools.entries().filter(|(id, _)| !spec.is_scaffolding(Some(*id)));
+        let nodes: u64 = pools.map(|(_, pool)| u64::from(pool.count)).sum();
+        nodes >= LARGE_CLUSTER_NODES && !self.network.follows_every_node
+    }
+
     pub(crate) fn app(&self, app: AppId) -> &AppExtension {
         static PLAIN: AppExtension = AppExtension::PLAIN;
         self.apps.get(app).unwrap_or(&PLAIN)

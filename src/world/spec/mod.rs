@@ -37,6 +37,7 @@ pub use traffic::*;
 pub use webhook::*;
 
 use crate::base::{IdVec, IntOrPercent, Span};
+use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, PoolId, ProbeId, WebhookId};
 
 pub(crate) const MAX_WORKLOADS_PER_SPEC: usize = 25_000;
@@ -85,6 +86,13 @@ impl Spec {
     /// Whether a webhook can reject node lease renewals. If so, each renewal is simulated as a separate API write.
     pub fn asks_about_leases(&self) -> bool {
         self.may_refuse("UPDATE", "leases")
+    }
+    /// The longest time from an endpoint write until a running, connected kube-proxy has programmed it. The write can
+    /// just miss one sync, wait for the rate limiter, and take another sync.
+    pub(crate) fn longest_propagation(&self) -> Span {
+        let timings = &self.timings;
+        let gap = timings.proxy_min_sync.unwrap_or(Behaviour::of(self.control_plane.to).proxy_min_sync);
+        upper_bound(&timings.watch) + upper_bound(&timings.proxy_sync) * 2 + gap
     }
     /// Whether a webhook with `failurePolicy: Fail` matches this operation on this resource.
     pub fn may_refuse(&self, operation: &str, resource: &str) -> bool {

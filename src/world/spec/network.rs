@@ -21,6 +21,8 @@ pub(crate) struct NetworkSpec {
     pub(crate) announcements: BTreeMap<AppId, L2Announcement>,
     /// The client groups whose `rps` the import assumed. Autoscalers ignore that rate.
     pub(crate) assumed_rates: BTreeSet<GroupId>,
+    /// For tests: simulates a large cluster like a small one.
+    pub(crate) follows_every_node: bool,
 }
 
 impl NetworkSpec {

@@ -22,5 +22,5 @@ pub(crate) use pulse::Heartbeats;
 pub(crate) use rules::ProxyRules;
 pub(crate) use runtimes::Runtimes;
 pub(crate) use serving::{Serving, ServingTable};
-pub(crate) use targets::{LbTarget, LbTargets, TargetListChange};
+pub(crate) use targets::{Departures, LbTarget, LbTargets, TargetListChange};
 pub(crate) use watch::{ClientKind, Watches};

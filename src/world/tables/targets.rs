@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::base::IdVec;
+use crate::base::{IdVec, Span};
 use crate::world::ids::{AppId, NodeId, PodId};
 
 /// A target of an external load balancer.
@@ -24,6 +24,21 @@ pub(crate) struct TargetListChange {
 impl TargetListChange {
     pub(crate) fn added_targets<'t>(&self, targets: &'t [LbTarget]) -> &'t [LbTarget] {
         &targets[self.removed.start..][..self.added_count]
+    }
+}
+
+/// The nodes that left a load balancer before a followed one, and for which its departure also stands.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Departures {
+    pub(crate) earlier: u32,
+    /// The length of the period in which they all left.
+    pub(crate) spread: Span,
+}
+
+impl Departures {
+    /// The time at risk of all the departures, given that of one.
+    pub(crate) fn total(self, each: Span) -> Span {
+        each + (each * u64::from(self.earlier)).min(self.spread)
     }
 }
 

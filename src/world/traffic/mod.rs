@@ -28,6 +28,7 @@
 //!   much variance.
 //! - A proxy (such as an ingress controller): its own latency is its median, and its backend is chosen at send time.
 //! - A load balancer with many nodes: while no connection can fail, each pod's share may lag by up to an eighth.
+//! - A large cluster's load balancers: a few healthy nodes stand for the others (`routing::aggregated`).
 //! - Stale conntrack entries: tracked as expected values.
 //! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
@@ -46,6 +47,7 @@ pub(crate) use changes::containers::schedule_container_stop;
 pub use changes::faults::TrafficDisturbance;
 pub use groups::downstream::PodRequestMetrics;
 pub use requests::ledger::{Latency, RequestTotals};
+pub(crate) use routing::aggregated::aggregated_balancers;
 
 use std::sync::Arc;
 
@@ -55,9 +57,10 @@ use groups::ClientGroup;
 use requests::in_flight_outcome::ConnectionInterruption;
 use requests::single_requests::PodQueues;
 use routing::backends::{Backends, ProcessStage};
+use routing::node_users::NodeUsers;
 use routing::routing_tables::{NAT_COMMIT_DELAY, ProxyRuleChanges, RoutingTables};
 
-use crate::base::{IdVec, Name, Time};
+use crate::base::{IdSet, IdVec, Name, Time};
 use crate::engine::Generation;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::{Ctx, Event, Notice};
@@ -183,6 +186,9 @@ pub struct Traffic {
     groups_by_target_app: Arc<IdVec<AppId, Vec<GroupId>>>,
     /// For each workload, the client groups that run in its pods.
     groups_by_client_app: Arc<IdVec<AppId, Vec<GroupId>>>,
+    node_users: Arc<NodeUsers>,
+    /// The nodes that the aggregated load balancers follow.
+    followed: IdSet<NodeId>,
     queues: PodQueues,
     /// Workloads whose newly started processes currently fail to listen (an injected fault).
     apps_failing_to_listen: Vec<AppId>,
@@ -200,7 +206,16 @@ impl Traffic {
     ///
     /// Nodes have no name or node pool until [`Traffic::name_node`] is called.
     pub fn begin(ctx: &mut Ctx<'_>) -> Traffic {
+        Traffic::begin_with(&[], Vec::new(), ctx)
+    }
+
+    /// Like [`Traffic::begin`], for a cluster in which the load balancers of `aggregated` only count some nodes.
+    pub(crate) fn begin_with(aggregated: &[AppId], representatives: Vec<(NodeId, u32)>, ctx: &mut Ctx<'_>) -> Traffic {
         let mut backends = Backends::new(ctx);
+        aggregated.iter().for_each(|app| backends.aggregated.set_membership(*app, true));
+        let mut followed = IdSet::default();
+        representatives.iter().for_each(|(node, _)| followed.set_membership(*node, true));
+        backends.representatives = representatives;
         for pod in ctx.store.pods().ids() {
             backends.track_pod(pod, ctx);
             let object = ctx.store.pods().now(pod);
@@ -223,6 +238,8 @@ impl Traffic {
             }
         }
         let mut traffic = Traffic {
+            node_users: Arc::new(NodeUsers::new(ctx.spec, ctx.store.ext(), &backends.aggregated)),
+            followed,
             backends,
             routing_tables: RoutingTables::default(),
             rule_changes: ProxyRuleChanges::default(),
@@ -252,8 +269,7 @@ impl Traffic {
     /// after [`Traffic::begin`] for the initial nodes.
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         self.backends.add_new_nodes(ctx);
-        let runs_in_pool = |id: &GroupId| Some(ctx.spec.groups[*id].place) == pool.map(ClientPlacement::Pool);
-        let groups: Vec<GroupId> = self.groups.ids().filter(runs_in_pool).collect();
+        let groups = self.node_users.clients_in(pool).to_vec();
         self.count_requests(&groups, ctx);
         self.backends.set_node_identity(node, name, pool);
         self.recompute_outcomes_on(Some(node), &groups, ctx);

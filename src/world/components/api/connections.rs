@@ -101,6 +101,7 @@ impl Api {
     }
 
     fn on_connected(&mut self, client: ClientId, server_id: MasterId, ctx: &mut Ctx<'_>) {
+        self.interrupt_watch(client, self.watch_ready_at(client, server_id, ctx.now, ctx), ctx);
         let api_client = &mut self.clients[client];
         api_client.connection = ConnectionState::Connected(server_id);
         api_client.exited_since_connect = false;

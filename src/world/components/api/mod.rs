@@ -9,6 +9,7 @@
 mod admission;
 mod client;
 mod connections;
+mod endpoint_log;
 mod faults;
 mod publish;
 mod request;

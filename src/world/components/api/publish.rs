@@ -3,8 +3,9 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::client::ConnectionState;
+use super::endpoint_log::EndpointLog;
 use super::{Api, ApiEvent};
-use crate::base::{IdVec, Time};
+use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{ClientId, NodeId};
 use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
@@ -21,6 +22,8 @@ pub(super) struct Watchers {
     /// The API clients that watch EndpointSlices: ingress controllers, and the kube-proxies of nodes that the
     /// workloads' request traffic passes through.
     endpoint_watchers: Vec<ClientId>,
+    /// In a large cluster, kube-proxies read this instead of being among the `endpoint_watchers`.
+    log: Option<Box<EndpointLog>>,
     /// The current leader of each leader-elected component, indexed by `Component`.
     leader_clients: [Option<ClientId>; 2],
     /// For each client, the arrival time of its latest watch delivery (to keep events in order) and its number of
@@ -43,6 +46,7 @@ impl Watchers {
         }
         match kind {
             ClientKind::Kubelet(node) => *self.kubelets.entry(node, None) = Some(client),
+            ClientKind::Proxy(_) if self.log.is_some() => {}
             ClientKind::Proxy(_) | ClientKind::Router(..) => self.endpoint_watchers.push(client),
             ClientKind::Elected(..) | ClientKind::Operator(_) => {}
         }
@@ -114,6 +118,9 @@ impl Api {
             self.schedule_watch_delivery(client, revision, false, ctx);
         }
         if proxies {
+            if let Some(log) = &mut self.watchers.log {
+                log.push(ctx.now, revision);
+            }
             for index in 0..self.watchers.endpoint_watchers.len() {
                 let client = self.watchers.endpoint_watchers[index];
                 self.schedule_watch_delivery(client, revision, at_work(client), ctx);
@@ -137,20 +144,78 @@ impl Api {
     }
 
     fn schedule_watch_delivery(&mut self, client: ClientId, revision: Revision, is_busy: bool, ctx: &mut Ctx<'_>) {
-        let api_client = &self.clients[client];
-        let ConnectionState::Connected(master) = api_client.connection else { return };
-        if !api_client.running {
-            return;
-        }
-        let from = self.watch_ready_at(client, master, ctx);
-        let (last_arrival, deliveries) = self.watchers.last_delivery_and_count[client];
-        let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, api_client.name, deliveries));
-        let at = last_arrival.max(from + delay);
-        self.watchers.last_delivery_and_count[client] = (at, deliveries + 1);
+        let Some(at) = self.draw_arrival(client, ctx.now, ctx) else { return };
         match is_busy && !self.watchers.buffering_disabled {
             true => self.watchers.buffered_deliveries[client].push_back((at, revision)),
             false => ctx.at(at, Event::Api(ApiEvent::Delivers { client, revision })),
         }
+    }
+
+    /// Returns when a watch event that is sent at `sent` reaches the client, or `None` if the client has no watch.
+    #[inline]
+    fn draw_arrival(&mut self, client: ClientId, sent: Time, ctx: &Ctx<'_>) -> Option<Time> {
+        let api_client = &self.clients[client];
+        let ConnectionState::Connected(master) = api_client.connection else { return None };
+        if !api_client.running {
+            return None;
+        }
+        let from = self.watch_ready_at(client, master, sent, ctx);
+        let (last_arrival, deliveries) = self.watchers.last_delivery_and_count[client];
+        let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, api_client.name, deliveries));
+        let at = last_arrival.max(from + delay);
+        self.watchers.last_delivery_and_count[client] = (at, deliveries + 1);
+        Some(at)
+    }
+
+    /// Makes kube-proxies read endpoint writes from a shared log. Call it before any of them is added.
+    pub(crate) fn start_log(&mut self, longest_propagation: Span) {
+        self.watchers.log = Some(Box::new(EndpointLog::new(longest_propagation)));
+    }
+
+    pub(crate) fn has_log(&self) -> bool {
+        self.watchers.log.is_some()
+    }
+
+    /// Empties the log. Every kube-proxy must have read it.
+    pub(crate) fn clear_log(&mut self) {
+        if let Some(log) = &mut self.watchers.log {
+            log.clear();
+        }
+    }
+
+    /// Buffers the watch events for the logged writes that a kube-proxy has not read yet.
+    #[inline]
+    pub(crate) fn read_log(&mut self, client: ClientId, ctx: &Ctx<'_>) {
+        let Some(mut log) = self.watchers.log.take() else { return };
+        let name = self.clients[client].name;
+        let draw = || ctx.draw(Purpose::WatchDelay, name.part(1), ctx.store.revision().0);
+        for &(sent, revision) in log.read(client, ctx.now, draw) {
+            if let Some(at) = self.draw_arrival(client, sent, ctx) {
+                self.watchers.buffered_deliveries[client].push_back((at, revision));
+            }
+        }
+        self.watchers.log = Some(log);
+    }
+
+    /// Prepares for a change to the client's watch, which must not apply to earlier writes. The watch delivers nothing
+    /// until `resumes_at`.
+    pub(super) fn interrupt_watch(&mut self, client: ClientId, resumes_at: Time, ctx: &Ctx<'_>) {
+        let ClientKind::Proxy(node) = self.clients[client].kind else { return };
+        self.read_log(client, ctx);
+        if let Some(log) = &mut self.watchers.log {
+            log.interrupted.insert(node);
+            log.resume(client, resumes_at);
+        }
+    }
+
+    /// Returns the nodes whose kube-proxy has lost or changed its watch since the last call.
+    pub(crate) fn take_interrupted(&mut self) -> BTreeSet<NodeId> {
+        self.watchers.log.as_mut().map(|log| std::mem::take(&mut log.interrupted)).unwrap_or_default()
+    }
+
+    /// Whether a kube-proxy has a watch, and has had the time to program what it missed without one.
+    pub(crate) fn is_watch_steady(&self, client: ClientId, now: Time) -> bool {
+        self.is_delivered(client) && self.watchers.log.as_ref().is_none_or(|log| log.has_recovered(client, now))
     }
 
     pub(crate) fn buffered(&self, client: ClientId) -> &VecDeque<(Time, Revision)> {
@@ -168,6 +233,7 @@ impl Api {
     /// Schedules an event for each buffered watch update that has not reached the client yet. Called when the client
     /// loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+        self.interrupt_watch(client, ctx.now, ctx);
         let buffered = &mut self.watchers.buffered_deliveries[client];
         if buffered.is_empty() {
             return;
@@ -182,6 +248,10 @@ impl Api {
     #[cfg(test)]
     pub fn delivers_eagerly(&mut self) {
         self.watchers.buffering_disabled = true;
+        if self.watchers.log.take().is_some() {
+            let is_proxy = |client: &ClientId| matches!(self.clients[*client].kind, ClientKind::Proxy(_));
+            self.watchers.endpoint_watchers.extend(self.clients.ids().filter(is_proxy));
+        }
     }
 
     /// Whether a watch delivery can reach the client, that is, whether it is running and connected.

@@ -7,6 +7,7 @@
 //! `pkg/storage/cacher/cacher.go` startCaching, KEP-4568.
 
 use super::Api;
+use super::client::ConnectionState;
 use crate::base::{Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{ClientId, MasterId};
@@ -32,17 +33,25 @@ impl Api {
     pub(super) fn refill_watch_caches(&mut self, server_id: MasterId, ctx: &Ctx<'_>) {
         let server = &mut self.servers[server_id];
         let Some(since) = server.etcd_leaderless_since.take() else { return };
-        if ctx.now.since(since) >= ctx.spec.control_plane.etcd.election * MAX_LEADERLESS_TIMEOUTS {
-            let mut draw = ctx.draw(Purpose::CacheSync, server.name, u64::from(server.liveness_generation));
-            server.watch_caches_ready_at = ctx.now + draw.span_below(WATCH_CACHE_RELIST_PERIOD);
+        if ctx.now.since(since) < ctx.spec.control_plane.etcd.election * MAX_LEADERLESS_TIMEOUTS {
+            return;
         }
+        let mut draw = ctx.draw(Purpose::CacheSync, server.name, u64::from(server.liveness_generation));
+        let ready_at = ctx.now + draw.span_below(WATCH_CACHE_RELIST_PERIOD);
+        for client in self.clients.ids() {
+            if self.clients[client].connection == ConnectionState::Connected(server_id) {
+                self.interrupt_watch(client, ready_at + REJECTED_WATCH_RETRY_AFTER, ctx);
+            }
+        }
+        self.servers[server_id].watch_caches_ready_at = ready_at;
     }
 
-    /// Returns the earliest time at which the client's watch on this API server can deliver events.
-    pub(super) fn watch_ready_at(&self, client: ClientId, server_id: MasterId, ctx: &Ctx<'_>) -> Time {
+    /// Returns the earliest time at which the client's watch on this API server can deliver an event that is
+    /// sent at `sent`.
+    pub(super) fn watch_ready_at(&self, client: ClientId, server_id: MasterId, sent: Time, ctx: &Ctx<'_>) -> Time {
         let (server, api_client) = (&self.servers[server_id], &self.clients[client]);
-        if server.watch_caches_ready_at <= ctx.now {
-            return ctx.now;
+        if server.watch_caches_ready_at <= sent {
+            return sent;
         }
         let refused = Behaviour::of(server.version).refuses_until_cached;
         let mut draw = ctx.draw(Purpose::CacheSync, api_client.name, u64::from(server.liveness_generation));

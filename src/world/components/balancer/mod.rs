@@ -3,6 +3,8 @@
 //! The service controller registers and deregisters targets, and health checks take targets in and out of service.
 //! Neither needs an event while nothing changes.
 
+mod aggregate;
+mod followed;
 mod l2_announcements;
 mod nodes;
 mod target_group;
@@ -11,6 +13,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use aggregate::{REPRESENTATIVES, TargetAggregate};
 use l2_announcements::L2AnnouncementState;
 use nodes::{LbTargetChange, LoadBalancerNodeTargets};
 use target_group::{LbTargetState, TargetGroup};
@@ -82,6 +85,12 @@ pub struct Balancers {
     apps: IdVec<AppId, Option<CopyOnWrite<ServiceBalancer>>>,
     /// The workloads that have a load balancer, sorted.
     apps_with_balancer: CopyOnWrite<Vec<AppId>>,
+    /// The workloads whose load balancer has every node as a target, sorted.
+    of_nodes: CopyOnWrite<Vec<AppId>>,
+    /// The workloads whose load balancer has only the followed nodes as targets, sorted.
+    aggregated: CopyOnWrite<Vec<AppId>>,
+    /// The registrations and deregistrations that have not been applied to the aggregated load balancers.
+    node_changes: Vec<(NodeId, bool)>,
     nodes: LoadBalancerNodeTargets,
     /// The Services whose address a node announces on the local network (layer 2), in place of a load balancer.
     announced_addresses: CopyOnWrite<L2AnnouncementState>,
@@ -105,7 +114,9 @@ impl Balancers {
         let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(LB_NODE_SYNC_PERIOD);
         let announced = L2AnnouncementState::new(ctx);
         let balancer = |app: AppId| apps[app].balancer.as_ref().filter(|_| !announced.has_address_for(app));
+        let of_nodes = apps.ids().filter(|app| balancer(*app).is_some_and(|spec| !spec.to_pods));
         Balancers {
+            of_nodes: CopyOnWrite::from(Vec::from_iter(of_nodes)),
             apps: apps.ids().map(|app| balancer(app).map(empty)).collect(),
             apps_with_balancer: CopyOnWrite::from(Vec::from_iter(apps.ids().filter(|app| balancer(*app).is_some()))),
             announced_addresses: announced.into(),
@@ -152,8 +163,8 @@ impl Balancers {
         if let Some(announced) = self.l2_announcements_mut() {
             announced.elect_initial_nodes(ctx);
         }
-        let nodes = self.nodes.recompute_lb_target_nodes(&behaviour, ctx);
-        for &app in self.apps_with_balancer.iter() {
+        let nodes = self.sync_nodes(&behaviour, ctx);
+        for &app in self.apps_with_balancer.iter().filter(|app| self.aggregated.binary_search(app).is_err()) {
             let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { continue };
             let wanted = if spec.to_pods { balancer.sync_pods(app, spec, ctx) } else { nodes.clone() };
             for change in wanted {
@@ -217,9 +228,13 @@ impl Balancers {
             BalancerEvent::SyncsNodes => {
                 self.is_sync_scheduled = false;
                 let Some((behaviour, _)) = self.service_controller else { return };
-                let nodes = self.nodes.recompute_lb_target_nodes(&behaviour, ctx);
-                for app in self.apps_with_balancer.clone().iter() {
-                    self.sync_lb_targets(*app, &nodes, ctx);
+                // Pod targets are out of date only after a time without a service controller.
+                let apps = if self.nodes.needs_full_sync() { &self.apps_with_balancer } else { &self.of_nodes }.clone();
+                let nodes = self.sync_nodes(&behaviour, ctx);
+                for &app in apps.iter() {
+                    if self.aggregated.binary_search(&app).is_err() {
+                        self.sync_lb_targets(app, &nodes, ctx);
+                    }
                 }
             }
             BalancerEvent::Settles { app, .. } if self.announced_addresses.has_address_for(app) => {
@@ -242,6 +257,16 @@ impl Balancers {
             }
             BalancerEvent::AsksHealth { app, target } => self.poll_readiness_gate(app, target, ctx),
         }
+    }
+
+    fn sync_nodes(&mut self, behaviour: &Behaviour, ctx: &Ctx<'_>) -> Vec<LbTargetChange> {
+        let changes = self.nodes.recompute_lb_target_nodes(behaviour, ctx);
+        for change in changes.iter().filter(|_| !self.aggregated.is_empty()) {
+            if let LbTarget::Node(node) = change.target {
+                self.node_changes.push((node, change.should_register));
+            }
+        }
+        changes
     }
 
     fn target_state(&self, app: AppId, target_index: u32) -> Option<&LbTargetState> {
@@ -318,8 +343,10 @@ impl Balancers {
     /// Manually deregisters a node from all load balancers, as an administrator or upgrade tool would.
     pub fn deregister(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(index) = self.nodes.deregister(node) else { return };
-        let apps = &ctx.spec.apps;
-        for &app in self.apps_with_balancer.iter().filter(|app| lb_targets_are_nodes(&apps[**app])) {
+        if !self.aggregated.is_empty() {
+            self.node_changes.push((node, false));
+        }
+        for &app in self.of_nodes.iter() {
             if let Some(balancer) = &mut self.apps[app] {
                 set_lb_target_registration(&mut balancer.group, app, index, false, ctx);
             }
@@ -330,8 +357,11 @@ impl Balancers {
     pub fn node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.recheck_l2_announcements(node, ctx);
         let Some(index) = self.nodes.target_index(node) else { return };
-        let apps = &ctx.spec.apps;
-        for &app in self.apps_with_balancer.clone().iter().filter(|app| lb_targets_are_nodes(&apps[**app])) {
+        for &app in self.of_nodes.clone().iter() {
+            self.check_health(app, index, ctx);
+        }
+        let Some(index) = self.nodes.followed_index(node) else { return };
+        for &app in self.aggregated.clone().iter() {
             self.check_health(app, index, ctx);
         }
     }
@@ -350,14 +380,18 @@ impl Balancers {
         apps.sort_unstable();
         apps.dedup();
         for app in apps {
-            self.check_health(app, index, ctx);
+            let is_aggregated = self.aggregated.binary_search(&app).is_ok();
+            let index = if is_aggregated { self.nodes.followed_index(node) } else { Some(index) };
+            if let Some(index) = index {
+                self.check_health(app, index, ctx);
+            }
         }
     }
 
     /// Records that one of the workload's Pod objects was removed. The load balancer's health check of each node takes
-    /// this into account after that node's next kube-proxy sync.
-    pub(crate) fn on_pod_removed(&mut self, app: AppId, ctx: &Ctx<'_>) {
-        if lb_targets_are_nodes(&ctx.spec.apps[app]) && self.apps[app].is_some() {
+    /// this into account after that node's next kube-proxy sync. An aggregated one waits for the endpoint change.
+    pub(crate) fn on_pod_removed(&mut self, app: AppId) {
+        if self.of_nodes.binary_search(&app).is_ok() {
             self.nodes.record_pod_removal(app);
         }
     }
@@ -391,8 +425,7 @@ impl Balancers {
             return;
         }
         let threshold = if passes { spec.healthy } else { spec.unhealthy };
-        let mut at = ctx.now.next_tick(backend.health_check_offset, spec.interval)
-            + spec.interval * u64::from(threshold.max(1) - 1);
+        let mut at = backend.last_check(ctx.now, threshold, spec.interval);
         if !passes && health_check_times_out(backend.target, ctx) {
             at += spec.timeout;
         }

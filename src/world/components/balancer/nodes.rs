@@ -25,6 +25,8 @@ struct NodeTarget {
     pool: Option<PoolId>,
     /// The node's index in every target group, assigned when the service controller first selects it as a target.
     index: Option<u32>,
+    /// Its index in the aggregated target groups instead, assigned when it is first followed.
+    followed_index: Option<u32>,
     should_register: bool,
     /// Whether the node was manually deregistered from the load balancers. The service controller never re-adds it.
     is_deregistered: bool,
@@ -38,6 +40,7 @@ struct NodeTarget {
 pub(super) struct LoadBalancerNodeTargets {
     nodes: IdVec<NodeId, NodeTarget>,
     next_target_index: u32,
+    next_followed_index: u32,
     /// The store revision of the service controller's last node sync. With `None`, the next sync evaluates every node.
     synced_revision: Option<Revision>,
     /// Log of removed pods, oldest first: each entry is the removed pod's workload. Covers only workloads whose load
@@ -55,6 +58,23 @@ impl LoadBalancerNodeTargets {
     /// The node's index in every target group, if it has ever been a target.
     pub(super) fn target_index(&self, node: NodeId) -> Option<u32> {
         self.nodes.get(node)?.index
+    }
+
+    /// The node's index in every aggregated target group, if it has ever been followed.
+    pub(super) fn followed_index(&self, node: NodeId) -> Option<u32> {
+        self.nodes.get(node)?.followed_index
+    }
+
+    /// Returns the node as a target of the aggregated target groups.
+    pub(super) fn follow(&mut self, id: NodeId) -> LbTargetChange {
+        let node = &mut self.nodes[id];
+        let index = *node.followed_index.get_or_insert(self.next_followed_index);
+        self.next_followed_index = self.next_followed_index.max(index + 1);
+        LbTargetChange { index, target: LbTarget::Node(id), name: node.name, should_register: node.should_register }
+    }
+
+    pub(super) fn needs_full_sync(&self) -> bool {
+        self.synced_revision.is_none()
     }
 
     /// Makes the service controller's next sync evaluate every node. A controller of another version may select

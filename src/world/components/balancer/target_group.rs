@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::base::{Name, Time};
+use crate::base::{Name, Span, Time};
 use crate::world::tables::{LbTarget, TargetListChange};
 
 #[derive(Clone, Debug)]
@@ -43,6 +43,11 @@ impl LbTargetState {
         }
     }
 
+    /// The time of the last of `count` health checks from `from` on.
+    pub(super) fn last_check(&self, from: Time, count: u32, interval: Span) -> Time {
+        from.next_tick(self.health_check_offset, interval) + interval * u64::from(count.max(1) - 1)
+    }
+
     pub(super) fn is_registered(&self) -> bool {
         self.is_registered
     }
@@ -78,8 +83,12 @@ impl TargetGroup {
         TargetGroup { fail_open, ..TargetGroup::default() }
     }
 
+    pub(super) fn is_serving(&self) -> bool {
+        self.in_service_count > 0
+    }
+
     pub(super) fn is_failing_open(&self) -> bool {
-        self.fail_open && self.in_service_count == 0
+        self.fail_open && !self.is_serving()
     }
 
     /// The targets that receive new connections.

@@ -105,6 +105,12 @@ impl Proxies {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.sync.stage != Stage::Stopped)
     }
 
+    /// Whether a node's kube-proxy is running and has finished its first sync.
+    pub(crate) fn has_started(&self, node: NodeId) -> bool {
+        let is_starting = |proxy: &KubeProxy| proxy.awaited.front() == Some(&Revision(0));
+        self.is_running(node) && !self.nodes[node].as_ref().is_some_and(is_starting)
+    }
+
     /// Whether kube-proxy was syncing its rules or waiting for its rate limiter, as of its last step.
     pub fn is_busy(&self, node: NodeId) -> bool {
         self.nodes[node].as_ref().is_some_and(|proxy| !matches!(proxy.sync.stage, Stage::Stopped | Stage::Idle))

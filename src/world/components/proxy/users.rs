@@ -39,7 +39,8 @@ pub(crate) enum Caller {
 }
 
 impl RuleUsers {
-    pub(crate) fn new(spec: &Spec, ext: &SpecExtension) -> RuleUsers {
+    /// The load balancers of `aggregated` use only some nodes, which the caller keeps track of.
+    pub(crate) fn new(spec: &Spec, ext: &SpecExtension, aggregated: &[AppId]) -> RuleUsers {
         let mut callees = Callees {
             of_all: IdSet::default(),
             of_app: spec.apps.ids().map(|_| Vec::new()).collect(),
@@ -51,6 +52,7 @@ impl RuleUsers {
         for app in balanced.map(|(id, _)| id).chain(spec.webhooks.iter().map(|webhook| webhook.app)) {
             callees.of_all.set_membership(app, true);
         }
+        aggregated.iter().for_each(|app| callees.of_all.set_membership(*app, false));
         for group in spec.groups.iter() {
             let first_hop = group.via.unwrap_or(group.app);
             match group.place {

@@ -6,7 +6,7 @@ use crate::base::Time;
 use crate::world::ids::{AppId, GroupId, NodeId};
 use crate::world::messages::Ctx;
 use crate::world::spec::{ClientPlacement, ExternalPolicy, Spec};
-use crate::world::tables::{LbTarget, TargetListChange};
+use crate::world::tables::{Departures, LbTarget, TargetListChange};
 use crate::world::traffic::Traffic;
 use crate::world::traffic::groups::ClientGroup;
 use crate::world::traffic::requests::batches::InFlightRequestBatch;
@@ -42,10 +42,15 @@ impl Traffic {
 
     /// Closes all connections through one target of the workload's load balancer.
     pub fn severed(&mut self, app: AppId, target: LbTarget, ctx: &mut Ctx<'_>) {
+        self.sever(app, target, Departures::default(), ctx);
+    }
+
+    /// Like [`Traffic::severed`], and also counts the requests that the earlier `departures` have cut.
+    pub(crate) fn sever(&mut self, app: AppId, target: LbTarget, departures: Departures, ctx: &mut Ctx<'_>) {
         let groups = self.external_client_groups(app, ctx.spec);
         self.count_requests(&groups, ctx);
         for id in groups.iter().copied() {
-            self.groups[id].cut_lb_target_connections(target, &self.backends, &mut self.ledgers[id], ctx);
+            self.groups[id].cut_lb_target_connections(target, departures, &self.backends, &mut self.ledgers[id], ctx);
         }
         if let LbTarget::Node(node) = target {
             self.mark_lb_node_interrupted(app, node, ctx.now);
@@ -53,11 +58,41 @@ impl Traffic {
         self.recompute_connect_outcomes(&groups, ctx);
     }
 
+    /// Sets how many counted nodes each representative stands for. A client group notices at its next change.
+    pub(crate) fn set_representatives(&mut self, weights: Vec<(NodeId, u32)>) {
+        self.backends.representatives = weights;
+    }
+
+    /// Records whether the aggregated load balancers follow `node`.
+    pub(crate) fn set_followed(&mut self, node: NodeId, is_followed: bool) {
+        self.followed.set_membership(node, is_followed);
+    }
+
+    /// Records that a newly followed node carried requests of `app`'s load balancer until `until`.
+    pub(crate) fn backdate_target(&mut self, app: AppId, node: NodeId, until: Time) {
+        if let Some(classes) = self.backends.balancer_targets_mut(app) {
+            classes.backdate(node, until);
+        }
+    }
+
+    /// Forgets what `app`'s load balancer knows about a node that is no longer followed.
+    pub(crate) fn release_target(&mut self, app: AppId, node: NodeId, spec: &Spec) {
+        let groups = self.external_client_groups(app, spec);
+        self.routing_tables.untrack_proxy_rules(node, app, &groups);
+        if let Some(classes) = self.backends.balancer_targets_mut(app) {
+            classes.forget(node);
+        }
+    }
+
     pub(in crate::world::traffic) fn start_tracking_lb_targets(&mut self, ctx: &Ctx<'_>) {
         for app in ctx.spec.apps.ids() {
             let groups = self.external_client_groups(app, ctx.spec);
             let Some(reach) = groups.iter().map(|id| self.groups[*id].max_time_in_flight).max() else { continue };
-            self.backends.add_balancer(app, BalancerTargets::new(reach));
+            let targets = match self.backends.aggregated.contains(app) {
+                true => BalancerTargets::sparse(reach),
+                false => BalancerTargets::new(reach),
+            };
+            self.backends.add_balancer(app, targets);
             let splice = TargetListChange { removed: 0..0, added_count: ctx.targets.of(app).len() };
             self.apply_target_change(app, &splice, &groups, ctx);
         }
@@ -85,7 +120,8 @@ impl Traffic {
     /// After a node's power or network link changed, updates how it forwards traffic for each load balancer that
     /// targets it. `was_up` says whether the node carried requests until now.
     pub(in crate::world::traffic) fn update_host_forwarding(&mut self, node: NodeId, was_up: bool, ctx: &Ctx<'_>) {
-        for app in self.backends.load_balanced_workloads() {
+        let users = self.node_users.clone();
+        for app in users.balancers(self.followed.contains(node)) {
             if was_up {
                 self.mark_lb_node_interrupted(app, node, ctx.now);
             }
@@ -135,6 +171,7 @@ impl ClientGroup {
     fn cut_lb_target_connections(
         &mut self,
         target: LbTarget,
+        departures: Departures,
         backends: &Backends,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
@@ -147,7 +184,7 @@ impl ClientGroup {
         match self.mode {
             RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),
             RequestMode::Aggregated | RequestMode::PerRequest => {
-                self.interrupt_lb_target(target, ResetConnections, backends, ledger, ctx)
+                self.interrupt_lb_target(target, departures, ResetConnections, backends, ledger, ctx)
             }
         }
     }

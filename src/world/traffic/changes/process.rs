@@ -6,7 +6,7 @@ use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::{Ctx, Event, Fact, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ClientPlacement, Connections, OnSigterm};
-use crate::world::tables::{LbTarget, Serving};
+use crate::world::tables::{Departures, LbTarget, Serving};
 use crate::world::traffic::groups::ClientGroup;
 use crate::world::traffic::numeric::bisect;
 use crate::world::traffic::requests::in_flight_outcome::ConnectionInterruption::{
@@ -368,8 +368,7 @@ impl Traffic {
         let pods = self.backends.pods_on(node).to_vec();
         let mut hosted = IdSet::default();
         pods.iter().for_each(|pod| hosted.set_membership(self.backends.workload_of(*pod), true));
-        let is_involved = |id: &GroupId| self.groups[*id].may_involve_node(node, &hosted, &self.backends, ctx);
-        let all: Vec<GroupId> = self.groups.ids().filter(is_involved).collect();
+        let all = self.groups_involving(node, &hosted, ctx);
         self.count_requests(&all, ctx);
         if before.powered && before.linked {
             for id in all.iter().copied() {
@@ -381,7 +380,7 @@ impl Traffic {
                     }
                 }
                 let target = LbTarget::Node(node);
-                group.interrupt_lb_target(target, BlackHole, &self.backends, ledger, ctx);
+                group.interrupt_lb_target(target, Departures::default(), BlackHole, &self.backends, ledger, ctx);
                 if now.powered {
                     group.fail_requests_from_node(node, &self.backends, ledger, ctx);
                 }
@@ -405,6 +404,20 @@ impl Traffic {
         self.update_host_forwarding(node, before.powered && before.linked, ctx);
         self.recompute_connect_outcomes(&concerned, ctx);
         self.update_cluster_dns(ctx);
+    }
+
+    /// Returns the client groups that a change to the node can affect, sorted. `hosted` are the workloads on it.
+    fn groups_involving(&self, node: NodeId, hosted: &IdSet<AppId>, ctx: &Ctx<'_>) -> Vec<GroupId> {
+        let mut groups: Vec<GroupId> = self.node_users.groups(self.followed.contains(node)).collect();
+        groups.extend(self.node_users.clients_in(self.backends.pool_of(node)));
+        for app in hosted.iter() {
+            groups.extend(&self.groups_by_target_app[app]);
+            groups.extend(&self.groups_by_client_app[app]);
+        }
+        groups.sort_unstable();
+        groups.dedup();
+        groups.retain(|id| self.groups[*id].may_involve_node(node, hosted, &self.backends, ctx));
+        groups
     }
 
     /// Samples the time until every keep-alive connection to the pod has carried a response that announces the

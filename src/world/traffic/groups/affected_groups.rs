@@ -59,7 +59,7 @@ impl ClientGroup {
         let mut now = now.equivalent_lb_node_sets();
         let is_close = |old: &EquivalentLbNodeSetSnapshot| {
             now.next().is_some_and(|(id, new)| {
-                id == old.id && new.node_count.abs_diff(old.node_count) * TARGET_COUNT_RESOLUTION < old.node_count
+                id == old.id && new.node_count.abs_diff(old.followed) * TARGET_COUNT_RESOLUTION < old.followed
             })
         };
         self.outcome_totals.connections_always_succeed()

@@ -9,7 +9,7 @@ use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Ctx, Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::ClientPlacement;
-use crate::world::tables::LbTarget;
+use crate::world::tables::{Departures, LbTarget};
 use crate::world::traffic::changes::load_balancers::LbTargetRequestFilter;
 use crate::world::traffic::clients::client::ClientLocation;
 use crate::world::traffic::numeric::bisect;
@@ -34,6 +34,8 @@ struct AffectedInFlightRequests<'a> {
     /// The time that a request takes to reach the pod.
     delay_to_pod: Span,
     service_times: ServiceTimeByCpuLoad,
+    /// The earlier failures of the same kind that this one also stands for.
+    departures: Departures,
 }
 
 impl ClientGroup {
@@ -57,7 +59,9 @@ impl ClientGroup {
         let (service_times, delay) = self.request_timing(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
         let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
-        let selection = AffectedInFlightRequests { affected_fraction: &fraction, delay_to_pod: delay, service_times };
+        let departures = Departures::default();
+        let selection =
+            AffectedInFlightRequests { affected_fraction: &fraction, delay_to_pod: delay, service_times, departures };
         let closes = matches!(interruption, CloseListener | CloseAnnounced);
         let backlog = RequestStage::ListenBacklog(self.accept_backlog_delay(ctx));
         for stage in [RequestStage::InTransit, RequestStage::Processing].into_iter().chain(closes.then_some(backlog)) {
@@ -138,6 +142,7 @@ impl ClientGroup {
     pub(crate) fn interrupt_lb_target(
         &mut self,
         target: LbTarget,
+        departures: Departures,
         interruption: ConnectionInterruption,
         backends: &Backends,
         ledger: &mut RequestTotals,
@@ -152,8 +157,8 @@ impl ClientGroup {
         let before = batches.flat_map(|past| filter.matching_shares(&past.shares, past.requests.from));
         let first = filter.matching_shares(&self.shares, ctx.now).chain(before).next();
         let Some(pod) = first.map(|share| share.pod) else { return };
-        let fraction = |past: &InFlightRequestBatch| filter.matching_fraction(past);
-        let selection = self.select_in_flight(pod, &fraction, backends, ctx);
+        let fraction = |past: &InFlightRequestBatch| filter.matching_fraction(past) * f64::from(departures.earlier + 1);
+        let selection = AffectedInFlightRequests { departures, ..self.select_in_flight(pod, &fraction, backends, ctx) };
         let spec = &ctx.spec.groups[self.id];
         let outcome_at = |stage| in_flight_outcome(interruption, stage, spec.connections, spec.idempotent);
         let in_transit = self.after_lb_retry(outcome_at(RequestStage::InTransit), ctx);
@@ -250,7 +255,8 @@ impl ClientGroup {
         ctx: &Ctx<'_>,
     ) -> AffectedInFlightRequests<'a> {
         let service_times = self.end_to_end_latencies(pod, backends, ctx);
-        AffectedInFlightRequests { affected_fraction, delay_to_pod: ClientGroup::network_delay(ctx), service_times }
+        let delay_to_pod = ClientGroup::network_delay(ctx);
+        AffectedInFlightRequests { affected_fraction, delay_to_pod, service_times, departures: Departures::default() }
     }
 
     /// Removes the selected requests that are in transit or being processed, and returns their number.
@@ -299,6 +305,7 @@ impl ClientGroup {
         let Some(earliest_send_time) = batches.iter().map(|batch| batch.from).min() else { return };
         let median = service_times.for_cpu_contention(batches.iter().any(|batch| batch.is_cpu_contended)).median();
         let from = earliest_send_time.max(now - age_at_stage(median));
+        let from = now - selection.departures.total(now.since(from));
         if from < now {
             self.time_at_risk.add_request_loss_window(from, now);
             ctx.note(Fact::Exposed { group: self.id, pod, loss, lasting: now.since(from) });
@@ -312,7 +319,7 @@ impl ClientGroup {
         selection: AffectedInFlightRequests<'_>,
         ctx: &Ctx<'_>,
     ) -> Vec<RequestBatch> {
-        let AffectedInFlightRequests { affected_fraction, delay_to_pod: delay, service_times } = selection;
+        let AffectedInFlightRequests { affected_fraction, delay_to_pod: delay, service_times, .. } = selection;
         let mut draw = ctx.draw(Purpose::InFlight, self.name, self.interruption_count);
         self.interruption_count += 1;
         let mut taken = Vec::new();

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::target_classes::BalancerTargets;
+use super::target_classes::{BalancerTargets, ClassId};
 use crate::base::vec_growth::push_grow_slowly;
 use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
@@ -23,6 +23,10 @@ pub(crate) struct Backends {
     accepting_pods: IdVec<AppId, Option<Vec<PodId>>>,
     /// The targets of each load balancer that has clients.
     balancers: IdVec<AppId, Option<CopyOnWrite<BalancerTargets>>>,
+    /// The workloads whose load balancer only counts most of its nodes.
+    pub(crate) aggregated: IdSet<AppId>,
+    /// The targets that stand for the counted nodes, each with their number.
+    pub(crate) representatives: Vec<(NodeId, u32)>,
     /// Whether processes compete for CPU, in a cluster whose nodes all run on one physical machine.
     pub(crate) cpus_contended: bool,
     pub(crate) dns_down: bool,
@@ -277,8 +281,11 @@ impl Backends {
         self.balancer_targets(app)?;
         self.balancers[app].as_deref_mut()
     }
-    pub(crate) fn load_balanced_workloads(&self) -> Vec<AppId> {
-        self.balancers.ids().filter(|app| self.balancers[*app].is_some()).collect()
+    /// Returns how many counted nodes forward connections to `app` like `class`.
+    pub(crate) fn counted_in(&self, app: AppId, class: ClassId) -> u32 {
+        let Some(targets) = self.balancer_targets(app).filter(|_| self.aggregated.contains(app)) else { return 0 };
+        let is_member = |(node, _): &&(NodeId, u32)| targets.equivalent_node_set_of(*node) == Some(class);
+        self.representatives.iter().filter(is_member).map(|(_, weight)| weight).sum()
     }
     /// Returns the pods that have a sandbox on the node.
     pub(crate) fn pods_on(&self, node: NodeId) -> &[PodId] {
@@ -294,6 +301,9 @@ impl Backends {
     pub(crate) fn powered_on_nodes(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
         let nodes = self.nodes_by_pool.get(pool).into_iter().flat_map(IdSet::iter);
         nodes.filter(move |node| self.is_powered_in_pool(*node, pool))
+    }
+    pub(crate) fn pool_of(&self, node: NodeId) -> Option<PoolId> {
+        self.nodes[node].pool
     }
     pub(crate) fn is_in_pool(&self, node: NodeId, pool: PoolId) -> bool {
         self.nodes[node].pool == Some(pool)

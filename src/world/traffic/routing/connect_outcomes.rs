@@ -86,7 +86,9 @@ impl ConnectOutcomes {
         let Some(balancer) = backends.balancer_targets(app).filter(|balancer| !balancer.targets().is_empty()) else {
             return ConnectOutcomes::always_failing((None, LossCause::NoTarget));
         };
-        let (mut outcomes, targets) = (ConnectOutcomes::default(), balancer.targets().len() as f64);
+        let mut outcomes = ConnectOutcomes::default();
+        let counted: u32 = balancer.equivalent_lb_node_sets().map(|(id, _)| backends.counted_in(app, id)).sum();
+        let targets = balancer.targets().len() as f64 + f64::from(counted);
         let retries = ctx.spec.apps[app].balancer.as_ref().filter(|spec| spec.next_tries > 0);
         let mut fails = Vec::new();
         for pod in balancer.pod_targets() {
@@ -98,8 +100,9 @@ impl ConnectOutcomes {
         }
         let mut classes = Vec::new();
         for (id, class) in balancer.equivalent_lb_node_sets() {
-            let (first_path, before, share) =
-                (outcomes.successes.len(), outcomes.failures.len(), f64::from(class.node_count) / targets);
+            let (first_path, before) = (outcomes.successes.len(), outcomes.failures.len());
+            let node_count = class.node_count + backends.counted_in(app, id);
+            let share = f64::from(node_count) / targets;
             match &class.forwarding {
                 LbNodeForwarding::Fails(loss) => outcomes.failures.push(((None, *loss), share)),
                 // The chance of reaching a pod is the same through every reachable load balancer target node, so do not
@@ -113,10 +116,10 @@ impl ConnectOutcomes {
             }
             if retries.is_some() {
                 ConnectFailureOdds::from_losses(&outcomes.failures[before..], share)
-                    .tally(&mut fails, class.node_count as usize);
+                    .tally(&mut fails, node_count as usize);
             }
             let paths = first_path..outcomes.successes.len();
-            classes.push(EquivalentLbNodeSetSnapshot { id, node_count: class.node_count, paths });
+            classes.push(EquivalentLbNodeSetSnapshot { id, node_count, followed: class.node_count, paths });
         }
         outcomes.target_classes = (!classes.is_empty()).then(|| (app, classes.into()));
         if let Some(spec) = retries {

@@ -246,6 +246,18 @@ impl RoutingTables {
         }
         &self.rules[app][&node].view
     }
+    /// Unsubscribes `groups` from the node's rules for the workload, and stops tracking rules that nobody else uses.
+    pub(crate) fn untrack_proxy_rules(&mut self, node: NodeId, app: AppId, groups: &[GroupId]) {
+        if !self.is_tracked(node, app) {
+            return;
+        }
+        let Some(kept) = self.rules[app].get_mut(&node) else { return };
+        kept.client_groups.retain(|group| !groups.contains(group));
+        if kept.client_groups.is_empty() {
+            self.rules[app].remove(&node);
+            self.nodes[node].apps.set_membership(app, false);
+        }
+    }
     /// Returns the workload's endpoints as an ingress controller pod knows them, if its routes are tracked.
     pub(crate) fn ingress_endpoint_view(&self, ingress_pod: PodId, app: AppId) -> Option<&EndpointView> {
         self.routes.get(&(ingress_pod, app))

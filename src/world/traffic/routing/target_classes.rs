@@ -3,7 +3,7 @@
 //! Under `externalTrafficPolicy: Cluster`, all nodes forward to the same pods except while a change propagates. Request
 //! shares are therefore computed per class, and a change to one node costs the same however many targets there are.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use crate::base::{IdVec, Span, Time};
@@ -38,6 +38,8 @@ pub(crate) struct EquivalentLbNodeSet {
 pub(crate) struct EquivalentLbNodeSetSnapshot {
     pub(crate) id: ClassId,
     pub(crate) node_count: u32,
+    /// How many of these nodes are targets of their own.
+    pub(crate) followed: u32,
     /// The indices in `ConnectOutcomes::successes` of the connections that go through these target nodes.
     pub(crate) paths: Range<usize>,
 }
@@ -70,12 +72,36 @@ struct LbNodeSetMembershipChange {
     previous_class: Option<ClassId>,
 }
 
+#[derive(Clone, Debug)]
+enum NodeStates {
+    Dense(IdVec<NodeId, LbTargetNodeState>),
+    /// For a load balancer that follows few of the nodes.
+    Sparse(BTreeMap<NodeId, LbTargetNodeState>),
+}
+
+impl NodeStates {
+    fn get(&self, node: NodeId) -> LbTargetNodeState {
+        let state = match self {
+            NodeStates::Dense(states) => states.get(node),
+            NodeStates::Sparse(states) => states.get(&node),
+        };
+        state.copied().unwrap_or_default()
+    }
+
+    fn entry(&mut self, node: NodeId) -> &mut LbTargetNodeState {
+        match self {
+            NodeStates::Dense(states) => states.entry(node, LbTargetNodeState::default()),
+            NodeStates::Sparse(states) => states.entry(node).or_default(),
+        }
+    }
+}
+
 /// The traffic model's own copy of one load balancer's active targets.
 #[derive(Clone, Debug)]
 pub(crate) struct BalancerTargets {
     targets: Vec<LbTarget>,
     classes: IdVec<ClassId, EquivalentLbNodeSet>,
-    nodes: IdVec<NodeId, LbTargetNodeState>,
+    nodes: NodeStates,
     /// The recent times at which target nodes changed how they forward load balancer traffic, oldest first.
     class_changes: VecDeque<LbNodeSetMembershipChange>,
     /// The longest time that a request through this load balancer stays in flight. Changes to a node's forwarding that
@@ -107,9 +133,20 @@ impl BalancerTargets {
         BalancerTargets {
             targets: Vec::new(),
             classes: IdVec::new(),
-            nodes: IdVec::new(),
+            nodes: NodeStates::Dense(IdVec::new()),
             class_changes: VecDeque::new(),
             max_time_in_flight: history_length,
+        }
+    }
+
+    pub(crate) fn sparse(history_length: Span) -> BalancerTargets {
+        BalancerTargets { nodes: NodeStates::Sparse(BTreeMap::new()), ..BalancerTargets::new(history_length) }
+    }
+
+    /// Drops the state of a node that is no target and carries no requests.
+    pub(crate) fn forget(&mut self, node: NodeId) {
+        if let NodeStates::Sparse(states) = &mut self.nodes {
+            states.remove(&node);
         }
     }
 
@@ -134,7 +171,7 @@ impl BalancerTargets {
     /// Returns the id that the node shares with the targets that forward to the same pods. `None` if it is not a
     /// target.
     pub(crate) fn equivalent_node_set_of(&self, node: NodeId) -> Option<ClassId> {
-        self.nodes.get(node)?.class
+        self.nodes.get(node).class
     }
 
     /// Updates this copy of the load balancer's target list. `splice` says which entries were replaced, and `targets`
@@ -163,7 +200,7 @@ impl BalancerTargets {
     }
 
     fn set_class(&mut self, node: NodeId, to: Option<ClassId>, now: Time) {
-        let from = std::mem::replace(&mut self.nodes.entry(node, LbTargetNodeState::default()).class, to);
+        let from = std::mem::replace(&mut self.nodes.entry(node).class, to);
         if from == to {
             return;
         }
@@ -175,9 +212,17 @@ impl BalancerTargets {
         self.class_changes.push_back(LbNodeSetMembershipChange { at: now, node, previous_class: from });
     }
 
+    /// Records that a node which was only counted so far carried requests until `until`, like most of the targets.
+    pub(crate) fn backdate(&mut self, node: NodeId, until: Time) {
+        let largest = || self.equivalent_lb_node_sets().max_by_key(|(_, class)| class.node_count).map(|(id, _)| id);
+        let previous_class = self.equivalent_node_set_of(node).or_else(largest);
+        let index = self.class_changes.partition_point(|change| change.at < until);
+        self.class_changes.insert(index, LbNodeSetMembershipChange { at: until, node, previous_class });
+    }
+
     /// Records that no request sent through this load balancer target node before `now` is in flight any more.
     pub(crate) fn mark_requests_interrupted(&mut self, node: NodeId, now: Time) {
-        self.nodes.entry(node, LbTargetNodeState::default()).last_interrupted_at = now;
+        self.nodes.entry(node).last_interrupted_at = now;
     }
 
     /// Returns the recent changes in where a load balancer target node forwards connections. They reach back as far as
@@ -185,7 +230,7 @@ impl BalancerTargets {
     pub(crate) fn forwarding_history(&self, node: NodeId, now: Time) -> LbNodeForwardingHistory {
         let recent = self.class_changes.iter().rev().take_while(|change| change.at + self.max_time_in_flight > now);
         let moves = recent.filter(|change| change.node == node).copied().collect();
-        LbNodeForwardingHistory { membership: self.nodes.get(node).copied().unwrap_or_default(), class_changes: moves }
+        LbNodeForwardingHistory { membership: self.nodes.get(node), class_changes: moves }
     }
 }
 

@@ -1,0 +1,35 @@
+//! The load balancers of a large cluster in which a few nodes stand for all healthy ones.
+
+use crate::base::IdSet;
+use crate::world::ids::AppId;
+use crate::world::spec::{ClientPlacement, Connections, ExternalPolicy, Spec, SpecExtension, upper_bound};
+use crate::world::traffic::requests::mode::{RequestMode, request_simulation_mode};
+
+/// Returns the workloads for whose load balancer it does not matter which healthy node a request goes through. Sorted.
+pub(crate) fn aggregated_balancers(spec: &Spec, ext: &SpecExtension) -> Vec<AppId> {
+    if !ext.is_large(spec) || !ext.network.announcements.is_empty() {
+        return Vec::new();
+    }
+    let mut excluded = IdSet::default();
+    spec.webhooks.iter().for_each(|webhook| excluded.set_membership(webhook.app, true));
+    for (id, group) in spec.groups.entries().filter(|(_, group)| group.place == ClientPlacement::Outside) {
+        // An open connection stays on its node, and with a changing rate it matters when each node leaves.
+        let is_plain = group.connections == Connections::New
+            && request_simulation_mode(group, spec) == RequestMode::Aggregated
+            && group.steps.is_empty()
+            && group.wave.is_none()
+            && !ext.network.addressing.contains_key(&id);
+        if !is_plain {
+            excluded.set_membership(group.via.unwrap_or(group.app), true);
+        }
+    }
+    let propagation = spec.longest_propagation();
+    let is_eligible = |id: &AppId| {
+        let app = &spec.apps[*id];
+        let Some(balancer) = &app.balancer else { return false };
+        // Without a probe, a quick start races the very first node that syncs.
+        let races = app.readiness.is_none() && upper_bound(&app.start_up) < propagation;
+        !balancer.to_pods && balancer.policy == ExternalPolicy::Cluster && balancer.unhealthy > 0 && !races
+    };
+    spec.apps.ids().filter(is_eligible).filter(|app| !excluded.contains(*app)).collect()
+}
