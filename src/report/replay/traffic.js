@@ -2,7 +2,7 @@
 // The most client groups and workloads that are shown.
 const MAX_ROWS = 12;
 
-let shownGroups, shownApps, podsOfApp, finalState;
+let shownGroups, shownApps, podsOfApp;
 // Each workload's EndpointSlice changes, in order. A kube-proxy's view is the prefix that it has applied.
 let sliceLog;
 // The node whose kube-proxy rules the endpoint view shows, or -1 for the EndpointSlices themselves.
@@ -93,14 +93,11 @@ const drawService = (s, a) => {
   }
   set(element.bar.style, "width", Math.round(Math.min(1, ready / Math.max(1, app.ready)) * 100) + "%");
   const stale = run.detail ? drawEnds(element, s, a) : null;
-  // The trace stops following a kube-proxy once its node has no clients, so count only those that will catch up.
-  const older = [...s.rules[a]].filter((heard, place) => heard < Math.min(s.slices[a], finalState.rules[a][place]) && s.power[app.proxies[place]] > 0).length;
   const refused = podsOfApp[a].find((p) => s.refused.has(p));
   const words = [ready ? counted(ready, "ready pod") : "no ready pod"];
   if (leaving) words.push(leaving + " terminating");
   if (refused !== undefined) words.push("eviction of " + run.pods[refused].name + " rejected");
   if (eyes >= 0) words.push(stale === null ? "no rule updates recorded for this kube-proxy" : stale.size ? "this kube-proxy has stale rules" : "this kube-proxy is up to date");
-  else if (run.detail && older) words.push("stale rules on " + counted(older, "node"));
   set(element.word, "className", (!ready && app.ready) || refused !== undefined ? "harmed" : "soft");
   set(element.word, "textContent", words.join(" · "));
 };
@@ -122,8 +119,8 @@ const loadTraffic = (focus) => {
     const byWeight = items.map((_, i) => i).sort((a, b) => first(b) - first(a) || weight(b) - weight(a));
     return byWeight.slice(0, MAX_ROWS).sort((a, b) => a - b);
   };
-  finalState = stateAt(run.end);
-  shownGroups = top(run.groups, (g) => run.groups[g].startsWith(focus + "/"), (g) => finalState.lost[g]);
+  const { lost } = stateAt(run.end);
+  shownGroups = top(run.groups, (g) => run.groups[g].startsWith(focus + "/"), (g) => lost[g]);
   shownApps = top(run.apps, (a) => run.apps[a].name === focus, (a) => Math.sign(run.apps[a].proxies.length));
   startRows("traffic", "Client traffic", shownGroups.length, run.groups.length);
   startRows("services", "Services", shownApps.length, run.apps.length, ...eyesChoice());
