@@ -15,7 +15,8 @@ try {
   await page.goto(pathToFileURL(resolve(file)).href);
   await page.click("#harm");
   assert.ok(await page.isVisible("#traffic .losing"), "no request is lost at this moment");
-  await page.addStyleTag({ content: "#replay { padding: 12px 16px; } #replay > h2, .keys { display: none; }" });
+  await page.mouse.move(0, 0);
+  await page.addStyleTag({ content: "body { max-width: none; } #replay { padding: 12px 16px; } #replay > h2, .keys { display: none; }" });
   await page.locator("#replay").screenshot({ path });
 } finally {
   await browser.close();
