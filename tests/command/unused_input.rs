@@ -193,7 +193,7 @@ fn an_operator_resource_without_a_count_is_a_gap() {
         ("k8s.keycloak.org", "Keycloak", "{instances: 0}"),
         ("k8s.keycloak.org", "KeycloakRealmImport", "{}"),
         ("rds.services.k8s.aws", "DBInstance", "{}"),
-        ("widgets.example.com", "Widget", "{}"),
+        ("widgets.acme.io", "Widget", "{}"),
     ] {
         run(group, kind, spec).assert_code(0).assert_says(kind);
     }

@@ -140,5 +140,5 @@ fn an_accepted_blocker_does_not_hide_that_gke_deletes_its_pods_with_the_blue_poo
     assert_eq!(run("gke-surge").verdict, Verdict::Holds);
     let deleted = run("gke-blue-green");
     assert_eq!(deleted.verdict, Verdict::Refuted);
-    assert!(deleted.findings.iter().any(|finding| finding.id == "outage:shop/orders" && !finding.accepted));
+    assert_eq!(status(&deleted, "shop/orders"), WorkloadStatus::Harmed);
 }

@@ -168,8 +168,7 @@ impl<'c, 'a> Context<'c, 'a> {
         if self.protected_names.contains(&(object.namespace, object.name)) {
             return Some("has a PodDisruptionBudget".to_owned());
         }
-        let main_part = spec.field(&object.kind_name.to_ascii_lowercase()).unwrap_or(spec);
-        let may_run = unmodelled::may_run_pods(object) && !is_scaled_to_zero(main_part);
+        let may_run = unmodelled::may_run_pods(object) && !is_scaled_to_zero(spec);
         may_run.then(|| "is of a kind for which an operator usually runs pods".to_owned())
     }
 

@@ -125,7 +125,7 @@ fn with_large_search(
 
 #[test]
 fn fail_fast_finds_a_flaw_of_a_large_cluster_at_its_low_point() {
-    with_large_search(&cluster("eks-managed", &[3, 3, 3, 2], &[]), "pod-crash", &|context, runner| {
+    with_large_search(&cluster("eks-managed", &[3, 3, 3, 2], &[]), "node-power-off", &|context, runner| {
         let found = search_single_faults(context, true, runner).unwrap().tally;
         assert!(found.refuted > 0 && found.runs <= 3 * 4, "{found:?}");
     });

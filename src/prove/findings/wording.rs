@@ -40,9 +40,7 @@ pub(crate) fn describe_problem(
     let rule = problem.causes.first().unwrap_or(&RootCause::OtherInvariant).rule();
     let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
     let runbook_line = problem.runbook.as_ref();
-    let runbook_location = runbook_line
-        .filter(|runbook_line| runbook_line.is_cause)
-        .map(|runbook_line| runbook_line.line.location.clone());
+    let runbook_location = runbook_line.filter(|it| it.is_cause).map(|it| it.line.location.clone());
     let remedy = match runbook_line.and_then(|runbook_line| runbook_line.fix.clone()) {
         Some(fix) => Remedy::with_only_manual_steps(fix),
         None => index.remedy_for_causes(app, &problem.causes),

@@ -16,7 +16,7 @@ pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "plan for the outage and accept th
 
 /// A problem of one workload, or of the cluster as a whole, with its cause and its fix.
 ///
-/// Equality ignores `location`, because the layout of the input is not part of a result, and what only a replay needs.
+/// Equality ignores `location`, because the layout of the input is not part of a result.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -68,7 +68,7 @@ pub struct Finding {
     pub lost: u64,
     /// When the problem began, in seconds since the start of the run. Null if it has no moment in this run.
     pub at_s: Option<f64>,
-    /// Set instead of `at_s` if the problem comes from another run, and that was traced.
+    /// Set instead of `at_s` if the problem comes from another run, and that was traced. Equality ignores it.
     #[serde(skip)]
     pub(crate) scene: Option<Scene>,
     /// The events that led to the problem, root cause first, one per line. Empty if the run kept no trace.
