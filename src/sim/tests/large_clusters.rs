@@ -170,6 +170,15 @@ fn a_pod_that_stops_before_the_slowest_of_many_kube_proxies_has_synced_is_found(
 }
 
 #[test]
+fn slow_requests_that_only_the_last_node_sent_are_not_missed() {
+    let mut text = header(70, "none", VERSIONS[0]);
+    text += "cluster.timings.proxy_sync = { lognormal = { median = \"100ms\", p99 = \"1s\" } }\n";
+    text += &(workload(0, 2, "5s", Some("google")) + "latency = \"4s\"\n");
+    let (fast, plain) = compare(&(text + &fault("pod-delete", "w0-0", 1)), 10);
+    assert!(fast.seeds == plain.seeds && plain.seeds["w0"] > 0, "{fast:?} {plain:?}");
+}
+
+#[test]
 fn events_grow_linearly_with_nodes_and_load_balancers() {
     let [small, large] = [50, 200].map(|nodes| {
         let mut text = header(nodes, STRATEGIES[0], VERSIONS[0]);
