@@ -125,9 +125,11 @@ fn with_large_search(
 
 #[test]
 fn fail_fast_finds_a_flaw_of_a_large_cluster_at_its_low_point() {
-    with_large_search(&cluster("eks-managed", &[3, 3, 3, 2], &[]), "node-power-off", &|context, runner| {
+    let pools = ["node_pool.a.count=6", "node_pool.b.count=6"].map(str::to_owned);
+    let replicas = [&[3; 23][..], &[2]].concat();
+    with_large_search(&cluster("eks-managed", &replicas, &pools), "node-power-off", &|context, runner| {
         let found = search_single_faults(context, true, runner).unwrap().tally;
-        assert!(found.refuted > 0 && found.runs <= 3 * 4, "{found:?}");
+        assert!(found.refuted > 0 && found.runs < 10, "{found:?}");
     });
 }
 
