@@ -25,9 +25,13 @@ pub(in crate::prove) const SCREENING_VERSION: u32 = 4;
 /// search. At this size, the default number of seeds takes over a minute of CPU time. An estimate.
 const LARGE_RUN_EVENTS: u64 = 12_000;
 
-/// About how many single-fault runs are sampled on a large cluster, to find a failure before the slow full search. They
-/// take under two CPU minutes on 30 nodes. An estimate.
+/// The most single-fault runs that are sampled on a large cluster, to find a failure before the slow full search. An
+/// estimate.
 const SCREENING_RUNS: u64 = 4_000;
+
+/// The sample has at most one in this many runs of the full search, because a sample that passes is wasted. An
+/// estimate.
+const MIN_STRIDE: u64 = 16;
 
 /// Whether the search of a large cluster first runs a sample of single faults, and stops if the plan fails on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,15 +55,21 @@ pub(in crate::prove) fn screen(
         return Ok(None);
     }
     let mut sum = RunAggregator::default();
-    none_if_timed_out(run_single_fault_sample(context, SCREENING_RUNS, &mut sum, runner))?;
+    none_if_timed_out(run_single_fault_sample(context, sample_stride, &mut sum, runner))?;
     let tally = sum.finish();
     Ok((tally.refuted > 0).then(|| SingleFaultSearch::new(context, tally, SkippedInjections::default(), false)))
 }
 
-/// Simulates up to `runs` fault injections, evenly spaced over the full search, and adds the results to `totals`.
+/// The sample has one in this many of the `runs` of the full search.
+fn sample_stride(runs: u64) -> u64 {
+    runs.div_ceil(SCREENING_RUNS).max(MIN_STRIDE)
+}
+
+/// Simulates evenly spaced fault injections of the full search, and adds the results to `totals`. `stride_for` gets the
+/// size of that search.
 fn run_single_fault_sample(
     context: &SingleFaultSearchContext<'_>,
-    runs: u64,
+    stride_for: fn(u64) -> u64,
     totals: &mut RunAggregator,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
@@ -67,7 +77,7 @@ fn run_single_fault_sample(
     let generator = || PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All);
     let mut counter = generator()?.keeping_every_nth_fault(u64::MAX);
     while runner.fail_if_cancelled(counter.next_batch(usize::MAX))?.is_some() {}
-    let stride = counter.representative_count.div_ceil(runs).max(1);
+    let stride = stride_for(counter.representative_count);
     let (mut forks, mut number) = (generator()?.keeping_every_nth_fault(stride), 0);
     while let Some(batch) = forks.next_batch(FAULT_INJECTIONS_PER_BATCH)? {
         let sample = batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections).collect_vec();
@@ -87,6 +97,12 @@ mod tests {
     use crate::prove::{ExecOptions, InjectionCoverage, NoJournal};
 
     #[test]
+    fn a_sample_is_a_small_part_of_the_full_search_and_has_an_upper_limit() {
+        let sizes = [8_000, 64_000, 1_000_000].map(|runs| runs / sample_stride(runs));
+        assert_eq!(sizes, [500, 4_000, 4_000]);
+    }
+
+    #[test]
     fn fault_sample_has_the_requested_size_and_finds_quorum_loss_of_a_three_member_etcd() {
         with_example_scenario("etcd-member-stop", InjectionCoverage::Classes, |context| {
             assert!(context.injection_count() > 400);
@@ -94,7 +110,8 @@ mod tests {
             let mut exec =
                 ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
             let mut sum = RunAggregator::default();
-            run_single_fault_sample(context, 50, &mut sum, &mut BatchRunner::new(&mut exec).unwrap()).unwrap();
+            let mut runner = BatchRunner::new(&mut exec).unwrap();
+            run_single_fault_sample(context, |runs| runs.div_ceil(50), &mut sum, &mut runner).unwrap();
             let tally = sum.finish();
             assert!((40..=50).contains(&tally.runs), "{}", tally.runs);
             assert!(tally.refuted > 0);
